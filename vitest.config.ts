@@ -4,6 +4,7 @@
 
 import { defineConfig } from 'vitest/config'
 import { LongestFirst } from './test/support/longest-first.ts'
+import { processWideTests } from './test/support/process-wide.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
 /** Scenarios with real members whose verdicts need the processors for themselves. */
@@ -16,6 +17,8 @@ const TIMED = [
   'slow-clients',
   'slow-disk',
 ].map((name) => `test/faults/${name}.test.ts`)
+
+const ISOLATED = processWideTests()
 
 const shared = {
   globalSetup: ['test/support/global-setup.ts'],
@@ -39,9 +42,10 @@ export default defineConfig({
           ...together,
           name: 'modules',
           include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', 'test/bench/**', 'test/faults/**'],
+          exclude: ['test/e2e/**', 'test/bench/**', 'test/faults/**', ...ISOLATED],
         },
       },
+      { test: { ...shared, ...together, name: 'isolated', include: ISOLATED, isolate: true } },
       {
         test: {
           ...shared,

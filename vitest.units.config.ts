@@ -3,19 +3,35 @@
 
 import { defineConfig } from 'vitest/config'
 import { processFreeTests } from './test/support/process-free.ts'
+import { processWideTests } from './test/support/process-wide.ts'
 import { resultReporters } from './test/support/reporters.ts'
+
+const UNITS = processFreeTests()
+const ISOLATED = processWideTests().filter((path) => UNITS.includes(path))
+
+const shared = {
+  globalSetup: ['test/support/global-setup.ts'],
+  setupFiles: ['test/support/no-processes.ts'],
+  maxWorkers: 2,
+  testTimeout: 30_000,
+  hookTimeout: 30_000,
+}
 
 export default defineConfig({
   test: {
     ...resultReporters(),
-    include: processFreeTests(),
-    exclude: ['test/operator/crash/**'],
-    globalSetup: ['test/support/global-setup.ts'],
-    setupFiles: ['test/support/no-processes.ts'],
-    maxWorkers: 2,
-    // One process runs many files: it loads and compiles the sources once. A test takes back what it changes.
-    isolate: false,
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
+    projects: [
+      {
+        test: {
+          ...shared,
+          name: 'modules',
+          include: UNITS,
+          exclude: ['test/operator/crash/**', ...ISOLATED],
+          // One process runs many files: it loads and compiles the sources once. A test takes back what it changes.
+          isolate: false,
+        },
+      },
+      { test: { ...shared, name: 'isolated', include: ISOLATED } },
+    ],
   },
 })
