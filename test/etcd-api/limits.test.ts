@@ -60,10 +60,11 @@ onEachCluster({ raftbase: flags, etcd: flags }, (running) => {
     expect(await refusalOf(client.txn({ success: [put(large)] }))).toBe(NO_SPACE)
     expect(await refusalOf(client.txn({ failure: [put(large)] }))).toBe(NO_SPACE)
     expect(await client.range({ key: 'large' })).toMatchObject({ count: 0 })
-    // A put that no store would take: members of ours say so, etcd that it is full.
-    const refusalOfBad = running.isEtcd ? NO_SPACE : NO_KEY
-    expect(await refusalOf(client.put({ value }))).toBe(refusalOfBad)
-    expect(await refusalOf(client.txn({ success: [put({ value })] }))).toBe(refusalOfBad)
+    // A put that no store would take: members of ours say so. etcd may say that it is full: it goes by the size of its file here,
+    // and by its alarm above.
+    const refusalsOfBad = running.isEtcd ? [NO_SPACE, NO_KEY] : [NO_KEY]
+    expect(await refusalOf(client.put({ value }))).toBeOneOf(refusalsOfBad)
+    expect(await refusalOf(client.txn({ success: [put({ value })] }))).toBeOneOf(refusalsOfBad)
     const { responses } = await client.txn({
       compare: [guard('large', 'version', '=', 0)],
       success: [get({ key: 'full/', rangeEnd: 'full0', countOnly: true }), remove({ key: 'a' })],
