@@ -53,12 +53,12 @@ export interface MemberProcess {
 export const PORTS_IN_DATA: readonly number[] = [24_380, 24_382, 24_384]
 
 /** A member that is down, or has not started yet, does not hold its ports: nobody else may be given them meanwhile. */
-const handedOut = new Set<number>(PORTS_IN_DATA)
+const handedOut = new Set<number>()
 
 /**
  * Ports that were free a moment ago, from below those that the system gives to outgoing connections: a member that is down
- * for a while must find its own free when it comes back. Each is given out once in a process, and processes of one run that
- * work side by side draw from ranges of their own.
+ * for a while must find its own free when it comes back. None is given out again before half of the range has been, and
+ * processes of one run that work side by side draw from ranges of their own.
  */
 export async function freePorts(count: number): Promise<number[]> {
   const rangeSize = Math.floor((PORT_MAX - PORT_MIN) / PORT_RANGES)
@@ -66,11 +66,12 @@ export async function freePorts(count: number): Promise<number[]> {
   const servers: Server[] = []
   while (servers.length < count) {
     const port = randomInt(rangeMin, rangeMin + rangeSize)
-    if (handedOut.has(port)) continue
+    if (handedOut.has(port) || PORTS_IN_DATA.includes(port)) continue
     const server = createServer().listen(port, '127.0.0.1')
     try {
       await once(server, 'listening')
       handedOut.add(port)
+      if (handedOut.size > rangeSize / 2) handedOut.delete(handedOut.values().next().value!)
       servers.push(server)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
