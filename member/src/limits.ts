@@ -54,6 +54,9 @@ export const COMPACTION_RETENTION_REVISIONS_MAX = 1_000_000_000_000_000
 
 /** Snapshots that clients may be reading at the same time: each holds the state as it was when it began. */
 export const SNAPSHOT_EXPORTS_MAX = 2
+/** How long a piece of one may wait for its client to read on, and how long the whole may take. */
+export const SNAPSHOT_EXPORT_STALL_MS = 30_000
+export const SNAPSHOT_EXPORT_MS_MAX = 3_600_000
 
 /** Between notices of progress to watchers that ask for them. */
 export const WATCH_PROGRESS_MS_MIN = 100

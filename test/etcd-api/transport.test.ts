@@ -19,7 +19,7 @@ const SERVED: Readonly<Record<string, string>> = {
   'etcdserverpb.Watch': 'Watch',
   'etcdserverpb.Lease': 'LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases',
   'etcdserverpb.Cluster': 'MemberList',
-  'etcdserverpb.Maintenance': 'Alarm Status Defragment Hash HashKV MoveLeader',
+  'etcdserverpb.Maintenance': 'Alarm Status Defragment Hash HashKV MoveLeader Snapshot Downgrade',
   'v3lockpb.Lock': 'Lock Unlock',
   'v3electionpb.Election': 'Campaign Proclaim Leader Observe Resign',
   'grpc.health.v1.Health': 'Check Watch',

@@ -105,6 +105,7 @@ export class FrontEnd {
         read: async (timeoutMs) => via.member?.requests.confirm('linearizable', { timeoutMs }),
       }),
       clock: process,
+      timers: process,
       log: simLogger((_level, fields, message) => {
         world.fail(new Error(`a service says: ${message}`, { cause: fields }))
       }),

@@ -26,8 +26,6 @@ const NOT_SERVED: ReadonlyMap<string, string> = new Map([
   ['/v3/cluster/member/remove', '/etcdserverpb.Cluster/MemberRemove'],
   ['/v3/cluster/member/update', '/etcdserverpb.Cluster/MemberUpdate'],
   ['/v3/cluster/member/promote', '/etcdserverpb.Cluster/MemberPromote'],
-  ['/v3/maintenance/snapshot', '/etcdserverpb.Maintenance/Snapshot'],
-  ['/v3/maintenance/downgrade', '/etcdserverpb.Maintenance/Downgrade'],
 ])
 
 type Flow = 'one' | 'answers' | 'both'
@@ -61,6 +59,8 @@ const ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
   ['/v3/maintenance/hash', route(MAINTENANCE, 'Hash')],
   ['/v3/maintenance/hashkv', route(MAINTENANCE, 'HashKV')],
   ['/v3/maintenance/defragment', route(MAINTENANCE, 'Defragment')],
+  ['/v3/maintenance/snapshot', route(MAINTENANCE, 'Snapshot', 'answers')],
+  ['/v3/maintenance/downgrade', route(MAINTENANCE, 'Downgrade')],
   ['/v3/lock/lock', route(LOCK, 'Lock')],
   ['/v3/lock/unlock', route(LOCK, 'Unlock')],
   ['/v3/election/campaign', route(ELECTION, 'Campaign')],

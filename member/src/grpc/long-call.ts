@@ -1,6 +1,7 @@
 // A call with one request that may wait for others for as long as its client likes: for a lock, or for news of an election.
 // Few, and each written as one async function; calls that are many have unary.ts.
 
+import type { TimerHandle } from '../../../lib/clock.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Writer } from '../wire/writer.ts'
 import type { Call, CallHandler } from './connection.ts'
@@ -13,6 +14,7 @@ import { newMessage } from './unary.ts'
 const LONG_CALLS_MAX = 10_000
 
 export const CANCELED = status('canceled', 'context canceled')
+const TOO_SLOW = status('deadlineExceeded', 'the client reads too slowly')
 
 /** Thrown by a method: the call ends with it. */
 export class Ended extends Error {
@@ -41,6 +43,9 @@ export interface LongRequest<Request> {
 }
 
 interface LongMethod<Request> {
+  readonly isForLearners?: true
+  /** How long a message may wait for the client to read on, and how long the whole call may take. */
+  readonly patience?: { readonly stallMs: number; readonly totalMs: number }
   /** Throws WIRE_MALFORMED. */
   decode(bytes: Uint8Array): Request
   /** Resolves with the last message, if there is one. */
@@ -107,11 +112,12 @@ class LongCall<Request> implements CallHandler, LastingCall {
   tellPeriodically(): void {}
 
   async #answer(bytes: Uint8Array): Promise<void> {
+    const deadline = this.#endAfter(this.#method.patience?.totalMs)
     try {
       const request = this.#method.decode(bytes)
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
-      if (member.isLearner) throw new Ended(NOT_FOR_LEARNERS)
+      if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
       const header = this.#services.headerOf(member)
       const last = await this.#method.answer({
         request,
@@ -129,7 +135,13 @@ class LongCall<Request> implements CallHandler, LastingCall {
       this.#end(OK, last?.finish())
     } catch (error) {
       if (!this.#isOver) this.#end(this.#endingOf(error))
+    } finally {
+      deadline?.cancel()
     }
+  }
+
+  #endAfter(ms: number | undefined): TimerHandle | undefined {
+    return ms === undefined ? undefined : this.#services.timers.after(ms, () => this.#end(TOO_SLOW))
   }
 
   #endingOf(error: unknown): Status {
@@ -142,9 +154,11 @@ class LongCall<Request> implements CallHandler, LastingCall {
 
   async #send(message: Writer): Promise<void> {
     if (!this.#isOver && !this.#call.send(message.finish())) {
+      const deadline = this.#endAfter(this.#method.patience?.stallMs)
       await new Promise<void>((resolve) => {
         this.#onReady = resolve
       })
+      deadline?.cancel()
     }
     if (this.#isOver) throw new Ended(CANCELED)
   }

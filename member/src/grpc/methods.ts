@@ -1,6 +1,7 @@
 // Which method serves which path, and what to do instead where none does.
 
 import { memberList } from './cluster.ts'
+import { downgrade } from './downgrade.ts'
 import { campaign, leader, observe, proclaim, resign } from './election.ts'
 import { hash, hashKv } from './hashes.ts'
 import { check, watchHealth } from './health.ts'
@@ -10,6 +11,7 @@ import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from './lease.t
 import { lock, unlock } from './lock.ts'
 import { alarm, defragment, memberStatus, moveLeader } from './maintenance.ts'
 import { rangeStream } from './range-stream.ts'
+import { snapshot } from './snapshot.ts'
 import { watch } from './watch.ts'
 import type { Method } from './services.ts'
 import { type Status, status } from './status.ts'
@@ -34,6 +36,8 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/etcdserverpb.Maintenance/Hash', hash],
   ['/etcdserverpb.Maintenance/HashKV', hashKv],
   ['/etcdserverpb.Maintenance/Defragment', defragment],
+  ['/etcdserverpb.Maintenance/Snapshot', snapshot],
+  ['/etcdserverpb.Maintenance/Downgrade', downgrade],
   ['/v3lockpb.Lock/Lock', lock],
   ['/v3lockpb.Lock/Unlock', unlock],
   ['/v3electionpb.Election/Campaign', campaign],
@@ -55,9 +59,6 @@ const INSTEAD: Readonly<Record<string, string>> = {
   '/etcdserverpb.Cluster/MemberRemove': 'use "raftbase member remove"',
   '/etcdserverpb.Cluster/MemberUpdate': 'use "raftbase member update"',
   '/etcdserverpb.Cluster/MemberPromote': 'use "raftbase member promote"',
-  '/etcdserverpb.Maintenance/Snapshot': 'use "raftbase snapshot save"',
-  '/etcdserverpb.Maintenance/Downgrade':
-    'start the earlier version, which works until "raftbase finalize"',
 }
 
 /** How a call ends that nothing serves. */

@@ -3,7 +3,7 @@
 
 import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
-import type { TimerHandle, Timers } from '../../../lib/clock.ts'
+import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Call, CallHandler, ConnectionLimits } from './connection.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
@@ -35,7 +35,6 @@ const LIMITS = {
 }
 
 interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
-  readonly timers: Timers
   readonly log: Pick<Logger, 'error' | 'debug'>
   readonly requestBytesMax: () => number
   readonly electionMs: number

@@ -1,6 +1,6 @@
 // What all services share: the member they ask, whether a request may begin now, and how long it may take.
 
-import type { Clock } from '../../../lib/clock.ts'
+import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Admission } from '../node/admission.ts'
 import type { ServingMember } from '../node/serving-member.ts'
@@ -13,6 +13,7 @@ export interface ServicesOptions {
   readonly member: () => ServingMember | undefined
   readonly admission: Admission
   readonly clock: Clock
+  readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
   /** How long the cluster may take over a request whose client does not say. */
   readonly requestTimeoutMs: number
@@ -36,6 +37,7 @@ export type Method = (call: Call, services: Services) => CallHandler
 export class Services {
   readonly admission: Admission
   readonly clock: Clock
+  readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
   readonly requestTimeoutMs: number
   readonly lasting = new Set<LastingCall>()
@@ -48,6 +50,7 @@ export class Services {
   constructor(options: ServicesOptions) {
     this.admission = options.admission
     this.clock = options.clock
+    this.timers = options.timers
     this.log = options.log
     this.requestTimeoutMs = options.requestTimeoutMs
     this.#messageBytesMax = options.messageBytesMax

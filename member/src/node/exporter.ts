@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { SNAPSHOT_EXPORTS_MAX } from '../limits.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { HashResult, Refusal } from '../mvcc/store.ts'
-import { sealSnapshot } from '../wal/portable-snapshot.ts'
+import { bytesBeforeDigest, sealSnapshot } from '../wal/portable-snapshot.ts'
 import { encodeSnapshotStream, SNAPSHOT_FORMAT_VERSION } from '../wal/snapshot-file.ts'
 import type { CallOptions, SnapshotExport } from './member-node.ts'
 import { paced } from './paced.ts'
@@ -25,6 +25,11 @@ interface ExporterOptions {
   readonly isBusy: () => boolean
 }
 
+export interface SizedExport extends SnapshotExport {
+  /** Reads the whole state to count them. */
+  bytesBeforeDigest(): Promise<number>
+}
+
 export class Exporter {
   readonly #options: ExporterOptions
   readonly #abort = new AbortController()
@@ -35,7 +40,7 @@ export class Exporter {
   }
 
   /** The state as it is now; to be released. Throws OVERLOADED or SHUTTING_DOWN. */
-  open(): SnapshotExport {
+  open(): SizedExport {
     this.#enter()
     const { clusterId, stateMachine } = this.#options
     const { store, members } = stateMachine()
@@ -52,6 +57,8 @@ export class Exporter {
       memberCount: members.size,
       chunks: () =>
         sealSnapshot(encodeSnapshotStream({ clusterId, meta }, paced(capture.chunks(), pace))),
+      bytesBeforeDigest: () =>
+        bytesBeforeDigest({ clusterId, meta }, paced(capture.chunks(), pace)),
       release: () => {
         if (isReleased) return
         isReleased = true

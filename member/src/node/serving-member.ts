@@ -19,7 +19,7 @@ export interface ServingMember {
   /** Never waits. */
   status(): NodeStatus
   readonly transferLeader: MemberRequests['transferLeader']
-  readonly exporter: Pick<Exporter, 'hash'>
+  readonly exporter: Pick<Exporter, 'hash' | 'open'>
   readonly requests: Pick<Requests, 'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm'>
   readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin'>
   readonly firstLevel: Pick<FirstLevel, 'wait'>

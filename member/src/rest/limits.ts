@@ -1,6 +1,8 @@
 // Every bound of the REST API. The timeouts relate to each other: a request may wait 60 s for the cluster, so a connection
 // is called idle only after that.
 
+import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../limits.ts'
+
 import { invariant } from '../../../lib/assert.ts'
 
 export interface RestLimits {
@@ -55,8 +57,8 @@ export const REST_LIMITS: RestLimits = {
   connectionsMax: 10_000,
   statusStreamsMax: 64,
   keyStreamsMax: 1_000,
-  snapshotStallMs: 30_000,
-  snapshotMsMax: 3_600_000,
+  snapshotStallMs: SNAPSHOT_EXPORT_STALL_MS,
+  snapshotMsMax: SNAPSHOT_EXPORT_MS_MAX,
   headersTimeoutMs: 10_000,
   requestTimeoutMs: 60_000,
   keepAliveTimeoutMs: 65_000,

@@ -9,7 +9,12 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
 import { Gatherer } from './gatherer.ts'
-import { type Chunks, SnapshotDecoder, type SnapshotHeader } from './snapshot-stream.ts'
+import {
+  type Chunks,
+  SnapshotDecoder,
+  type SnapshotHeader,
+  snapshotStreamBytes,
+} from './snapshot-stream.ts'
 
 const BLOCK_BYTES = 512
 const DIGEST_BYTES = 32
@@ -35,6 +40,12 @@ export async function* sealSnapshot(stream: Chunks): AsyncGenerator<Uint8Array, 
   const padding = Buffer.alloc(paddingAfter(bytes))
   hash.update(padding)
   yield Buffer.concat([padding, hash.digest()])
+}
+
+/** The size of the file with this data, its digest aside. */
+export async function bytesBeforeDigest(header: SnapshotHeader, data: Chunks): Promise<number> {
+  const bytes = await snapshotStreamBytes(header, data)
+  return bytes + paddingAfter(bytes)
 }
 
 function paddingAfter(bytes: number): number {

@@ -76,6 +76,16 @@ export async function* encodeSnapshotStream(
   yield Buffer.concat([frameHeader(END, frameCount + 1, end), end])
 }
 
+/** How many bytes `encodeSnapshotStream` makes of the same arguments; computes no checksum of the data. */
+export async function snapshotStreamBytes(header: SnapshotHeader, chunks: Chunks): Promise<number> {
+  let bytes = 0
+  for await (const around of encodeSnapshotStream(header, [])) bytes += around.length
+  for await (const { length } of chunks) {
+    bytes += length + Math.ceil(length / DATA_FRAME_BYTES_MAX) * FRAME_HEADER_BYTES
+  }
+  return bytes
+}
+
 function frameHeader(kind: number, number: number, payload: Uint8Array): Buffer {
   const header = Buffer.alloc(FRAME_HEADER_BYTES)
   header.writeUInt32LE(kind, 0)

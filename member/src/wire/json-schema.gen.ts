@@ -269,6 +269,21 @@ export const MESSAGES: Readonly<Record<string, readonly FieldSchema[]>> = {
     { name: 'compact_revision', number: 3, type: 'int64' },
     { name: 'hash_revision', number: 4, type: 'int64' },
   ],
+  'etcdserverpb.SnapshotRequest': [],
+  'etcdserverpb.SnapshotResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'remaining_bytes', number: 2, type: 'uint64' },
+    { name: 'blob', number: 3, type: 'bytes' },
+    { name: 'version', number: 4, type: 'string' },
+  ],
+  'etcdserverpb.DowngradeRequest': [
+    { name: 'action', number: 1, type: 'enum', values: ['VALIDATE', 'ENABLE', 'CANCEL'] },
+    { name: 'version', number: 2, type: 'string' },
+  ],
+  'etcdserverpb.DowngradeResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'version', number: 2, type: 'string' },
+  ],
   'mvccpb.KeyValue': [
     { name: 'key', number: 1, type: 'bytes' },
     { name: 'create_revision', number: 2, type: 'int64' },

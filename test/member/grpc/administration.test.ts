@@ -15,7 +15,6 @@ import {
   decodeStatusResponse,
   encodeMoveLeaderRequest,
 } from '../../../member/src/wire/maintenance.gen.ts'
-import { ManualTimers } from '../../support/manual-timers.ts'
 import { MEMBER_IDS, MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { loneMember } from './lone-member.ts'
 
@@ -31,14 +30,15 @@ function ask(
   request: Uint8Array = new Uint8Array(0),
   transferLeader = (): Promise<string> => Promise.resolve(''),
 ): Promise<Answer> {
-  const { member } = loneMember(new Store())
+  const { member, timers } = loneMember(new Store())
   const [memberId] = MEMBER_IDS
   const whole = { ...new MemoryMemberNode().status(), ...status }
   Object.assign(member, { memberId, leader: memberId, status: () => whole, transferLeader })
   const services = new Services({
     member: () => member,
     admission: { maybeEnter: () => true, leave() {} } as unknown as Admission,
-    clock: new ManualTimers(),
+    clock: timers,
+    timers,
     log: { error: () => undefined },
     requestTimeoutMs: 1000,
     messageBytesMax: () => 1000,

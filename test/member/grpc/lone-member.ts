@@ -9,6 +9,7 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 
 interface LoneMember {
   readonly store: Store
+  readonly timers: ManualTimers
   readonly member: ServingMember
   /** For calls that last: these take no place of others. */
   readonly services: Services
@@ -32,9 +33,10 @@ export function loneMember(store: Store): LoneMember {
     member: () => member,
     admission: undefined as unknown as Admission,
     clock: timers,
+    timers,
     log: { error: () => undefined },
     requestTimeoutMs: 1000,
     messageBytesMax: () => 1000,
   })
-  return { store, member, services, tellWatchers: () => watching.applied() }
+  return { store, timers, member, services, tellWatchers: () => watching.applied() }
 }

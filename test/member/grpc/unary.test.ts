@@ -38,6 +38,7 @@ function scene(
     member: () => member as ServingMember,
     admission,
     clock: timers,
+    timers,
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     requestTimeoutMs: 1000,
     messageBytesMax: () => 1000,
