@@ -28,7 +28,7 @@ async function mustRun(program: string, args: readonly string[]): Promise<void> 
 
 onEachServer((served) => {
   const downgrade = async (action: number, version: string): Promise<string> => {
-    const request = encodeDowngradeRequest({ action: action as typeof Action.CANCEL, version })
+    const request = encodeDowngradeRequest({ action, version })
     const answer = await served.client.ask('etcdserverpb.Maintenance/Downgrade', request)
     return decodeDowngradeResponse(answer).version
   }

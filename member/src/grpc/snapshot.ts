@@ -3,7 +3,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../limits.ts'
-import type { SizedExport } from '../node/exporter.ts'
+import type { SizedExport } from '../node/serving-member.ts'
 import {
   decodeSnapshotRequest,
   type SnapshotRequest,

@@ -9,6 +9,8 @@ import type { MemberRequests, NodeStatus } from './member-node.ts'
 import type { Requests } from './requests.ts'
 import type { Watching } from './watching.ts'
 
+export type { SizedExport } from './exporter.ts'
+
 export interface ServingMember {
   readonly clusterId: string
   readonly memberId: MemberId
