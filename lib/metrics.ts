@@ -14,6 +14,7 @@ const UNITS =
 /** Names every Prometheus dashboard expects of a process, taken as they are. */
 const STANDARD_NAMES: readonly string[] = [
   'process_cpu_seconds_total',
+  'process_max_fds',
   'process_open_fds',
   'process_resident_memory_bytes',
   'process_start_time_seconds',
@@ -32,7 +33,9 @@ const UNITLESS_NAMES: readonly string[] = [
 ]
 
 const NAME_PATTERN = new RegExp(`^raftbase_[a-z]+(_[a-z0-9]+)+_(${UNITS})$`)
-const LABEL_PATTERN = /^[a-z][a-z0-9_]*$/
+/** etcd's names are taken as they are, and so are its two labels with a capital. */
+const ETCD_NAME_PATTERN = /^(etcd|grpc_server)(_[a-z]+)+$/
+const LABEL_PATTERN = /^([a-z][a-z0-9_]*|To|From)$/
 const SERIES_MAX_DEFAULT = 128
 const OTHER = 'other'
 
@@ -272,10 +275,14 @@ export class Registry {
 
   #register(type: MetricType, options: MetricOptions, lines: (out: string[]) => void): void {
     const { name, help } = options
-    invariant(isMetricName(name, type), 'metric name does not follow the convention', {
-      name,
-      type,
-    })
+    invariant(
+      isMetricName(name, type) || ETCD_NAME_PATTERN.test(name),
+      'metric name does not follow the convention',
+      {
+        name,
+        type,
+      },
+    )
     invariant(!this.#metrics.has(name), 'metric is registered twice', { name })
     this.#metrics.set(name, { name, type, help, lines })
   }

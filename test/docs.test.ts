@@ -7,6 +7,7 @@ import { systemClock } from '../lib/clock.ts'
 import { ERROR_CODES } from '../lib/errors.ts'
 import { Registry } from '../lib/metrics.ts'
 import { registerProcessMetrics } from '../lib/process-metrics.ts'
+import { registerCallMetrics } from '../member/src/grpc/server.ts'
 import { NodeMetrics } from '../member/src/metrics.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
 import { OperatorMetrics, registerOperatorFigures } from '../operator/src/metrics.ts'
@@ -30,6 +31,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => {
     new NodeMetrics(registry).observe({ status: unread, pendingCount: 0, admission: NO_ADMISSION })
   },
+  (registry) => void registerCallMetrics(registry, systemClock),
   (registry) => registerExpiry(registry, () => []),
   (registry) => {
     registerRestMetrics(registry, { inFlight: none, heldBodyBytes: none, openConnections: none })
@@ -64,10 +66,11 @@ describe('docs/errors.md', () => {
   })
 })
 
-describe('docs/metrics.md', () => {
+describe('docs/metrics.md, with the names of etcd in docs/etcd-api.md', () => {
   const registry = new Registry()
   for (const register of REGISTRARS) register(registry)
-  const rows = [...read('metrics.md').matchAll(/^\| `([a-z0-9_]+)` \| (\w+) \|/gm)]
+  const pages = read('metrics.md') + read('etcd-api.md')
+  const rows = [...pages.matchAll(/^\| `([a-z0-9_]+)` \| (\w+) \|/gm)]
 
   test('lists each metric with its type, and no other', () => {
     const documented = rows.map(([, name, type]) => `${name} ${type}`)

@@ -2,6 +2,7 @@
 // property of the state is read when it is scraped.
 
 import type { Counter, Histogram, Registry } from '../../lib/metrics.ts'
+import { EtcdMetrics } from './etcd-metrics.ts'
 import type { NodeObserver, NodeStatus } from './node/member-node.ts'
 import type { TransportMetrics } from './transport/peer-transport.ts'
 
@@ -24,6 +25,7 @@ interface ObservedMember {
 export class NodeMetrics implements NodeObserver {
   readonly transport: TransportMetrics
   readonly #registry: Registry
+  readonly #etcd: EtcdMetrics
   readonly #flushSeconds: Histogram
   readonly #writtenBytes: Counter
   readonly #appliedEntries: Counter
@@ -48,11 +50,14 @@ export class NodeMetrics implements NodeObserver {
       name: 'raftbase_raft_leader_changes_total',
       help: 'How often this member saw another leader.',
     })
-    this.transport = transportMetrics(registry)
+    this.#etcd = new EtcdMetrics(registry)
+    const all = transportMetrics(registry)
+    this.transport = { ...all, ofPeer: (id) => this.#etcd.ofPeer(id, all) }
   }
 
   flushed(durationMs: number, bytes: number): void {
     this.#flushSeconds.observe(durationMs / 1000)
+    this.#etcd.flushSeconds.observe(durationMs / 1000)
     this.#writtenBytes.increment(bytes)
   }
 
@@ -62,6 +67,11 @@ export class NodeMetrics implements NodeObserver {
 
   leaderChanged(): void {
     this.#leaderChanges.increment()
+    this.#etcd.leaderChanges.increment()
+  }
+
+  proposalFailed(): void {
+    this.#etcd.failedProposals.increment()
   }
 
   /** Registers what is read from the member at each scrape. */
@@ -119,6 +129,7 @@ export class NodeMetrics implements NodeObserver {
       () => member.pendingCount,
     )
     this.#observeAdmission(member)
+    this.#etcd.observe(member)
   }
 
   /** Absent where it is not known, or there is no such limit. */

@@ -22,7 +22,7 @@ import { DiskSpace } from './disk-space.ts'
 import { createClientServer } from './client-url/client-listener.ts'
 import { Pages } from './client-url/pages.ts'
 import type { Accept } from './grpc/connection.ts'
-import { GrpcServer } from './grpc/server.ts'
+import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { checkLimits, clientConnectionsMax, HAND_OVER_TIMEOUT_MS } from './limits.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { MemberHost } from './node/host.ts'
@@ -425,6 +425,7 @@ function createGrpc(options: ClientOptions): GrpcServer {
   const { config, live, host, log } = options
   return new GrpcServer({
     member: () => host.serving,
+    meters: registerCallMetrics(options.registry, systemClock),
     admission: host.admission,
     clock: systemClock,
     timers: systemTimers,

@@ -68,7 +68,7 @@ test('what a scrape reads of the member is what the member says', () => {
 test('what is not known, or has no limit, is left out, and not 0', () => {
   const { shown } = scene({ isLogRead: false, quotaBytes: undefined, disk: undefined })
   const names = Object.keys(shown())
-  expect(names.filter((name) => /quota|disk/.test(name))).toEqual([])
+  expect(names.filter((name) => /quota|disk_(size|free)/.test(name))).toEqual([])
 })
 
 test('what happens is counted, and times are in seconds', () => {

@@ -2,7 +2,7 @@
 // (node-http2.ts has that of Node.js, own-http2.ts our own), as JSON (client-url/json-call.ts), or from the program
 // that the member runs in (embed/port-calls.ts).
 
-import type { Status } from './status.ts'
+import type { Code, Status } from './status.ts'
 
 /** One call of a client. */
 export interface Call {
@@ -35,6 +35,15 @@ export interface CallHandler {
 
 /** Judges a new call; what it returns serves it. */
 export type Accept = (call: Call) => CallHandler
+
+/** Counts the calls of one method. */
+export interface CallMeter {
+  /** Returns the time, for `ended`. */
+  started(): number
+  received(bytes: number): void
+  sent(bytes: number): void
+  ended(code: Code, startedMs: number): void
+}
 
 /** Bounds of every connection. */
 export interface ConnectionLimits {

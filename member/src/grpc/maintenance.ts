@@ -1,6 +1,7 @@
 // etcd's Maintenance service: what a member says of itself, and what an administrator asks of it alone.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
+import type { NodeStatus } from '../node/member-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
   AlarmRequestAlarmAction as AlarmAction,
@@ -54,15 +55,19 @@ export const memberStatus = unary<StatusRequest>({
   },
 })
 
+/** What etcd calls the size of its database. Clients compare it with the quota. */
+export function databaseBytes({ stateBytes, quotaUsedBytes }: NodeStatus): number {
+  return Math.max(stateBytes, quotaUsedBytes)
+}
+
 function statusOf(member: ServingMember): StatusResponse {
   const status = member.status()
-  const { leader, alarms, stateBytes, quotaUsedBytes } = status
+  const { leader, alarms, quotaUsedBytes } = status
   const id = idNumber(member.memberId)
   return {
     header: undefined,
     version: ETCD_VERSION,
-    // Clients compare both sizes with the quota.
-    dbSize: Math.max(stateBytes, quotaUsedBytes),
+    dbSize: databaseBytes(status),
     leader: leader === undefined ? 0n : idNumber(leader),
     raftIndex: status.committed,
     raftTerm: status.term,

@@ -10,16 +10,18 @@ import {
 } from 'node:http2'
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
-import type { Accept, Call, CallHandler, ConnectionLimits } from './connection.ts'
+import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
-import { FAILURE, OK, type Status, status } from './status.ts'
+import { CODES, FAILURE, OK, type Status, status } from './status.ts'
 
 /** A request on an HTTP/2 connection that is not gRPC. */
 export type AnswerPlainly = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void
 
 interface Http2Options {
   readonly accept: Accept
+  /** By the path of the method. */
+  readonly meters?: ReadonlyMap<string, CallMeter> | undefined
   readonly answerPlainly: AnswerPlainly
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error' | 'debug'>
@@ -159,6 +161,8 @@ class Http2Call implements Call {
   readonly #headers: IncomingHttpHeaders
   readonly #options: CallOptions
   readonly #reader: MessageReader
+  readonly #meter: CallMeter | undefined
+  readonly #startedMs: number
   readonly #handler: CallHandler
   trailers: Record<string, string> = OK_TRAILERS
   #hasEnded = false
@@ -169,6 +173,8 @@ class Http2Call implements Call {
     this.#stream = stream
     this.#headers = headers
     this.#options = options
+    this.#meter = options.meters?.get(this.path)
+    this.#startedMs = this.#meter?.started() ?? 0
     options.calls.add(this)
     this.#handler = options.accept(this)
     this.#reader = new MessageReader((message) => this.#handler.message(message))
@@ -186,14 +192,17 @@ class Http2Call implements Call {
   send(message: Uint8Array): boolean {
     if (this.#hasEnded || this.#stream.destroyed) return true
     if (!this.#stream.headersSent) this.#stream.respond(HEADERS, WITH_TRAILERS)
+    this.#meter?.sent(message.length)
     return this.#stream.write(prefixed(message))
   }
 
   end(ending: Status, message?: Uint8Array): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
+    this.#meter?.ended(ending.code, this.#startedMs)
     const stream = this.#stream
     if (stream.destroyed) return
+    if (message !== undefined) this.#meter?.sent(message.length)
     if (ending !== OK) this.trailers = trailersOf(ending)
     if (stream.headersSent) {
       if (message === undefined) stream.end()
@@ -210,6 +219,7 @@ class Http2Call implements Call {
 
   received(chunk: Uint8Array): void {
     if (this.#hasEnded) return
+    this.#meter?.received(chunk.length)
     const { limits } = this.#options
     try {
       const unreadable = this.#reader.push(chunk, limits.messageBytesMax)
@@ -238,6 +248,7 @@ class Http2Call implements Call {
   }
 
   closed(): void {
+    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#options.calls.delete(this)
     try {

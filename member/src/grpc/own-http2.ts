@@ -5,13 +5,15 @@ import type { Logger } from '../../../lib/logger.ts'
 import { ServerConnection } from '../http2/connection.ts'
 import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
 import type { Http2Stream, StreamUser } from '../http2/stream.ts'
-import type { Accept, Call, CallHandler, ConnectionLimits } from './connection.ts'
+import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
-import { FAILURE, OK, type Status, status } from './status.ts'
+import { CODES, FAILURE, OK, type Status, status } from './status.ts'
 
 interface OwnOptions {
   readonly accept: Accept
+  /** By the path of the method. */
+  readonly meters?: ReadonlyMap<string, CallMeter> | undefined
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error'>
   readonly onClose: (connection: OwnConnection) => void
@@ -41,13 +43,15 @@ export class OwnConnection {
   readonly #limits: ConnectionLimits
   readonly #accept: Accept
   readonly log: OwnOptions['log']
+  readonly meters: OwnOptions['meters']
   readonly #calls = new Set<OwnCall>()
   #hasRemembered = false
   #idlePings = 0
   #idleLooks = 0
 
-  constructor(socket: Duplex, { accept, limits, log, onClose }: OwnOptions) {
+  constructor(socket: Duplex, { accept, limits, log, meters, onClose }: OwnOptions) {
     this.#accept = accept
+    this.meters = meters
     this.log = log
     this.#limits = limits
     this.#connection = new ServerConnection(socket, {
@@ -131,6 +135,8 @@ class OwnCall implements Call, StreamUser {
   readonly #stream: Http2Stream
   readonly #fields: readonly Field[]
   readonly #reader: MessageReader
+  readonly #meter: CallMeter | undefined
+  readonly #startedMs: number
   #handler: CallHandler | undefined
   #hasEnded = false
   /** Whether a message was missing at the last look. */
@@ -140,6 +146,8 @@ class OwnCall implements Call, StreamUser {
     this.#connection = connection
     this.#stream = stream
     this.#fields = fields
+    this.#meter = connection.meters?.get(this.path)
+    this.#startedMs = this.#meter?.started() ?? 0
     this.#reader = new MessageReader((message) => this.#handler!.message(message))
   }
 
@@ -165,6 +173,7 @@ class OwnCall implements Call, StreamUser {
     const stream = this.#stream
     if (this.#hasEnded || stream.isClosed) return true
     if (!stream.hasHeaders) stream.headers(this.#connection.nextHeaders(), false)
+    this.#meter?.sent(message.length)
     return stream.send(prefixed(message))
   }
 
@@ -172,6 +181,7 @@ class OwnCall implements Call, StreamUser {
     if (this.#hasEnded) return
     if (message !== undefined) this.send(message)
     this.#hasEnded = true
+    this.#meter?.ended(ending.code, this.#startedMs)
     const stream = this.#stream
     // Headers that are not sent are none that the client could remember.
     if (stream.isClosed) return
@@ -184,6 +194,7 @@ class OwnCall implements Call, StreamUser {
 
   data(bytes: Uint8Array): void {
     if (this.#hasEnded) return
+    this.#meter?.received(bytes.length)
     const { messageBytesMax } = this.#connection
     try {
       const unreadable = this.#reader.push(bytes, messageBytesMax)
@@ -212,6 +223,7 @@ class OwnCall implements Call, StreamUser {
   }
 
   closed(): void {
+    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#connection.forget(this)
     try {

@@ -5,7 +5,7 @@ import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import type { Call, CallHandler, ConnectionLimits } from './connection.ts'
+import type { Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
 import { type AnswerPlainly, NodeConnection } from './node-http2.ts'
@@ -13,8 +13,9 @@ import { METHODS, unknownMethod } from './methods.ts'
 import { Services, type ServicesOptions } from './services.ts'
 import { status, type Status } from './status.ts'
 
+export { registerCallMetrics } from './call-metrics.ts'
 export { failureStatus } from './error-map.ts'
-export { ETCD_VERSION } from './maintenance.ts'
+export { databaseBytes, ETCD_VERSION } from './maintenance.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/
@@ -36,6 +37,7 @@ const LIMITS = {
 
 interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   readonly log: Pick<Logger, 'error' | 'debug'>
+  readonly meters?: ReadonlyMap<string, CallMeter>
   readonly requestBytesMax: () => number
   readonly electionMs: number
   /** Whether clients without TLS are spoken to by ../http2/, and not by Node.js. */
@@ -92,6 +94,7 @@ export class GrpcServer {
     const common = {
       limits: this.#limits,
       log: this.#options.log,
+      meters: this.#options.meters,
       accept: (call: Call) => this.accept(call),
       onClose: (closed: NodeConnection | OwnConnection) => {
         this.#connections.delete(closed)

@@ -347,4 +347,6 @@ export interface NodeObserver {
   applied(entries: number): void
   /** This member sees another leader than before. */
   leaderChanged(): void
+  /** A write has ended before its entry was applied. */
+  proposalFailed(): void
 }

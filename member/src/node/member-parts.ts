@@ -22,10 +22,14 @@ export interface Queues {
   readonly reads: Reads
 }
 
-export function createQueues({ clock, settings, origin }: MemberOptions): Queues {
+export function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queues {
   const { readsMax, readRetryMs: retryMs } = settings
   return {
-    proposals: new Proposals({ clock, limits: settings }),
+    proposals: new Proposals({
+      clock,
+      limits: settings,
+      onFailed: () => metrics?.proposalFailed(),
+    }),
     reads: new Reads({ clock, readsMax, retryMs, origin }),
   }
 }

@@ -38,6 +38,7 @@ const NO_DATA = new Uint8Array(0)
 export class Proposals<Result> {
   readonly #clock: Clock
   readonly #limits: ProposalLimits
+  readonly #onFailed: (() => void) | undefined
   readonly #pending = new Map<number, PendingProposal<Result>>()
   /** Invariant: together with `#refused`, names every unsettled proposal that is `queued`. */
   #unsent: PendingProposal<Result>[] = []
@@ -47,7 +48,8 @@ export class Proposals<Result> {
   #sequence = 0
   #closed: RaftbaseError | undefined
 
-  constructor(options: { clock: Clock; limits: ProposalLimits }) {
+  constructor(options: { clock: Clock; limits: ProposalLimits; onFailed?: () => void }) {
+    this.#onFailed = options.onFailed
     this.#clock = options.clock
     this.#limits = options.limits
   }
@@ -184,7 +186,7 @@ export class Proposals<Result> {
       const proposal = this.#pending.get(sequence)
       if (proposal === undefined || proposal.sentTerm !== term || proposal.queued) continue
       if (error === undefined) back.push(proposal)
-      else this.#settle(proposal).failed(error)
+      else this.#giveUp(proposal).failed(error)
     }
     for (const proposal of back) proposal.queued = true
     this.#refused.push(...back)
@@ -220,7 +222,7 @@ export class Proposals<Result> {
       if (proposal.sentTerm === undefined || proposal.sentTerm >= term) continue
       if (proposal.isOnce) {
         const error = new RaftbaseError('NO_LEADER', 'leadership moved before it was committed')
-        this.#settle(proposal).failed(error)
+        this.#giveUp(proposal).failed(error)
         continue
       }
       proposal.sentTerm = undefined
@@ -233,7 +235,7 @@ export class Proposals<Result> {
   snapshotInstalled(term: Term): void {
     for (const proposal of this.#pending.values()) {
       if (proposal.sentTerm !== undefined && proposal.sentTerm <= term) {
-        this.#settle(proposal).failed(unknownOutcome('a snapshot replaced the state'))
+        this.#giveUp(proposal).failed(unknownOutcome('a snapshot replaced the state'))
       }
     }
   }
@@ -242,7 +244,7 @@ export class Proposals<Result> {
   sweep(nowMs: number): void {
     for (const proposal of this.#pending.values()) {
       if (proposal.deadlineMs > nowMs) continue
-      this.#settle(proposal)
+      this.#giveUp(proposal)
       proposal.failed(
         proposal.sentTerm === undefined
           ? new RaftbaseError('TIMEOUT', 'no leader took the request before its deadline')
@@ -255,7 +257,7 @@ export class Proposals<Result> {
   close(error: RaftbaseError): void {
     this.#closed = error
     for (const proposal of this.#pending.values()) {
-      this.#settle(proposal)
+      this.#giveUp(proposal)
       proposal.failed(
         proposal.sentTerm === undefined ? error : unknownOutcome('the member stopped'),
       )
@@ -267,7 +269,13 @@ export class Proposals<Result> {
   /** The client has gone: drop the request if it was not sent, else let it run its course unwatched. */
   abandon(proposal: PendingProposal<Result>): void {
     if (proposal.settled || proposal.sentTerm !== undefined) return
-    this.#settle(proposal).failed(new RaftbaseError('TIMEOUT', 'the client went away'))
+    this.#giveUp(proposal).failed(new RaftbaseError('TIMEOUT', 'the client went away'))
+  }
+
+  /** Takes out one that has not been applied. */
+  #giveUp(proposal: PendingProposal<Result>): PendingProposal<Result> {
+    this.#onFailed?.()
+    return this.#settle(proposal)
   }
 
   #settle(proposal: PendingProposal<Result>): PendingProposal<Result> {

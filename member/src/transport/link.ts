@@ -3,8 +3,10 @@
 // not members or messages.
 
 import { Buffer } from 'node:buffer'
+import type { Clock } from '../../../lib/clock.ts'
 import { FRAME_TYPE, type Frame, FrameParser, frameBytes, frameOf, packFrames } from './frame.ts'
 import type { TransportLimits, TransportMetrics } from './options.ts'
+import { RoundTrip } from './round-trip.ts'
 import type { Socket } from './socket.ts'
 
 /** Why a link closed without our asking. */
@@ -23,6 +25,7 @@ interface LinkOptions {
   readonly direction: 'dialled' | 'accepted'
   readonly limits: TransportLimits
   readonly metrics: TransportMetrics
+  readonly clock: Clock
   /** A message arrived; returns what is wrong with it, or undefined. Only on accepted links. */
   readonly onMessage: (type: number, payload: Uint8Array) => string | undefined
   /** Anything arrived. */
@@ -37,6 +40,7 @@ export class Link {
   readonly #options: LinkOptions
   readonly #socket: Socket
   readonly #parser: FrameParser
+  readonly #roundTrip: RoundTrip
   #state: 'open' | 'ending' | 'closed' = 'open'
   #queue: Frame[] = []
   /** What is left of a frame that is larger than one write; leaves before the queue. */
@@ -59,6 +63,7 @@ export class Link {
   constructor(options: LinkOptions) {
     this.#options = options
     this.#socket = options.socket
+    this.#roundTrip = new RoundTrip(options.clock)
     this.#parser = new FrameParser({
       maxFrameBytes: options.limits.maxFrameBytes,
       onFrame: (type, payload) => this.#receive(type, payload),
@@ -117,6 +122,7 @@ export class Link {
     if (this.#options.direction !== 'dialled') return
     const number = Buffer.allocUnsafe(4)
     number.writeUInt32BE(this.#pings++ >>> 0)
+    this.#roundTrip.pinged(number.readUInt32BE())
     // A full queue needs no ping: its progress shows whether the peer reads.
     this.maybeSend(frameOf(FRAME_TYPE.ping, number))
   }
@@ -196,10 +202,8 @@ export class Link {
     // A large frame may take longer than silence may last.
     this.#silentPeriods = 0
     const fault = this.#parser.push(chunk)
-    if (this.#heardFrames > 0) {
-      this.#options.metrics.received(this.#heardFrames, chunk.length)
-      this.#options.onHeard()
-    }
+    this.#options.metrics.received(this.#heardFrames, chunk.length)
+    if (this.#heardFrames > 0) this.#options.onHeard()
     if (fault !== undefined) this.#close({ kind: 'malformed', fault })
   }
 
@@ -214,7 +218,10 @@ export class Link {
   #accept(type: number, payload: Uint8Array): string | undefined {
     if (this.#options.direction === 'dialled') {
       if (type !== FRAME_TYPE.pong) return 'frameType'
-      return payload.length === 4 ? undefined : 'pongLength'
+      if (payload.length !== 4) return 'pongLength'
+      const ms = this.#roundTrip.ponged(Buffer.from(payload).readUInt32BE())
+      if (ms !== undefined) this.#options.metrics.roundTrip?.(ms)
+      return undefined
     }
     switch (type) {
       case FRAME_TYPE.raft:

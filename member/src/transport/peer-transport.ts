@@ -184,7 +184,7 @@ export class PeerTransport implements Transport {
     for (const message of messages) {
       const peer = this.#peers.get(message.to)
       if (peer === undefined || !peer.isOpen) {
-        this.#metrics.dropped('notConnected')
+        this.#metricsOf(peer).dropped('notConnected')
         continue
       }
       if (message.type !== 'MsgApp') {
@@ -201,7 +201,7 @@ export class PeerTransport implements Transport {
   sendToNode(to: MemberId, message: NodeMessage): boolean {
     const peer = this.#peers.get(to)
     if (peer === undefined || !peer.isOpen) {
-      this.#metrics.dropped('notConnected')
+      this.#metricsOf(peer).dropped('notConnected')
       return false
     }
     return this.#sendFrame(peer, frameOf(FRAME_TYPE.node, encodeNodeMessage(message)))
@@ -268,7 +268,7 @@ export class PeerTransport implements Transport {
       prng,
       log,
       limits,
-      metrics: this.#metrics,
+      metrics: this.#metrics.ofPeer?.(id) ?? this.#metrics,
       onMessage: (type, payload) => this.#deliver(id, type, payload),
       onUp: () => this.#handler?.onPeerUp(id),
       onReconnected: () => this.#handler?.onPeerReconnected(id),
@@ -278,6 +278,10 @@ export class PeerTransport implements Transport {
         if (this.#handler !== undefined) this.#options.onRemoved?.()
       },
     })
+  }
+
+  #metricsOf(peer: Peer | undefined): TransportMetrics {
+    return peer?.metrics ?? this.#metrics
   }
 
   #connect(url: URL): Socket {
@@ -291,7 +295,7 @@ export class PeerTransport implements Transport {
     const { limits, log } = this.#options
     const bytes = frame.payload.length + 1
     if (bytes > limits.maxFrameBytes) {
-      this.#metrics.dropped('tooLarge')
+      peer.metrics.dropped('tooLarge')
       if (!this.#tooLargeLogged) {
         const fields = { peer: peer.address.id, bytes, maxFrameBytes: limits.maxFrameBytes }
         log.error(fields, 'a message is larger than a frame may be and was dropped')
@@ -301,7 +305,7 @@ export class PeerTransport implements Transport {
     }
     const outcome = peer.send(frame)
     if (outcome === 'queued') return true
-    this.#metrics.dropped(outcome)
+    peer.metrics.dropped(outcome)
     return false
   }
 

@@ -75,6 +75,10 @@ export class Peer {
     this.#options = options
   }
 
+  get metrics(): TransportMetrics {
+    return this.#options.metrics
+  }
+
   get address(): PeerAddress {
     return this.#address
   }
@@ -264,6 +268,7 @@ export class Peer {
       direction,
       limits,
       metrics,
+      clock,
       onMessage,
       onHeard: () => {
         this.#lastHeardMs = clock.monotonicMs()

@@ -119,4 +119,7 @@ export interface TransportMetrics {
   refused(code: string): void
   peerUp(): void
   peerDown(): void
+  roundTrip?(ms: number): void
+  /** Takes the place of this one for all that concerns one peer. */
+  ofPeer?(id: string): TransportMetrics
 }

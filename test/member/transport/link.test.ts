@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer'
 import { EventEmitter } from 'node:events'
 import { describe, expect, test } from 'vitest'
+import { systemClock } from '../../../lib/clock.ts'
 import { FRAME_TYPE, FrameParser, frameOf } from '../../../member/src/transport/frame.ts'
 import { Link, type LinkClosure } from '../../../member/src/transport/link.ts'
 import {
@@ -69,6 +70,7 @@ function open(direction: 'dialled' | 'accepted', limits: Partial<TransportLimits
   const closures: LinkClosure[] = []
   const messages: number[] = []
   const link = new Link({
+    clock: systemClock,
     socket: socket as unknown as Socket,
     direction,
     limits: { ...DEFAULT_TRANSPORT_LIMITS, ...limits },

@@ -1,0 +1,112 @@
+// What dashboards and alerts made for etcd read from /metrics: names, labels and buckets, and that the figures move.
+
+import { expect, test } from 'vitest'
+import { eventually } from '../support/process-cluster.ts'
+import { memberStatus } from './support/administration-client.ts'
+import { onEachCluster, type ServerProcess } from './support/clusters.ts'
+import { refusalOf } from './support/etcd-client.ts'
+import { ask } from './support/http-client.ts'
+
+/** A busy machine is no reason for another leader. */
+const CALM = '--election-timeout=2000'
+const PUT = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
+const WATCH = 'grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"'
+
+/** Each value by its name and labels, these sorted. */
+async function scrape({ clientPort }: ServerProcess): Promise<Record<string, number>> {
+  const { body } = await ask(`http://127.0.0.1:${clientPort}/metrics`)
+  const samples = [...body.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)]
+  return Object.fromEntries(
+    samples.map(([, name, labels, value]) => [
+      labels === undefined ? name! : `${name}{${labels.split(',').toSorted().join(',')}}`,
+      Number(value),
+    ]),
+  )
+}
+
+/** Resolves with the value once it is at least so much. */
+function reaches(member: ServerProcess, series: string, least: number): Promise<number> {
+  const read = async (): Promise<number | undefined> => {
+    const value = (await scrape(member))[series] ?? 0
+    return value >= least ? value : undefined
+  }
+  return eventually(`${series} reaches ${least}`, read, { timeoutMs: 20_000, everyMs: 100 })
+}
+
+onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (running) => {
+  const idOf = async (member: ServerProcess): Promise<string> =>
+    (await memberStatus(running.client(member))).header!.memberId.toString(16)
+
+  test('calls are counted by method and code, from zero on', async () => {
+    const { leader } = await running.settled()
+    const client = running.client(leader)
+    await client.put({ key: 'a', value: new Uint8Array(200_000) })
+    await refusalOf(client.put({}))
+    await client.range({ key: 'a' })
+    expect(await scrape(leader)).toMatchObject({
+      [`grpc_server_started_total{${PUT}}`]: 2,
+      [`grpc_server_handled_total{grpc_code="OK",${PUT}}`]: 1,
+      [`grpc_server_handled_total{grpc_code="InvalidArgument",${PUT}}`]: 1,
+      [`grpc_server_handled_total{grpc_code="DataLoss",${PUT}}`]: 0,
+      [`grpc_server_handling_seconds_bucket{${PUT},le="10"}`]: 2,
+    })
+    await reaches(leader, 'etcd_network_client_grpc_received_bytes_total', 200_000)
+    await reaches(leader, 'etcd_network_client_grpc_sent_bytes_total', 200_000)
+  })
+
+  test.skipIf(running.isEtcd)('a watch whose client goes has ended as canceled', async () => {
+    const { leader } = await running.settled()
+    const { call } = running.client(leader).watch()
+    await reaches(leader, `grpc_server_started_total{${WATCH}}`, 1)
+    call.cancel()
+    const canceled = `grpc_server_handled_total{grpc_code="Canceled",${WATCH}}`
+    expect(await reaches(leader, canceled, 1)).toBe(1)
+  })
+
+  test('each member tells its role, its log, its disk and its size', async () => {
+    const { leader } = await running.settled()
+    for (const member of running.cluster.members) {
+      await reaches(member, 'etcd_mvcc_db_total_size_in_use_in_bytes', 200_000)
+      await reaches(member, 'etcd_mvcc_db_total_size_in_bytes', 200_000)
+      await reaches(member, 'etcd_disk_wal_fsync_duration_seconds_bucket{le="8.192"}', 1)
+      await reaches(member, 'etcd_server_leader_changes_seen_total', 1)
+      const { raftIndex } = await memberStatus(running.client(member))
+      await reaches(member, 'etcd_server_proposals_committed_total', raftIndex)
+      await reaches(member, 'etcd_server_proposals_applied_total', raftIndex)
+      expect(await scrape(member)).toMatchObject({
+        etcd_server_has_leader: 1,
+        etcd_server_is_leader: Number(member === leader),
+        etcd_server_is_learner: 0,
+        etcd_server_quota_backend_bytes: 2 ** 31,
+        etcd_debugging_mvcc_keys_total: 1,
+        etcd_debugging_mvcc_current_revision: 2,
+        [`etcd_server_id{server_id="${await idOf(member)}"}`]: 1,
+        'etcd_disk_backend_commit_duration_seconds_bucket{le="0.001"}': expect.any(Number),
+      })
+    }
+  })
+
+  test('bytes and round trips are counted for each peer', async () => {
+    const { leader, followers } = await running.settled()
+    await running.client(leader).put({ key: 'a', value: new Uint8Array(1_000_000) })
+    const [from, to] = [await idOf(leader), await idOf(followers[0]!)]
+    await reaches(leader, `etcd_network_peer_sent_bytes_total{To="${to}"}`, 1_000_000)
+    const received = `etcd_network_peer_received_bytes_total{From="${from}"}`
+    expect(await reaches(followers[0]!, received, 1_000_000)).toBeLessThan(5_000_000)
+    const trips = `etcd_network_peer_round_trip_time_seconds_bucket{To="${to}",le="3.2768"}`
+    await reaches(leader, trips, 1)
+  })
+
+  test('a member without its peers counts failed messages and writes, and has no leader', async () => {
+    const { leader, followers } = await running.settled()
+    const unsent = `etcd_network_peer_sent_failures_total{To="${await idOf(followers[0]!)}"}`
+    const failed = 'etcd_server_proposals_failed_total'
+    const before = await scrape(leader)
+    await Promise.all(followers.map((member) => running.cluster.kill(member)))
+    await refusalOf(running.client(leader).put({ key: 'a' }, { 'grpc-timeout': '1S' }))
+    expect(await reaches(leader, failed, before[failed]! + 1)).toBe(before[failed]! + 1)
+    await reaches(leader, unsent, (before[unsent] ?? 0) + 1)
+    const isAlone = async () => (await scrape(leader))['etcd_server_has_leader'] === 0 || undefined
+    await eventually('no leader', isAlone, { timeoutMs: 20_000, everyMs: 100 })
+  })
+})
