@@ -35,7 +35,21 @@ export function readKubeconfig(path: string, load: (text: string) => unknown): K
   if (typeof content !== 'object' || content === null || Array.isArray(content)) {
     throw new UnreadableFile('is no kubeconfig: that begins with "apiVersion: v1"')
   }
+  checkLists(content)
   return { text, content }
+}
+
+/** A dash too few or too many is still YAML. */
+function checkLists(content: KubeconfigContent): void {
+  for (const field of ['clusters', 'contexts', 'users'] as const) {
+    const entries: unknown = content[field] ?? []
+    if (!Array.isArray(entries)) {
+      throw new UnreadableFile(`has no list under ${field}: begin each entry with "- "`)
+    }
+    if (entries.includes(null)) {
+      throw new UnreadableFile(`has an empty entry under ${field}: remove its "-"`)
+    }
+  }
 }
 
 function readText(path: string): string {

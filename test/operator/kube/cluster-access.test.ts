@@ -354,6 +354,16 @@ describe('a kubeconfig', () => {
     ])
   })
 
+  test.each<[object, string]>([
+    [{ contexts: { name: 'x' } }, 'has no list under contexts: begin each entry with "- "'],
+    [{ users: 'x' }, 'has no list under users: begin each entry with "- "'],
+    [{ clusters: [null] }, 'has an empty entry under clusters: remove its "-"'],
+  ])('with %j is told how a list is written', async (fields, reason) => {
+    writeKubeconfig(kubeconfigWith(fields))
+    const failure = await failureOf(openKubeconfigAccess(kubeconfigPath()))
+    expect(failure.details).toEqual({ path: kubeconfigPath(), reason })
+  })
+
   test('may name a server without TLS, as kubectl proxy is one, and be saved by an editor of Windows', async () => {
     const clusters = [{ name: 'x', cluster: { server: 'http://127.0.0.1:8001' } }]
     const config = JSON.stringify(kubeconfigWith({ clusters }))
