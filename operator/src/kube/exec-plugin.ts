@@ -1,7 +1,6 @@
 // What kubectl does for the programs that a kubeconfig names to log in, and the Kubernetes client does not: it finds them beside
-// the kubeconfig, and tells them what they are asked for.
+// the kubeconfig, tells them what they are asked for, and says why one gave nothing.
 
-import { readFileSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
 
 export interface ExecOptions {
@@ -14,10 +13,10 @@ export interface ExecOptions {
 interface Asked {
   /** Of the kubeconfig. */
   readonly folder: string
+  /** The authorities of the cluster, as PEM. */
+  readonly ca: string | undefined
   readonly cluster: {
     readonly server: string
-    readonly caData?: string
-    readonly caFile?: string
     readonly skipTLSVerify?: boolean
     readonly tlsServerName?: string
   }
@@ -30,7 +29,7 @@ const API_VERSION = 'client.authentication.k8s.io/v1'
 export function withExecInfo<Options extends ExecOptions>(exec: Options, asked: Asked): Options {
   const { apiVersion = API_VERSION, command, env, provideClusterInfo } = exec
   const isBeside = typeof command === 'string' && command.includes('/') && !isAbsolute(command)
-  const cluster = provideClusterInfo === true ? { cluster: clusterInfo(asked.cluster) } : {}
+  const cluster = provideClusterInfo === true ? { cluster: clusterInfo(asked) } : {}
   // Nobody is there to answer a question.
   const spec = { interactive: false, ...cluster }
   const info = JSON.stringify({ kind: 'ExecCredential', apiVersion, spec })
@@ -41,8 +40,24 @@ export function withExecInfo<Options extends ExecOptions>(exec: Options, asked: 
   }
 }
 
-function clusterInfo({ server, caData, caFile, skipTLSVerify, tlsServerName }: Asked['cluster']) {
-  const data = caData ?? (caFile ? readFileSync(caFile).toString('base64') : undefined)
+/** Undefined where the error says it already, as the program's own words do. Never what it printed: that may be a token. */
+export function whyNoLogin(command: string, error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined
+  const program = `${command}, the program to log in,`
+  const { code } = error as NodeJS.ErrnoException
+  if (code === 'ENOENT') return `${program} is not found: install it, or correct exec.command`
+  if (code === 'EACCES') return `${program} may not be run by this user: chmod +x it`
+  // The client parses the output, and reads its status without asking whether there is one.
+  if (code === undefined && (error instanceof SyntaxError || error instanceof TypeError)) {
+    return `${program} has to print an ExecCredential as JSON and nothing else: check exec.args`
+  }
+  return error.message.trim() === ''
+    ? `${program} failed without a word: run it by hand`
+    : undefined
+}
+
+function clusterInfo({ ca, cluster: { server, skipTLSVerify, tlsServerName } }: Asked) {
+  const data = ca === undefined ? undefined : Buffer.from(ca).toString('base64')
   return {
     server,
     ...(data === undefined ? {} : { 'certificate-authority-data': data }),

@@ -9,7 +9,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { readRegularText, UnreadableFile } from '../../../lib/text-file.ts'
 import type { ClusterAccess, Credentials } from './cluster-access.ts'
 import { KubeError } from './errors.ts'
-import { type ExecOptions, withExecInfo } from './exec-plugin.ts'
+import { type ExecOptions, whyNoLogin, withExecInfo } from './exec-plugin.ts'
 import { type KubeconfigContent, readKubeconfig, whyNoContext } from './kubeconfig-text.ts'
 import { type KubeconfigTls, type ReadTls, readKubeconfigTls } from './kubeconfig-tls.ts'
 
@@ -24,6 +24,8 @@ interface Opened {
   readonly server: URL
   readonly namespace: string | undefined
   readonly tokenFile: string | undefined
+  /** The program that logs in. */
+  readonly command: string | undefined
   readonly files: KubeconfigTls
   /** It only names files and values: what is wrong with them shows at once. */
   readonly isPlain: boolean
@@ -92,10 +94,11 @@ async function open(path: string): Promise<Opened> {
     const isPlain = one.server.startsWith('http:')
     return { ...without(one, CA_FIELDS), skipTLSVerify: isPlain || one.skipTLSVerify }
   })
+  const { ca } = await readTls(pick(cluster, CA_FIELDS), path)
   kubeConfig.users = kubeConfig.users.map((one) => {
     const known = without(one, PAIR_FIELDS)
     const exec = known.exec as ExecOptions | null | undefined
-    return exec ? { ...known, exec: withExecInfo(exec, { folder, cluster }) } : known
+    return exec ? { ...known, exec: withExecInfo(exec, { folder, ca, cluster }) } : known
   })
   const context = kubeConfig.getContextObject(kubeConfig.getCurrentContext())
   const tokenFile = tokenFileOf(content, user)
@@ -104,6 +107,7 @@ async function open(path: string): Promise<Opened> {
     server,
     namespace: context?.namespace,
     tokenFile: tokenFile === undefined ? undefined : resolve(folder, tokenFile),
+    command: (user?.exec as ExecOptions | null | undefined)?.command,
     files,
     isPlain: !user?.exec && !user?.authProvider,
   }
@@ -137,21 +141,33 @@ function tokenFileOf({ users }: KubeconfigContent, user: User | null): string | 
 }
 
 async function credentialsOf(opened: Opened, path: string): Promise<Credentials> {
-  const { kubeConfig, tokenFile, files } = opened
+  const { kubeConfig, tokenFile, command, files } = opened
   const options: HttpsOptions = { headers: {} }
-  let tls: ReadTls
+  const tls = await readTls(files, path)
   try {
-    tls = await readKubeconfigTls(files)
     await within(LOGIN_MS_MAX, kubeConfig.applyToHTTPSOptions(options))
   } catch (error) {
-    throw new KubeError('unauthorized', 'credentials of the kubeconfig cannot be had', {
-      details: { path, reason: reasonOf(error) },
-    })
+    const reason = command === undefined ? undefined : whyNoLogin(command, error)
+    throw noCredentials(path, reason ?? reasonOf(error))
   }
   const found = toCredentials(options, tls)
   if (tokenFile === undefined) return found
   const authorization = `Bearer ${await readToken(tokenFile)}`
   return { ...found, headers: { ...found.headers, authorization } }
+}
+
+async function readTls(files: KubeconfigTls, path: string): Promise<ReadTls> {
+  try {
+    return await readKubeconfigTls(files)
+  } catch (error) {
+    throw noCredentials(path, reasonOf(error))
+  }
+}
+
+function noCredentials(path: string, reason: string): KubeError {
+  return new KubeError('unauthorized', 'credentials of the kubeconfig cannot be had', {
+    details: { path, reason },
+  })
 }
 
 /** It is exchanged under the running process. */

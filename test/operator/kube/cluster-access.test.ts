@@ -364,6 +364,34 @@ describe('a kubeconfig', () => {
     expect(failure.details).toEqual({ path: kubeconfigPath(), reason })
   })
 
+  test.each([
+    [['./absent'], /absent, the program to log in, is not found: install it/],
+    [['./kubeconfig'], /kubeconfig, the program to log in, may not be run .*chmod/],
+    [['false'], /^false, the program to log in, failed without a word/],
+    [['echo', 'secret'], /^echo, the program to log in, has to print an ExecCredential/],
+    [['echo', '{"token":"secret"}'], /has to print an ExecCredential/],
+  ])('the program %j is named with what is wrong', async ([command, ...args], reason) => {
+    writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { exec: { command, args } } }] }))
+    const access = await openKubeconfigAccess(kubeconfigPath())
+    const failure = await failureOf(access.credentials())
+    expect(failure.details['reason']).toMatch(reason)
+    expect(JSON.stringify(describeError(failure))).not.toContain('secret')
+  })
+
+  test('tells a program the authority however it was saved, and names one that is missing', async () => {
+    const script = 'printf %s "$KUBERNETES_EXEC_INFO" >&2; exit 1'
+    const exec = { command: 'sh', args: ['-c', script], provideClusterInfo: true }
+    const cluster = { server: 'https://127.0.0.1:1', 'certificate-authority': 'ca.crt' }
+    const users = [{ name: 'x', user: { exec } }]
+    writeKubeconfig(kubeconfigWith({ clusters: [{ name: 'x', cluster }], users }))
+    const missing = await failureOf(openKubeconfigAccess(kubeconfigPath()))
+    expect(missing.details['reason']).toMatch(/^certificate-authority .*ca\.crt does not exist$/)
+    const { cert } = certificate('ca')
+    writeFileSync(join(folder, 'ca.crt'), `\uFEFF${cert}`, 'utf16le')
+    const told = await failureOf((await openKubeconfigAccess(kubeconfigPath())).credentials())
+    expect(told.details['reason']).toContain(Buffer.from(cert).toString('base64'))
+  })
+
   test('may name a server without TLS, as kubectl proxy is one, and be saved by an editor of Windows', async () => {
     const clusters = [{ name: 'x', cluster: { server: 'http://127.0.0.1:8001' } }]
     const config = JSON.stringify(kubeconfigWith({ clusters }))
