@@ -7,6 +7,7 @@ import { dirname, resolve } from 'node:path'
 import type { User } from '@kubernetes/client-node'
 import { systemTimers } from '../../../lib/clock.ts'
 import { readRegularText, UnreadableFile } from '../../../lib/text-file.ts'
+import { unwrap } from '../../../lib/typed-text.ts'
 import type { ClusterAccess, Credentials } from './cluster-access.ts'
 import { KubeError } from './errors.ts'
 import { type ExecOptions, whyNoLogin, withExecInfo } from './exec-plugin.ts'
@@ -173,8 +174,13 @@ function noCredentials(path: string, reason: string): KubeError {
 /** It is exchanged under the running process. */
 async function readToken(path: string): Promise<string> {
   try {
-    const token = (await readRegularText(path, TOKEN_BYTES_MAX)).trim()
+    const token = unwrap(await readRegularText(path, TOKEN_BYTES_MAX))
     if (token === '') throw new UnreadableFile('is empty')
+    if (/[^!-~]/.test(token)) {
+      throw new UnreadableFile(
+        'has a space, a line break or a sign that no token has: save the token alone, on one line',
+      )
+    }
     return token
   } catch (error) {
     throw new KubeError('unauthorized', 'token file of the kubeconfig cannot be used', {

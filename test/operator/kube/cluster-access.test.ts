@@ -392,6 +392,20 @@ describe('a kubeconfig', () => {
     expect(told.details['reason']).toContain(Buffer.from(cert).toString('base64'))
   })
 
+  test('takes a token out of its quotes, and names a file that has more than a token', async () => {
+    writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { tokenFile: 'token' } }] }))
+    mount({ token: '"a.b" \r\n' })
+    const access = await openKubeconfigAccess(kubeconfigPath())
+    expect((await access.credentials()).headers).toEqual({ authorization: 'Bearer a.b' })
+    for (const token of ['a.\nb\n', 'Bearer a.b', 'a.…']) {
+      mount({ token })
+      expect((await failureOf(access.credentials())).details).toEqual({
+        path: join(folder, 'token'),
+        reason: expect.stringContaining('save the token alone, on one line'),
+      })
+    }
+  })
+
   test('may name a server without TLS, as kubectl proxy is one, and be saved by an editor of Windows', async () => {
     const clusters = [{ name: 'x', cluster: { server: 'http://127.0.0.1:8001' } }]
     const config = JSON.stringify(kubeconfigWith({ clusters }))
