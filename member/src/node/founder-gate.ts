@@ -194,14 +194,15 @@ export class FounderGate implements TransportHandler {
   }
 
   #tell(): void {
-    const { log } = this.#options.member
+    const { log, directory } = this.#options.member
+    const state = directory.isRestored ? 'begins with a restored snapshot' : 'is blank'
     const answers = [...this.#answers.values()]
     const verdict = judgeFounding(this.#others.length + 1, answers)
     const needed = verdict.type === 'waits' ? verdict.needed : 0
     const missing = this.#others.filter(({ id }) => !this.#answers.has(id))
     log.warn(
       { answered: namesOf(answers), missing: namesOf(missing), needed },
-      'the data directory is blank: waiting for the other founders to say whether they know this member',
+      `the data directory ${state}: waiting for the other founders to say whether they know this member`,
     )
   }
 }

@@ -3,7 +3,6 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
 import { FounderGate } from '../../../member/src/node/founder-gate.ts'
 import type { Founder, KnownBy } from '../../../member/src/node/founding.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
@@ -19,7 +18,8 @@ const IDENTITY = identityOf({ token: TOKEN, name: 'a', members: MEMBERS })
 const idOf = (name: string) => memberIdOf(TOKEN, name, 1)
 const ASK_AGAIN_MS = 500
 
-function setUp() {
+function setUp({ isRestored = false } = {}) {
+  const warnings: string[] = []
   const timers = new ManualTimers()
   /** What happened, in order. */
   const events: string[] = []
@@ -30,11 +30,11 @@ function setUp() {
   const ticker = new Ticker({ clock: timers, tickMs: 10, followerTicksMax: 5 })
   const gate = new FounderGate({
     member: {
-      directory: { identity: IDENTITY, isInitialized: false },
+      directory: { identity: IDENTITY, isInitialized: false, isRestored },
       initialMembers: MEMBERS,
       settings: { raft: { electionTicks: 100 } },
       timers,
-      log: createLogger({ level: 'silent' }),
+      log: { warn: (_fields: object, message: string) => void warnings.push(message) },
       transport: {
         send: (messages: readonly PeerMessage[]) =>
           void events.push(`greets ${messages.map(({ to }) => nameOf(to)).join()}`),
@@ -66,7 +66,7 @@ function setUp() {
     onFailure: (error) => failures.push(error),
   })
   const askedNames = (): string => asked.map(({ founder }) => founder.name).join('')
-  return { timers, events, asked, askedNames, record, failures, ticker, gate }
+  return { timers, events, asked, askedNames, record, failures, ticker, gate, warnings }
 }
 
 function nameOf(id: string): string {
@@ -165,4 +165,15 @@ test('a stop waits for what is being written, and opens nothing afterwards', asy
   record.reject(new Error('no space'))
   await setImmediate()
   expect([isOver, failures.length, events]).toEqual([true, 1, ['records']])
+})
+
+test.each([
+  ['is blank', false],
+  ['begins with a restored snapshot', true],
+])('a founder that waits for long says that its directory %s', async (state, isRestored) => {
+  const { gate, timers, warnings } = setUp({ isRestored })
+  gate.start()
+  timers.advance(3000)
+  expect(warnings).toEqual([expect.stringContaining(`the data directory ${state}: waiting`)])
+  await gate.stop()
 })
