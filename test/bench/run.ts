@@ -17,6 +17,7 @@ const ALL = [
   'snapshot',
   'round-trip',
   'save',
+  'kubernetes',
   'operator',
 ]
 

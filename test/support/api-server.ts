@@ -4,7 +4,9 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
 import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,29 +48,38 @@ export class ApiServer {
   /** A bearer token of the same user. */
   readonly token = randomBytes(16).toString('hex')
   readonly #directory: string
-  readonly #startApiServer: () => ChildProcess
+  readonly #startApiServer: (flags: readonly string[]) => ChildProcess
   #etcd: ChildProcess | undefined
   #api: ChildProcess | undefined
 
   private constructor(
     directory: string,
-    ports: { readonly etcd: number; readonly api: number },
+    { store, port }: { readonly store: readonly string[]; readonly port: number },
     flags: readonly string[],
   ) {
     this.#directory = directory
-    const args = [...apiServerArguments(directory, ports.etcd, ports.api), ...flags]
-    this.#startApiServer = () => this.#run('kube-apiserver', args)
-    this.url = `https://127.0.0.1:${ports.api}`
+    const args = [...apiServerArguments(directory, store, port), ...flags]
+    this.#startApiServer = (more) => this.#run('kube-apiserver', [...args, ...more])
+    this.url = `https://127.0.0.1:${port}`
     this.kubeconfig = this.kubeconfigOf('admin', this.token)
   }
 
-  /** Resolves once it answers and its own namespaces exist. `flags`: more of kube-apiserver's. */
-  static async start(flags: readonly string[] = []): Promise<ApiServer> {
+  /**
+   * Resolves once it answers and its own namespaces exist. `flags`: more of kube-apiserver's. `clientUrls`: of a store that
+   * takes the place of its own etcd.
+   */
+  static async start(
+    flags: readonly string[] = [],
+    clientUrls?: readonly string[],
+  ): Promise<ApiServer> {
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-api-server-'))
     const [etcdPort, peerPort, apiPort] = await freePorts(3)
-    const server = new ApiServer(directory, { etcd: etcdPort!, api: apiPort! }, flags)
+    const store = clientUrls ?? [`http://127.0.0.1:${etcdPort}`]
+    const server = new ApiServer(directory, { store, port: apiPort! }, flags)
     try {
-      server.#etcd = server.#run('etcd', etcdArguments(directory, etcdPort!, peerPort!))
+      if (clientUrls === undefined) {
+        server.#etcd = server.#run('etcd', etcdArguments(directory, etcdPort!, peerPort!))
+      }
       server.#writeCredentials()
       await server.startApi()
       return server
@@ -156,9 +167,28 @@ export class ApiServer {
     })
   }
 
+  /** The answer to a watch, line by line, until the server ends it or `signal` aborts. */
+  async *lines(path: string, signal: AbortSignal): AsyncGenerator<string, void> {
+    const headers = { authorization: `Bearer ${this.token}` }
+    const ca = readFileSync(this.certificateAuthority)
+    const outgoing = request(`${this.url}${path}`, { ca, headers, signal }).end()
+    try {
+      const [answer] = (await once(outgoing, 'response')) as [IncomingMessage]
+      outgoing.on('error', (error) => answer.destroy(error))
+      let rest = ''
+      for await (const text of answer.setEncoding('utf8') as AsyncIterable<string>) {
+        const lines = (rest + text).split('\n')
+        rest = lines.pop()!
+        yield* lines
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+  }
+
   /** Starts kube-apiserver again after {@link stopApi}: at the same address, with everything it had stored. */
-  async startApi(): Promise<void> {
-    this.#api = this.#startApiServer()
+  async startApi(flags: readonly string[] = []): Promise<void> {
+    this.#api = this.#startApiServer(flags)
     await this.#answers()
   }
 
@@ -227,9 +257,13 @@ function etcdArguments(directory: string, port: number, peerPort: number): reado
   ]
 }
 
-function apiServerArguments(directory: string, etcdPort: number, port: number): readonly string[] {
+function apiServerArguments(
+  directory: string,
+  store: readonly string[],
+  port: number,
+): readonly string[] {
   return [
-    `--etcd-servers=http://127.0.0.1:${etcdPort}`,
+    `--etcd-servers=${store.join(',')}`,
     '--bind-address=127.0.0.1',
     `--secure-port=${port}`,
     `--cert-dir=${directory}`,

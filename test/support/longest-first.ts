@@ -11,6 +11,7 @@ const SECONDS: Readonly<Record<string, number>> = {
   'test/faults/exits.test.ts': 80,
   'test/operator/operator.process.test.ts': 73,
   'test/operator/crash/certificates.test.ts': 47,
+  'test/faults/kubernetes.test.ts': 46,
   'test/faults/membership.test.ts': 46,
   'test/operator/crash/operations.test.ts': 43,
   'test/sim/teeth.test.ts': 43,
