@@ -155,6 +155,8 @@ onEachServer(
       await expect
         .poll(write, { timeout: 10_000, interval: 20 })
         .toBe('8 etcdserver: mvcc: database space exceeded')
+      // Each member knows once it has applied as much.
+      for (const client of served.clients) await client.range({ key: 'a' })
       for (const url of served.urls) {
         const health = await ask(`${url}/health`)
         expect([health.status, health.headers['content-type'], health.body]).toEqual([
