@@ -1,0 +1,34 @@
+// Answers as JSON announce their length in bytes: a client reads no more than that.
+
+import { PassThrough } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { expect, test } from 'vitest'
+import { answerError, type Exchange, serveJson } from '../../../member/src/client-url/json-call.ts'
+import { routeOf } from '../../../member/src/client-url/json-routes.ts'
+import { status } from '../../../member/src/grpc/status.ts'
+
+const TEXT = 'é'
+
+function serve(exchange: Exchange): void {
+  serveJson(exchange, routeOf({ method: 'POST', path: '/v3/kv/range' })!, {
+    accept: () => ({ needsMessage: true, message() {}, halfClosed() {}, ready() {}, closed() {} }),
+    messageBytesMax: 1000,
+    log: { error: () => undefined },
+  })
+}
+
+test.each<[string, (exchange: Exchange) => void]>([
+  ['that is no JSON', serve],
+  ['that nothing serves', (exchange) => answerError(exchange, status('notFound', TEXT))],
+])('the answer to a request %s is whole with letters beyond ASCII', async (_what, answerTo) => {
+  const [body, answer] = [new PassThrough(), new PassThrough()]
+  const lengths: number[] = []
+  const begin: Exchange['begin'] = (_status, headers) => {
+    lengths.push(Number(headers['content-length']))
+  }
+  answerTo({ headers: {}, body, answer, begin })
+  body.end(`{"${TEXT}" 1}`)
+  const sent = await buffer(answer)
+  expect(sent.toString()).toContain(TEXT)
+  expect(lengths).toEqual([sent.length])
+})

@@ -1,0 +1,30 @@
+// A flush of a snapshot that fails for want of space is a failed disk: NO_SPACE would have the member go on and try again.
+
+import { describe, expect, test } from 'vitest'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+import { IDENTITY, snapshotAt } from '../../support/log-harness.ts'
+import { MemoryFileSystem, type OperationKind } from '../../support/memory-file-system.ts'
+
+const { clusterId } = IDENTITY
+const HEADER = { clusterId, meta: snapshotAt(5, 3) }
+const CHUNKS = [new Uint8Array(300)]
+
+async function storeWithoutSpaceFor(failing: OperationKind): Promise<SnapshotStore> {
+  const fs = new MemoryFileSystem()
+  const store = await SnapshotStore.open({ fs, directory: '/data/snap', clusterId })
+  fs.fault = ({ kind }) => (kind === failing ? { type: 'error', code: 'NO_SPACE' } : undefined)
+  return store
+}
+
+describe.each(['flush', 'flushDirectory'] as const)('no space at a %s (F26)', (kind) => {
+  test('of a snapshot that is saved is a failed disk', async () => {
+    const store = await storeWithoutSpaceFor(kind)
+    await expect(store.save(HEADER, CHUNKS)).rejects.toMatchObject({ code: 'DISK_FAILED' })
+  })
+
+  test('of a snapshot that is received is a failed disk', async () => {
+    const store = await storeWithoutSpaceFor(kind)
+    const received = store.stage(encodeSnapshotStream(HEADER, CHUNKS)).then((one) => one.commit())
+    await expect(received).rejects.toMatchObject({ code: 'DISK_FAILED' })
+  })
+})
