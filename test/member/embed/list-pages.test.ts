@@ -1,0 +1,27 @@
+// Lists of more keys than one answer holds.
+
+import { expect, test, vi } from 'vitest'
+import type { Keys } from '../../../member/src/client/keys.ts'
+import { startEmbedded } from './support/embedded.ts'
+
+vi.setConfig({ testTimeout: 60_000 })
+
+/** Two pages and a part of a third. */
+const NAMES = Array.from({ length: 2100 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
+const BATCH_KEYS = 100
+
+async function filled(): Promise<Keys> {
+  const [{ kv }] = await startEmbedded(1)
+  for (let from = 0; from < NAMES.length; from += BATCH_KEYS) {
+    await Promise.all(NAMES.slice(from, from + BATCH_KEYS).map((name) => kv.put(name, 'x')))
+  }
+  return kv
+}
+
+test('a limit gives that many keys, on whichever page it ends', async () => {
+  const kv = await filled()
+  for (const limit of [0, 1000, 1001, 2050, 2101]) {
+    const listed = await Array.fromAsync(kv.list({ limit }), ({ key }) => key)
+    expect(listed, `limit ${limit}`).toEqual(NAMES.slice(0, limit))
+  }
+})
