@@ -133,7 +133,8 @@ export class Keys {
     const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
     const rangeEnd = prefixEnd(bytes)
     let key = bytes.length === 0 ? FIRST_KEY : bytes
-    let revision = options.revision
+    // To a member 0 means now, which is another moment at each page.
+    let revision = options.revision === 0 ? undefined : options.revision
     for (let left = limit; left > 0; ) {
       const fields = {
         ...readFields({ ...options, revision }),

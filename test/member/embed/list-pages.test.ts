@@ -25,3 +25,12 @@ test('a limit gives that many keys, on whichever page it ends', async () => {
     expect(listed, `limit ${limit}`).toEqual(NAMES.slice(0, limit))
   }
 })
+
+test('revision 0 is now, and the same moment for every page', async () => {
+  const kv = await filled()
+  const listed: string[] = []
+  for await (const { key } of kv.list({ revision: 0 })) {
+    if (listed.push(key) === 1) await kv.delete(NAMES.at(-1)!)
+  }
+  expect(listed).toEqual(NAMES)
+})
