@@ -35,6 +35,11 @@ const LIMITS: readonly (readonly [
   ['wal/snapshot-file.ts', 'READ_BYTES', [100, 5000]],
   ['wal/snapshot-stream.ts', 'DATA_FRAME_BYTES_MAX', [100, 3000]],
   ['node/watching.ts', 'SLICE: HistorySlice', ['{ recordsMax: 1, bytesMax: 1 }']],
+  // New rows go last: a seed then still draws the same for those above, which mutants rely on.
+  ['node/leases.ts', 'REVOKED_MAX', [2, 3]],
+  ['node/leases.ts', 'MESSAGE_QUESTIONS_MAX', [1, 2]],
+  ['node/packed-entries.ts', 'SPARE_BLOCKS_MAX', [0, 1]],
+  ['wal/record.ts', 'KEPT_BYTES_MAX', [100, 5000]],
 ]
 
 /** Each keeps its own value now and then. */

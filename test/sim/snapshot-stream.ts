@@ -7,6 +7,9 @@ import type { Endpoint, SimNetwork, Stream } from './network.ts'
 
 /** Without progress for so long a stream is given up on both sides. */
 const IDLE_MS = 5000
+/** Pieces that each take a whole delay. Small limits make thousands: the rest share a delay for each window, as on a real wire. */
+const SLOW_PIECES = 32
+const WINDOW_BYTES = 64 * 1024
 
 type Answer = 'done' | { readonly error: unknown }
 
@@ -56,9 +59,11 @@ export class SnapshotStream implements Stream {
     signal.addEventListener('abort', onAbort)
     try {
       this.#post(() => this.#receive())
+      let count = 0
       for await (const chunk of chunks) {
         const piece = chunk.slice()
-        await this.#from.process.sleep(this.#network.delayMs())
+        const share = ++count <= SLOW_PIECES ? 1 : Math.min(1, piece.length / WINDOW_BYTES)
+        await this.#from.process.sleep(share * this.#network.delayMs())
         this.#mustBeOpen()
         this.#post(() => {
           this.#arrived.push(piece)
