@@ -119,7 +119,7 @@ interface Event {
   readonly id: string | undefined
 }
 
-/** One with an id and no data says where the watch begins. */
+/** One with an id and no data says where the watch begins; one with neither, that the member is still there. */
 async function* eventsIn(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Event, void, undefined> {
@@ -140,7 +140,7 @@ async function* eventsIn(
         data = '',
         id,
       } = Object.fromEntries(lines) as Record<string, string>
-      if (data !== '' || id !== undefined) yield { type, data, id }
+      yield { type, data, id }
     }
   }
 }

@@ -160,3 +160,19 @@ test.each([
     expect(asked).toEqual([null, '6', '6', '6', '7'])
   },
 )
+
+test('a watch that has heard only heartbeats for long asks again when its answer ends', async () => {
+  let aheadMs = 0
+  const now = performance.now.bind(performance)
+  vi.spyOn(performance, 'now').mockImplementation(() => now() + aheadMs)
+  onTestFinished(() => void vi.restoreAllMocks())
+  const answers = [': heartbeat\n\n', 'event: compacted\ndata: {}\n\n']
+  const server = createServer((_, response) => {
+    aheadMs += 3_600_000
+    response.setHeader('connection', 'close').end(answers.shift())
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void server.close())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  expect((await command('watch', '--endpoints', url)).stderr).toContain('(REVISION_COMPACTED)')
+})
