@@ -15,6 +15,9 @@ const SLICE_MS = 5
 const SLICE_ENTRIES = 4
 /** Granularity of forgetting the tail. */
 const CHECKPOINT_BYTES = 128 * 1024
+/** The tail may grow by a quarter of the state for a peer that catches up, within these bounds. */
+const CATCH_UP_BYTES_MIN = 16 * 1024 * 1024
+const CATCH_UP_BYTES_MAX = 256 * 1024 * 1024
 /** What an entry costs in memory beside its data. */
 export const ENTRY_OVERHEAD_BYTES = 200
 
@@ -110,11 +113,17 @@ export class Applier {
     return applied
   }
 
-  /** The index up to which the log's tail may be forgotten now; undefined when it is small enough. */
-  compactable(): Index | undefined {
-    const max = this.#options.tailBytesMax(this.#stateMachine.store.bytes)
+  /**
+   * The index up to which the log's tail may be forgotten now; undefined when it is small enough. Entries behind `neededAfter`
+   * stay longer.
+   */
+  compactable(neededAfter = Infinity): Index | undefined {
+    const stateBytes = this.#stateMachine.store.bytes
+    const max = this.#options.tailBytesMax(stateBytes)
+    const extra = Math.min(CATCH_UP_BYTES_MAX, Math.max(CATCH_UP_BYTES_MIN, stateBytes / 4))
     let index: Index | undefined
     while (this.#checkpointedBytes > max) {
+      if (this.#checkpoints[0]!.index > neededAfter && this.#checkpointedBytes <= max + extra) break
       const oldest = this.#checkpoints.shift()!
       this.#checkpointedBytes -= oldest.bytes
       index = oldest.index

@@ -25,6 +25,7 @@ import type {
   TransportHandler,
 } from '../transport/transport.ts'
 import type { Applier } from './applier.ts'
+import { CatchUp } from './catch-up.ts'
 import { DiskWatch } from './disk-watch.ts'
 import { type LogWriter, Persister } from './persister.ts'
 import type { Proposals } from './proposals.ts'
@@ -73,6 +74,7 @@ interface DriverOptions {
 
 export class Driver implements TransportHandler {
   readonly #options: DriverOptions
+  readonly #catchUp = new CatchUp()
   readonly #raft: RawNode
   readonly #persister: Persister
   readonly #disk: DiskWatch
@@ -264,7 +266,7 @@ export class Driver implements TransportHandler {
     while (this.#raft.hasReady()) this.#process(this.#raft.ready())
     const applied = this.#options.applier.applySlice()
     if (applied !== undefined) {
-      const compacted = this.#options.applier.compactable()
+      const compacted = this.#options.applier.compactable(this.#catchUp.neededAfter(this.#raft))
       // failpoint: beforeAppliedIndex
       this.#raft.advance(compacted === undefined ? { applied } : { applied, compacted })
       // failpoint: afterAppliedIndex
@@ -309,7 +311,9 @@ export class Driver implements TransportHandler {
   #withoutSnapshots(messages: readonly PeerMessage[]): readonly PeerMessage[] {
     if (!messages.some((message) => message.type === 'MsgSnap')) return messages
     for (const message of messages) {
-      if (message.type === 'MsgSnap') this.#options.snapshotter().send(message)
+      if (message.type !== 'MsgSnap') continue
+      this.#catchUp.offered(message.to, message.snapshot.index)
+      this.#options.snapshotter().send(message)
     }
     return messages.filter((message) => message.type !== 'MsgSnap')
   }
