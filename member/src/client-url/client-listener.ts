@@ -6,6 +6,7 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { STATUS_CODES } from '../../../lib/node-http.ts'
 import type { Duplex } from 'node:stream'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
+import { systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
 import type { GrpcServer } from '../grpc/server.ts'
@@ -34,6 +35,7 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
 
 /** Of HTTP/2. */
 const INTERNAL_ERROR = 2
+const CANCEL = 8
 
 const FAILURE = problem(500, 'INTERNAL', 'the member met a failure of its own; its log says more')
 
@@ -54,6 +56,7 @@ export function createClientServer(options: ClientServerOptions): Server {
   splitProtocols(server, {
     serveHttp2: (socket) => {
       const answerPlainly: Parameters<typeof grpc.serve>[1] = (stream, headers) => {
+        cutIfLate(stream, requestTimeoutMs)
         if (isSecure(socket)) void answerHttp2(stream, headers, options)
         else refuseHttp2(stream, headers)
       }
@@ -62,6 +65,18 @@ export function createClientServer(options: ClientServerOptions): Server {
     firstByteTimeoutMs: requestTimeoutMs,
   })
   return server
+}
+
+/** Node.js bounds the time of a request over HTTP/1.1 only. Its answer may take as long as it likes. */
+function cutIfLate(stream: ServerHttp2Stream, timeoutMs: number): void {
+  if (stream.endAfterHeaders) return
+  const timer = systemTimers.after(timeoutMs, () => {
+    stream.close(CANCEL)
+    // Else it waits for a client that does not read either.
+    stream.destroy()
+  })
+  stream.once('end', () => timer.cancel())
+  stream.once('close', () => timer.cancel())
 }
 
 /** Without TLS only gRPC begins with HTTP/2. */
@@ -94,8 +109,11 @@ async function answerHttp2(
   try {
     const target = parseTarget(headers[':path'] ?? '/')
     const invitation = options.pages.fieldsFor(headers)
-    const begin: Exchange['begin'] = (status, fields) =>
+    const begin: Exchange['begin'] = (status, fields) => {
+      // Node.js tells of the end of a body that was broken off before it tells that the client has gone.
+      if (stream.destroyed || stream.closed) return
       stream.respond({ ':status': status, ...invitation, ...fields })
+    }
     const exchange = { headers, body: stream, answer: stream, begin }
     if (method !== 'OPTIONS' && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
-import type { Accept, CallHandler } from '../../../member/src/grpc/connection.ts'
+import type { Accept, Call, CallHandler } from '../../../member/src/grpc/connection.ts'
 import { type AnswerPlainly, NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
@@ -263,18 +263,23 @@ const faulty: Accept = (call) => {
   return raise('a bug')
 }
 
-test('a bug behind a request over HTTP/2 ends that request alone, also once it was answered', async () => {
+async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
   const serveHttp2 = (socket: Duplex, answerPlainly: AnswerPlainly): void => {
     const limits = { messageBytesMax: 1000, callsMax: 4, headerBytesMax: 8192, idleLooksMax: 2 }
     const log = { error() {}, debug() {} }
-    void new NodeConnection(socket, { accept: faulty, answerPlainly, limits, log, onClose() {} })
+    void new NodeConnection(socket, { accept, answerPlainly, limits, log, onClose() {} })
   }
-  const grpc = { serve: serveHttp2, accept: faulty, messageBytesMax: 1000 }
-  const { server, port, errors } = await serve(faulty, { grpc })
+  const grpc = { serve: serveHttp2, accept, messageBytesMax: 1000 }
+  const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs })
   // As behind a handshake.
   server.prependListener('connection', (socket) => Object.assign(socket, { encrypted: true }))
   const session = connect(`http://127.0.0.1:${port}`)
   onTestFinished(() => session.destroy())
+  return { session, errors }
+}
+
+test('a bug behind a request over HTTP/2 ends that request alone, also once it was answered', async () => {
+  const { session, errors } = await overHttp2(faulty)
   const statusOf = async (path: string): Promise<unknown> => {
     const stream = session.request({ ':method': 'POST', ':path': path })
     stream.on('error', () => undefined)
@@ -287,3 +292,36 @@ test('a bug behind a request over HTTP/2 ends that request alone, also once it w
   await expect.poll(() => errors).toHaveLength(2)
   expect(await statusOf('/v3/kv/range')).toBe(500)
 })
+
+test('over HTTP/2 a request that stops half-way is cut, and a whole one waits on for its answer (X3)', async () => {
+  const calls: Call[] = []
+  const { session } = await overHttp2((call) => {
+    calls.push(call)
+    return { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
+  }, 2000)
+  const headers = { ':method': 'POST', ':path': '/v3/lock/lock' }
+  const whole = session.request(headers).end('{}')
+  const half = session.request(headers).on('error', () => undefined)
+  half.write('{"name":')
+  await new Promise((resolve) => void half.resume().once('close', resolve))
+  calls[0]!.end(OK)
+  expect((await once(whole, 'response'))[0]).toMatchObject({ ':status': 200 })
+}, 30_000)
+
+test.each(['request', 'connection'])(
+  'a client that ends its %s of HTTP/2 in the middle of JSON is no failure',
+  async (what) => {
+    const closed = Promise.withResolvers<void>()
+    const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {} }
+    const { session, errors } = await overHttp2(() => ({ ...handler, closed: closed.resolve }))
+    const half = session.request({ ':method': 'POST', ':path': '/v3/kv/put' })
+    half.on('error', () => undefined)
+    await new Promise((resolve) => void half.write('{"key":', resolve))
+    await new Promise((resolve) => void session.ping(resolve))
+    if (what === 'request') half.destroy()
+    else session.destroy()
+    // What is thrown on the way reaches nobody, and fails the run as it would end a member.
+    await closed.promise
+    expect(errors).toEqual([])
+  },
+)
