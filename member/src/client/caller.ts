@@ -77,7 +77,8 @@ export class Caller {
       signal?.throwIfAborted()
       const error = errorOf(reply)
       const isOver = this.clock.monotonicMs() + pauseMs >= deadlineMs
-      isInDoubt ||= method.isRead !== true && mayHaveHappened(error)
+      isInDoubt ||=
+        method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
       if (isOver || this.isClosed || !isWorthRepeating(error, method.isRepeatable)) {
         // What the last attempt has certainly not done, an earlier one may have.
         throw isInDoubt

@@ -15,6 +15,8 @@ export interface Reply {
   readonly message?: Uint8Array
   /** Whether no member has seen the request. */
   readonly isUnsent?: boolean
+  /** The member had the request and has gone without a word: `status` is not its answer. */
+  readonly isUnanswered?: true
 }
 
 /** Takes what comes back on a call that lasts. None of its functions may throw. */

@@ -35,7 +35,8 @@ export class PortChannel implements Channel {
       const finish = (ending: Status, last: Uint8Array | undefined): void => {
         signal?.removeEventListener('abort', onAbort)
         const whole = last ?? message
-        resolve(whole === undefined ? { status: ending } : { status: ending, message: whole })
+        if (this.isClosed) resolve({ status: ending, isUnanswered: true })
+        else resolve(whole === undefined ? { status: ending } : { status: ending, message: whole })
       }
       const listener: Listener = {
         message: (bytes) => {

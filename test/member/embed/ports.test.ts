@@ -5,6 +5,7 @@ import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
 import { Outbox } from '../../../member/src/embed/outbox.ts'
 import { PortCalls } from '../../../member/src/embed/port-calls.ts'
 import { PortChannel } from '../../../member/src/embed/port-channel.ts'
@@ -207,6 +208,18 @@ test('when the member has gone, every call ends and no other begins', async () =
   await setImmediate()
   expect(ended).toEqual([CODES.ok, CODES.unavailable, CODES.unavailable])
   expect(posted).toHaveLength(3)
+})
+
+test('a write that the member had when it failed may have happened, a later one has not', async () => {
+  const { channel } = setUp(() => undefined)
+  const caller = new Caller(channel, SYSTEM_WORLD)
+  const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isRepeatable: false }
+  const calls = [caller.call(write, {}), caller.call({ ...write, isRead: true }, {})]
+  await setImmediate()
+  channel.close()
+  expect(await Promise.allSettled([...calls, caller.call(write, {})])).toMatchObject(
+    ['OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'SHUTTING_DOWN'].map((code) => ({ reason: { code } })),
+  )
 })
 
 test('an error of the member is the same error to the program, less what cannot be copied', () => {
