@@ -55,6 +55,7 @@ export function createClientServer(options: ClientServerOptions): Server {
   })
   splitProtocols(server, {
     serveHttp2: (socket) => {
+      socket.setKeepAlive(true, KEEP_ALIVE_MS)
       const answerPlainly: Parameters<typeof grpc.serve>[1] = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
         if (isSecure(socket)) void answerHttp2(stream, headers, options)

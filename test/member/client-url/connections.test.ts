@@ -64,6 +64,15 @@ test('a connection of HTTP/2 may be silent for ever, ends with its client, and i
   expect(left.destroyed).toBe(true)
 })
 
+test('the system finds out when a client of HTTP/2 is gone without a word (X3)', async () => {
+  const keptAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')
+  onTestFinished(() => keptAlive.mockRestore())
+  const { handedOver, port } = await serve(NOBODY)
+  new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+  await until(() => handedOver.length === 1)
+  expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
+})
+
 test('as many connections are taken as may be, and a slow probe is no idle one', async () => {
   const { server, port } = await serve(NOBODY, { connectionsMax: 1, healthTimeoutMs: 250_000 })
   const first = new RawClient(port).send('GET /version HTTP/1.1\r\nHost: a\r\n\r\n')
