@@ -25,7 +25,7 @@ const HEADER_BYTES_MAX = 16 * 1024
 const KEEP_ALIVE_MS = 60_000
 
 interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
-  readonly grpc: Pick<GrpcServer, 'serve' | 'accept' | 'messageBytesMax'>
+  readonly grpc: Pick<GrpcServer, 'serve' | 'accept' | 'messageBytesMax' | 'room'>
   /** Where the REST API of this member is. */
   readonly apiUrls: readonly string[]
   /** Beside the bound of its own. */

@@ -6,6 +6,7 @@ import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
+import { type Room, TOO_MANY_REQUESTS } from '../grpc/server.ts'
 import { CODES, type Code, FAILURE, OK, type Status, status, tooLarge } from '../grpc/status.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { fromJson, toJson } from './json-messages.ts'
@@ -24,6 +25,7 @@ interface JsonCallOptions {
   readonly accept: Accept
   /** The largest message taken from a client. */
   readonly messageBytesMax: number
+  readonly room: Room
   readonly log: Pick<Logger, 'error'>
 }
 
@@ -89,6 +91,8 @@ class JsonCall implements Call {
   readonly #options: JsonCallOptions
   readonly #objects: JsonStream
   readonly #handler: CallHandler
+  /** As the room was told last. */
+  #heldBytes = 0
   #hasMessage = false
   #hasBegun = false
   #hasEnded = false
@@ -122,7 +126,7 @@ class JsonCall implements Call {
     if (ending === OK && message !== undefined && this.#route.givesMany) this.send(message)
     const last = this.#lastOf(ending, message)
     if (this.#hasEnded) return
-    this.#hasEnded = true
+    this.#letGo()
     this.#begin(HTTP_STATUS[ending.code], last)
     this.#exchange.answer.end(last)
   }
@@ -130,6 +134,7 @@ class JsonCall implements Call {
   received(chunk: Buffer): void {
     if (this.#hasEnded) return
     for (const text of this.#objects.push(chunk)) this.#message(text)
+    if (!this.#hold()) this.end(TOO_MANY_REQUESTS)
     if (!this.#objects.isTooLong) return
     const bytesMax = 2 * this.#options.messageBytesMax
     this.end(status('resourceExhausted', `the request is longer than ${bytesMax} bytes of JSON`))
@@ -157,12 +162,25 @@ class JsonCall implements Call {
   }
 
   closed(): void {
-    this.#hasEnded = true
+    this.#letGo()
     try {
       this.#handler.closed()
     } catch (error) {
       this.#fail(error)
     }
+  }
+
+  /** Returns whether there is room for what is not whole yet. */
+  #hold(): boolean {
+    const before = this.#heldBytes
+    this.#heldBytes = this.#objects.pendingBytes
+    return this.#options.room.hold(before, this.#heldBytes)
+  }
+
+  #letGo(): void {
+    this.#hasEnded = true
+    this.#objects.clear()
+    this.#hold()
   }
 
   #message(text: string): void {

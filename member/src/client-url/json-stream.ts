@@ -25,6 +25,11 @@ export class JsonStream {
     return this.#pendingBytes > 0
   }
 
+  /** Of that object. */
+  get pendingBytes(): number {
+    return this.#pendingBytes
+  }
+
   /** Whether more has come without an end than an object may have. */
   get isTooLong(): boolean {
     return this.#pendingBytes > this.#bytesMax
@@ -52,6 +57,13 @@ export class JsonStream {
     return this.#take(Buffer.alloc(0))
   }
 
+  /** Forgets the object that is not whole. */
+  clear(): void {
+    this.#pending = []
+    this.#pendingBytes = 0
+    this.#depth = 0
+  }
+
   #endsAt(byte: number): boolean {
     if (this.#isInText) {
       if (this.#isEscaped) this.#isEscaped = false
@@ -68,9 +80,7 @@ export class JsonStream {
 
   #take(last: Buffer): string {
     const text = Buffer.concat([...this.#pending, last]).toString('utf8')
-    this.#pending = []
-    this.#pendingBytes = 0
-    this.#depth = 0
+    this.clear()
     return text
   }
 

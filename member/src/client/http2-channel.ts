@@ -251,7 +251,7 @@ class Http2Call implements LastingCall {
 
   listen(listener: Listener): void {
     const stream = this.#stream
-    const reader = new MessageReader((message) => listener.message(message))
+    const reader = new MessageReader(listener)
     const onHeaders = (headers: IncomingHttpHeaders): void => {
       this.#ending ??= statusOf(headers)
     }

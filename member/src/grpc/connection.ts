@@ -2,6 +2,7 @@
 // (node-http2.ts has that of Node.js, own-http2.ts our own), as JSON (client-url/json-call.ts), or from the program
 // that the member runs in (embed/port-calls.ts).
 
+import type { Room } from './room.ts'
 import type { Code, Status } from './status.ts'
 
 /** One call of a client. */
@@ -49,6 +50,8 @@ export interface CallMeter {
 export interface ConnectionLimits {
   /** Largest message taken from a client. */
   readonly messageBytesMax: number
+  /** Shared by all connections. */
+  readonly room: Room
   readonly callsMax: number
   readonly headerBytesMax: number
   /** In a row that find neither a call nor a ping. */

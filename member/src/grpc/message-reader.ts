@@ -2,22 +2,32 @@
 // four with its length, and then itself. A length is judged before anything is kept for it.
 
 import { Buffer } from 'node:buffer'
+import type { Room } from './room.ts'
 
 /** In front of every message, here and in what we send. */
 export const PREFIX_BYTES = 5
 
 export type Unreadable =
   | { readonly reason: 'compressed' }
+  | { readonly reason: 'noRoom' }
   | { readonly reason: 'tooLarge'; readonly bytes: number }
 
+interface Receiver {
+  message(bytes: Uint8Array): void
+}
+
 export class MessageReader {
-  readonly #onMessage: (message: Uint8Array) => void
+  readonly #receiver: Receiver
+  readonly #room: Room | undefined
   /** The beginning of a message, if one is incomplete. Grows with what has come, not with what was announced. */
   #memory = NOTHING
   #bytes = 0
+  #hasRoom = true
+  #isClosed = false
 
-  constructor(onMessage: (message: Uint8Array) => void) {
-    this.#onMessage = onMessage
+  constructor(receiver: Receiver, room?: Room) {
+    this.#receiver = receiver
+    this.#room = room
   }
 
   /** Bytes of a message that is not complete. */
@@ -28,13 +38,13 @@ export class MessageReader {
   /** Returns why nothing more can be read, if so. Messages may share the memory of `chunk`. */
   push(chunk: Uint8Array, messageBytesMax: number): Unreadable | undefined {
     let rest = chunk
-    while (rest.length > 0) {
+    while (rest.length > 0 && !this.#isClosed) {
       if (this.#bytes === 0 && rest.length >= PREFIX_BYTES) {
         const refusal = judge(rest, messageBytesMax)
         if (refusal !== undefined) return refusal
         const end = PREFIX_BYTES + lengthOf(rest)
         if (rest.length >= end) {
-          this.#onMessage(rest.subarray(PREFIX_BYTES, end))
+          this.#receiver.message(rest.subarray(PREFIX_BYTES, end))
           rest = rest.subarray(end)
           continue
         }
@@ -47,13 +57,24 @@ export class MessageReader {
       }
       const end = PREFIX_BYTES + lengthOf(this.#memory)
       rest = this.#keep(rest, end)
-      if (this.#bytes < end) return undefined
+      if (this.#bytes < end) return this.#hasRoom ? undefined : { reason: 'noRoom' }
       const message = this.#memory.subarray(PREFIX_BYTES, end)
-      this.#memory = NOTHING
-      this.#bytes = 0
-      this.#onMessage(message)
+      this.#letGo()
+      this.#receiver.message(message)
     }
     return undefined
+  }
+
+  /** Reads no more, and keeps nothing: a client may leave a call open long after its end. */
+  close(): void {
+    this.#isClosed = true
+    this.#letGo()
+  }
+
+  #letGo(): void {
+    this.#room?.hold(this.#memory.length, 0)
+    this.#memory = NOTHING
+    this.#bytes = 0
   }
 
   /** Takes bytes until there are `end`; returns the others. */
@@ -63,6 +84,7 @@ export class MessageReader {
     if (needed > this.#memory.length) {
       const larger = Buffer.allocUnsafe(Math.max(needed, Math.min(end, 2 * this.#memory.length)))
       larger.set(this.#memory.subarray(0, this.#bytes))
+      this.#hasRoom = this.#room?.hold(this.#memory.length, larger.length) ?? true
       this.#memory = larger
     }
     this.#memory.set(taken, this.#bytes)

@@ -48,7 +48,7 @@ const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in tim
 /** A connection that begins with the preface of HTTP/2, from its first byte to its last. */
 export class NodeConnection {
   readonly #session: ServerHttp2Session
-  readonly #options: Http2Options
+  readonly #options: CallOptions
   readonly #calls = new Set<Http2Call>()
   /** Requests that are not gRPC. */
   #plainCount = 0
@@ -58,7 +58,7 @@ export class NodeConnection {
 
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
-    this.#options = options
+    this.#options = { ...options, calls: this.#calls }
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
       settings: {
@@ -118,7 +118,7 @@ export class NodeConnection {
     }
     const served = stream as ServedStream
     try {
-      served.call = new Http2Call(served, headers, { ...this.#options, calls: this.#calls })
+      served.call = new Http2Call(served, headers, this.#options)
     } catch (err) {
       this.#options.log.error({ err }, 'call failed before it was begun')
       stream.destroy()
@@ -176,8 +176,8 @@ class Http2Call implements Call {
     this.#meter = options.meters?.get(this.path)
     this.#startedMs = this.#meter?.started() ?? 0
     options.calls.add(this)
+    this.#reader = new MessageReader(this, options.limits.room)
     this.#handler = options.accept(this)
-    this.#reader = new MessageReader((message) => this.#handler.message(message))
   }
 
   get path(): string {
@@ -200,6 +200,7 @@ class Http2Call implements Call {
     if (this.#hasEnded) return
     this.#hasEnded = true
     this.#meter?.ended(ending.code, this.#startedMs)
+    this.#reader.close()
     const stream = this.#stream
     if (stream.destroyed) return
     if (message !== undefined) this.#meter?.sent(message.length)
@@ -229,6 +230,12 @@ class Http2Call implements Call {
     }
   }
 
+  /** From the reader. The next message has its own time. */
+  message(bytes: Uint8Array): void {
+    this.#isLate = false
+    this.#handler.message(bytes)
+  }
+
   halfClosed(): void {
     if (this.#hasEnded) return
     try {
@@ -250,6 +257,7 @@ class Http2Call implements Call {
   closed(): void {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
+    this.#reader.close()
     this.#options.calls.delete(this)
     try {
       this.#handler.closed()

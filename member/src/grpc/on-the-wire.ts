@@ -2,6 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { InvariantViolation } from '../../../lib/assert.ts'
+import { TOO_MANY_REQUESTS } from './error-map.ts'
 import { PREFIX_BYTES, type Unreadable } from './message-reader.ts'
 import { type Status, status, tooLarge } from './status.ts'
 
@@ -45,6 +46,7 @@ function percentEncoded(message: string): string {
 
 /** Of a message that cannot be taken. */
 export function refusal(unreadable: Unreadable, messageBytesMax: number): Status {
+  if (unreadable.reason === 'noRoom') return TOO_MANY_REQUESTS
   if (unreadable.reason === 'compressed') {
     return status('unimplemented', 'grpc: compressed messages are not taken')
   }

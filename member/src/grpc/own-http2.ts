@@ -40,7 +40,7 @@ const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in tim
 
 export class OwnConnection {
   readonly #connection: ServerConnection
-  readonly #limits: ConnectionLimits
+  readonly limits: ConnectionLimits
   readonly #accept: Accept
   readonly log: OwnOptions['log']
   readonly meters: OwnOptions['meters']
@@ -53,7 +53,7 @@ export class OwnConnection {
     this.#accept = accept
     this.meters = meters
     this.log = log
-    this.#limits = limits
+    this.limits = limits
     this.#connection = new ServerConnection(socket, {
       limits: {
         streamsMax: limits.callsMax,
@@ -81,11 +81,7 @@ export class OwnConnection {
     this.#connection.look()
     for (const call of this.#calls) call.endIfLate()
     this.#idleLooks = this.#calls.size > 0 ? 0 : this.#idleLooks + 1
-    if (this.#idleLooks > this.#limits.idleLooksMax) this.#connection.close()
-  }
-
-  get messageBytesMax(): number {
-    return this.#limits.messageBytesMax
+    if (this.#idleLooks > this.limits.idleLooksMax) this.#connection.close()
   }
 
   /** Of an answer; to be sent at once, since each is an index into what was sent before. */
@@ -148,7 +144,7 @@ class OwnCall implements Call, StreamUser {
     this.#fields = fields
     this.#meter = connection.meters?.get(this.path)
     this.#startedMs = this.#meter?.started() ?? 0
-    this.#reader = new MessageReader((message) => this.#handler!.message(message))
+    this.#reader = new MessageReader(this, connection.limits.room)
   }
 
   serve(accept: Accept): void {
@@ -182,6 +178,7 @@ class OwnCall implements Call, StreamUser {
     if (message !== undefined) this.send(message)
     this.#hasEnded = true
     this.#meter?.ended(ending.code, this.#startedMs)
+    this.#reader.close()
     const stream = this.#stream
     // Headers that are not sent are none that the client could remember.
     if (stream.isClosed) return
@@ -195,13 +192,19 @@ class OwnCall implements Call, StreamUser {
   data(bytes: Uint8Array): void {
     if (this.#hasEnded) return
     this.#meter?.received(bytes.length)
-    const { messageBytesMax } = this.#connection
+    const { messageBytesMax } = this.#connection.limits
     try {
       const unreadable = this.#reader.push(bytes, messageBytesMax)
       if (unreadable !== undefined) this.end(refusal(unreadable, messageBytesMax))
     } catch (err) {
       this.#fail(err)
     }
+  }
+
+  /** From the reader. The next message has its own time. */
+  message(bytes: Uint8Array): void {
+    this.#isLate = false
+    this.#handler!.message(bytes)
   }
 
   halfClosed(): void {
@@ -225,6 +228,7 @@ class OwnCall implements Call, StreamUser {
   closed(): void {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
+    this.#reader.close()
     this.#connection.forget(this)
     try {
       this.#handler?.closed()

@@ -10,12 +10,14 @@ import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
 import { type AnswerPlainly, NodeConnection } from './node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
+import { Room } from './room.ts'
 import { Services, type ServicesOptions } from './services.ts'
 import { status, type Status } from './status.ts'
 
 export { registerCallMetrics } from './call-metrics.ts'
-export { failureStatus } from './error-map.ts'
+export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
 export { databaseBytes, ETCD_VERSION } from './maintenance.ts'
+export type { Room } from './room.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/
@@ -62,6 +64,7 @@ export class GrpcServer {
     this.#services = new Services({ ...options, messageBytesMax })
     this.#limits = {
       ...LIMITS,
+      room: new Room(),
       get messageBytesMax() {
         return messageBytesMax()
       },
@@ -71,6 +74,11 @@ export class GrpcServer {
   /** The largest message taken from a client. */
   get messageBytesMax(): number {
     return this.#limits.messageBytesMax
+  }
+
+  /** For what has not arrived in full, over gRPC or as JSON. */
+  get room(): Room {
+    return this.#limits.room
   }
 
   start(): void {

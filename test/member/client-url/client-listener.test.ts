@@ -11,6 +11,7 @@ import { createClientServer } from '../../../member/src/client-url/client-listen
 import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Accept, Call, CallHandler } from '../../../member/src/grpc/connection.ts'
 import { type AnswerPlainly, NodeConnection } from '../../../member/src/grpc/node-http2.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -35,6 +36,7 @@ async function serve(
       serve: (socket) => void handedOver.push(socket as Socket),
       accept,
       messageBytesMax: 1000,
+      room: new Room(),
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
     metrics: { render: () => 'a_total 1\n' },
@@ -265,11 +267,17 @@ const faulty: Accept = (call) => {
 
 async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
   const serveHttp2 = (socket: Duplex, answerPlainly: AnswerPlainly): void => {
-    const limits = { messageBytesMax: 1000, callsMax: 4, headerBytesMax: 8192, idleLooksMax: 2 }
+    const limits = {
+      messageBytesMax: 1000,
+      room: new Room(),
+      callsMax: 4,
+      headerBytesMax: 8192,
+      idleLooksMax: 2,
+    }
     const log = { error() {}, debug() {} }
     void new NodeConnection(socket, { accept, answerPlainly, limits, log, onClose() {} })
   }
-  const grpc = { serve: serveHttp2, accept, messageBytesMax: 1000 }
+  const grpc = { serve: serveHttp2, accept, messageBytesMax: 1000, room: new Room() }
   const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs })
   // As behind a handshake.
   server.prependListener('connection', (socket) => Object.assign(socket, { encrypted: true }))

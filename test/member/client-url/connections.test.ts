@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Accept, Call } from '../../../member/src/grpc/connection.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { RawClient, send, until } from '../rest/support.ts'
@@ -23,6 +24,7 @@ async function serve(
       serve: (socket) => void handedOver.push(socket as Socket),
       accept,
       messageBytesMax: 1000,
+      room: new Room(),
     },
     pages: new Pages(PAGES),
     metrics: { render: () => '' },

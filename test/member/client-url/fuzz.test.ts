@@ -8,6 +8,7 @@ import { createClientServer } from '../../../member/src/client-url/client-listen
 import { fromJson } from '../../../member/src/client-url/json-messages.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Call, CallHandler } from '../../../member/src/grpc/connection.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
@@ -72,7 +73,12 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
   }
   const server = createClientServer({
     node: new MemoryMemberNode(),
-    grpc: { serve: (socket) => void socket.destroy(), accept, messageBytesMax: 4096 },
+    grpc: {
+      serve: (socket) => void socket.destroy(),
+      accept,
+      messageBytesMax: 4096,
+      room: new Room(),
+    },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
     metrics: { render: () => '' },
     variables: () => ({}),

@@ -1,9 +1,10 @@
-// A call as JSON whose client reads slowly.
+// A call as JSON whose client reads slowly, or stops half-way.
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
 
 test('a reader that falls behind again and again is told each time that it may go on', () => {
   const [body, answer] = [new PassThrough(), new PassThrough()]
@@ -20,9 +21,40 @@ test('a reader that falls behind again and again is told each time that it may g
         closed() {},
       }),
       messageBytesMax: 1000,
+      room: new Room(),
       log: { error: () => undefined },
     },
   )
   for (let i = 0; i < 3; i++) answer.emit('drain')
   expect(readyCount).toBe(3)
+})
+
+test('half objects share one room, and give it back however their calls end (X3, X5)', () => {
+  const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
+  const options = {
+    accept: () => handler,
+    messageBytesMax: 9000,
+    room: new Room(10_000),
+    log: { error() {} },
+  }
+  const begin = (bytes: number) => {
+    const [body, answer] = [new PassThrough(), new PassThrough()]
+    const statuses: number[] = []
+    const route = routeOf({ method: 'POST', path: '/v3/kv/put' })!
+    serveJson(
+      { headers: {}, body, answer, begin: (status) => void statuses.push(status) },
+      route,
+      options,
+    )
+    body.emit('data', Buffer.from('{'.padEnd(bytes)))
+    return { body, answer, statuses }
+  }
+  const first = begin(10_000)
+  expect(begin(5000).statuses).toEqual([429])
+  first.body.emit('data', Buffer.from('}'))
+  const second = begin(10_000)
+  second.answer.emit('close')
+  // A small one is taken although the room is full.
+  const taken = [first, second, begin(10_000), begin(100)]
+  expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
 })

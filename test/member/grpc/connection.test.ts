@@ -7,7 +7,8 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Accept, CallHandler } from '../../../member/src/grpc/connection.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
-import { trailersOf } from '../../../member/src/grpc/on-the-wire.ts'
+import { prefixed, trailersOf } from '../../../member/src/grpc/on-the-wire.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
 import { OK, status } from '../../../member/src/grpc/status.ts'
 import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
 import { GrpcClient } from '../../etcd-api/support/grpc-client.ts'
@@ -26,7 +27,13 @@ import {
 const PATH = '/test/Call'
 /** Of a busy machine. */
 const PATIENT = { timeout: 20_000 }
-const limits = { messageBytesMax: 1000, callsMax: 4, headerBytesMax: 8192, idleLooksMax: 2 }
+const limits = {
+  messageBytesMax: 1000,
+  room: new Room(),
+  callsMax: 4,
+  headerBytesMax: 8192,
+  idleLooksMax: 2,
+}
 
 const UNUSED = { log: { error() {}, debug() {} } }
 
@@ -59,7 +66,7 @@ const echo: Accept = (call) => ({
 
 describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
   /** A server whose calls have no end of their own, unless `accept` gives them one. */
-  async function serve(accept?: Accept) {
+  async function serve(accept?: Accept, changed: Partial<typeof limits> = {}) {
     const connections: Connection[] = []
     const messages: Uint8Array[] = []
     const endless = (): CallHandler => ({
@@ -77,7 +84,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
       connections.push(
         connect(socket, {
           accept: accept ?? endless,
-          limits,
+          limits: { ...limits, ...changed },
           answerPlainly: (stream) => stream.respond({ ':status': 415 }, { endStream: true }),
           onClose: () => void ends++,
         }),
@@ -120,10 +127,37 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
       look()
       call.stream.write(Buffer.of(8))
       await expect.poll(() => messages.length, PATIENT).toBe(round)
-      look()
     }
     await settled(client.session)
     expect(call.ending).toBeUndefined()
+  })
+
+  test('half messages share one room, and give it back however their calls end (X3, X5)', async () => {
+    const room = new Room(10_000)
+    const { client, look } = await serve(echo, { room, messageBytesMax: 9000, callsMax: 10 })
+    const message = prefixed(Buffer.alloc(8000))
+    let heldBytes = 0
+    const hold = room.hold.bind(room)
+    room.hold = (before, now) => {
+      heldBytes += now - before
+      return hold(before, now)
+    }
+    const begin = () => {
+      const call = client.open(PATH)
+      call.stream.write(message.subarray(0, -1))
+      return call
+    }
+    for (const how of ['whole', 'cancelled', 'late']) {
+      const call = begin()
+      await expect.poll(() => heldBytes, PATIENT).toBeGreaterThanOrEqual(message.length - 1)
+      expect(await begin().ended()).toEqual({ code: 8, message: 'etcdserver: too many requests' })
+      expect(await client.ask(PATH, Uint8Array.of(7))).toMatchObject({ code: 0 })
+      expect(call.ending).toBeUndefined()
+      if (how === 'whole') call.stream.write(message.subarray(-1))
+      else if (how === 'cancelled') call.cancel()
+      else for (let looks = 0; looks < 2; looks++) look()
+      await expect.poll(() => heldBytes, PATIENT).toBe(0)
+    }
   })
 
   test('a length that is too large is refused before any of it has come', async () => {

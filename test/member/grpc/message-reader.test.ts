@@ -20,7 +20,7 @@ test('messages that come in pieces are whole, and leave nothing behind', () => {
     )
     const heard: Buffer[] = []
     // They may share the memory of what came, which is not written again.
-    const reader = new MessageReader((message) => void heard.push(Buffer.from(message)))
+    const reader = new MessageReader({ message: (bytes) => void heard.push(Buffer.from(bytes)) })
     const longest = [2, 7, 1000, 200_000][prng.next(4)]!
     for (let at = 0; at < sent.length; ) {
       const end = at + 1 + prng.next(sent.length > 10_000 ? Math.max(longest, 500) : longest)
@@ -34,7 +34,7 @@ test('messages that come in pieces are whole, and leave nothing behind', () => {
 })
 
 test.each([1, 3, 5])('one byte too many is refused with its length, %d bytes at a time', (step) => {
-  const reader = new MessageReader(() => undefined)
+  const reader = new MessageReader({ message() {} })
   const head = prefixed(Buffer.alloc(5 + BYTES_MAX + 1)).subarray(0, 5)
   const told: unknown[] = []
   for (let at = 0; at < 5; at += step)
