@@ -190,7 +190,7 @@ class Http2Call implements Call {
   }
 
   send(message: Uint8Array): boolean {
-    if (this.#hasEnded || this.#stream.destroyed) return true
+    if (this.#hasEnded || this.#stream.destroyed || this.#stream.closed) return true
     if (!this.#stream.headersSent) this.#stream.respond(HEADERS, WITH_TRAILERS)
     this.#meter?.sent(message.length)
     return this.#stream.write(prefixed(message))
@@ -202,7 +202,7 @@ class Http2Call implements Call {
     this.#meter?.ended(ending.code, this.#startedMs)
     this.#reader.close()
     const stream = this.#stream
-    if (stream.destroyed) return
+    if (stream.destroyed || stream.closed) return
     if (message !== undefined) this.#meter?.sent(message.length)
     if (ending !== OK) this.trailers = trailersOf(ending)
     if (stream.headersSent) {

@@ -160,6 +160,26 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     }
   })
 
+  test('a call that its client has broken off can still be ended', async () => {
+    const closed = Promise.withResolvers<void>()
+    let unfinished = 0
+    const { client } = await serve((call) => ({
+      ...echo(call),
+      halfClosed() {
+        unfinished++
+        call.end(OK)
+        unfinished--
+      },
+      closed: closed.resolve,
+    }))
+    const { stream } = client.open(PATH)
+    await new Promise((resolve) => void stream.write(Buffer.alloc(2), resolve))
+    await settled(client.session)
+    stream.destroy()
+    await closed.promise
+    expect(unfinished).toBe(0)
+  })
+
   test('a length that is too large is refused before any of it has come', async () => {
     const { client } = await serve()
     const call = client.open(PATH)
