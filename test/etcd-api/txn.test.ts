@@ -247,6 +247,30 @@ onEachServer((served) => {
       for (const { kvs } of states) expect(kvs).toEqual(states[0]!.kvs)
     })
 
+    test('answers with as much as its reads find, those of nested ones too', async () => {
+      const { client } = served
+      const prefix = served.prefix()
+      const value = 'x'.repeat(200_000)
+      for (const name of 'abc') await client.put({ key: prefix + name, value })
+      const read = get(below(prefix))
+      const answer = await client.txn({
+        success: [read, put({ key: `${prefix}d` }), nested({ success: [read] })],
+      })
+      const { revision } = answer.header!
+      const before = { header: { revision: revision - 1 }, count: 3 }
+      expect(answer).toMatchObject({
+        succeeded: true,
+        responses: [
+          { response: { type: 'responseRange', value: before } },
+          { response: { type: 'responsePut', value: { header: { revision } } } },
+          { response: { value: { header: { revision: 0 }, succeeded: true } } },
+        ],
+      })
+      const [within] = answersOf({ ...answer, responses: answer.responses.slice(2) }, 'responseTxn')
+      const { kvs } = answersOf(within!, 'responseRange')[0]!
+      expect(kvs.map((record) => text(record.value))).toEqual([value, value, value, ''])
+    })
+
     test('of reads sees what any member has acknowledged before it', async () => {
       const key = `${served.prefix()}a`
       for (const [i, writer] of served.clients.entries()) {

@@ -16,6 +16,8 @@ export interface Call {
    * if not, a caller with more to send waits for `ready`.
    */
   send(message: Uint8Array): boolean
+  /** As `send`, for some bytes of a message whose prefix is filled in. Absent where only whole messages can be carried. */
+  sendPiece?(bytes: Uint8Array): boolean
   /** The last thing that is sent; with the message before it in one go if there is one. */
   end(status: Status, message?: Uint8Array): void
 }

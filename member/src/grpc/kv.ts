@@ -19,6 +19,7 @@ import {
   isReadOnlyTxn,
   type PutResult,
   type RangeResult,
+  type Records,
   type Refusal,
   type TxnOpResult,
   type TxnRequest,
@@ -41,6 +42,7 @@ import {
 } from '../wire/kv.gen.ts'
 import type { Writer } from '../wire/writer.ts'
 import { writeInnerHeader } from './header.ts'
+import { nested, type Part, PIECE_BYTES, rowsPart, written } from './long-answer.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from './records.ts'
 import { type UnaryCall, unary } from './unary.ts'
 
@@ -66,7 +68,12 @@ export const range = unary<RangeRequest>({
       return
     }
     const { revision, kvs } = result
-    const w = call.begun(revision, kvs.bytes + RECORD_OVERHEAD_BYTES * (kvs.length + 1))
+    const bytes = roomFor(kvs)
+    if (bytes > PIECE_BYTES) {
+      call.answerLong(revision, rangeParts(result))
+      return
+    }
+    const w = call.begun(revision, bytes)
     writeRange(w, result)
     call.answer(w)
   },
@@ -163,16 +170,54 @@ function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void 
     call.turnDown(result.reason, result)
     return
   }
+  if (roomForRanges(result) > PIECE_BYTES) {
+    call.answerLong(result.revision, txnParts(result))
+    return
+  }
   const w = call.begun(result.revision)
   writeTxn(w, result)
   call.answer(w)
 }
 
-export function writeRange(
-  w: Writer,
-  { kvs, more, count }: Pick<RangeResult, 'kvs' | 'more' | 'count'>,
-): void {
-  writeRows(w, field(2), kvs)
+function roomFor(kvs: Records): number {
+  return kvs.bytes + RECORD_OVERHEAD_BYTES * (kvs.length + 1)
+}
+
+/** Only reads can bring the same records again and again. */
+function roomForRanges({ responses }: TxnResult): number {
+  let bytes = 0
+  for (const response of responses) {
+    if (response.type === 'range') bytes += roomFor(response.range.kvs)
+    else if (response.type === 'txn') bytes += roomForRanges(response.txn)
+  }
+  return bytes
+}
+
+function rangeParts(result: RangeResult): Part[] {
+  return [rowsPart(field(2), result.kvs), written((w) => writeCount(w, result))]
+}
+
+function txnParts(result: TxnResult): Part[] {
+  const responses = result.responses.flatMap((one) => nested(field(3), responseParts(one)))
+  return [written((w) => writeTxn(w, { ...result, responses: [] })), ...responses]
+}
+
+/** What `writeResponse` writes. */
+function responseParts(response: TxnOpResult): Part[] {
+  const tag = field(RESPONSE_FIELDS[response.type])
+  if (response.type === 'txn')
+    return nested(tag, [...nested(field(1), []), ...txnParts(response.txn)])
+  if (response.type !== 'range') return [written((w) => writeResponse(w, response))]
+  const header = written((w) => writeInnerHeader(w, response.range.revision))
+  return nested(tag, [header, ...rangeParts(response.range)])
+}
+
+export function writeRange(w: Writer, result: Pick<RangeResult, 'kvs' | 'more' | 'count'>): void {
+  writeRows(w, field(2), result.kvs)
+  writeCount(w, result)
+}
+
+function writeCount(w: Writer, { more, count }: Pick<RangeResult, 'more' | 'count'>): void {
   if (more) {
     w.byte(3 << 3)
     w.bool(true)

@@ -190,10 +190,14 @@ class Http2Call implements Call {
   }
 
   send(message: Uint8Array): boolean {
+    return this.sendPiece(prefixed(message))
+  }
+
+  sendPiece(bytes: Uint8Array): boolean {
     if (this.#hasEnded || this.#stream.destroyed || this.#stream.closed) return true
     if (!this.#stream.headersSent) this.#stream.respond(HEADERS, WITH_TRAILERS)
-    this.#meter?.sent(message.length)
-    return this.#stream.write(prefixed(message))
+    this.#meter?.sent(bytes.length)
+    return this.#stream.write(bytes)
   }
 
   end(ending: Status, message?: Uint8Array): void {

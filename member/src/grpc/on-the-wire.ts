@@ -6,9 +6,8 @@ import { TOO_MANY_REQUESTS } from './error-map.ts'
 import { PREFIX_BYTES, type Unreadable } from './message-reader.ts'
 import { type Status, status, tooLarge } from './status.ts'
 
-/** Fills in the bytes that `send` asks to be free. */
-export function prefixed(message: Uint8Array): Uint8Array {
-  const length = message.length - PREFIX_BYTES
+/** Fills in the bytes that `send` asks to be free; `length` is given where more of the message follows. */
+export function prefixed(message: Uint8Array, length = message.length - PREFIX_BYTES): Uint8Array {
   if (length < 0) throw new InvariantViolation('a message has no room for its length', { length })
   message[0] = 0
   message[1] = length >>> 24

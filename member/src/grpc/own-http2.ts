@@ -166,11 +166,15 @@ class OwnCall implements Call, StreamUser {
   }
 
   send(message: Uint8Array): boolean {
+    return this.sendPiece(prefixed(message))
+  }
+
+  sendPiece(bytes: Uint8Array): boolean {
     const stream = this.#stream
     if (this.#hasEnded || stream.isClosed) return true
     if (!stream.hasHeaders) stream.headers(this.#connection.nextHeaders(), false)
-    this.#meter?.sent(message.length)
-    return stream.send(prefixed(message))
+    this.#meter?.sent(bytes.length)
+    return stream.send(bytes)
   }
 
   end(ending: Status, message?: Uint8Array): void {

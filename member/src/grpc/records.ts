@@ -1,7 +1,7 @@
 // Records of the key space as clients are sent them, written straight from where they are kept.
 
 import type { KeyValue, Records } from '../mvcc/store.ts'
-import type { Writer } from '../wire/writer.ts'
+import { varintSize, type Writer } from '../wire/writer.ts'
 
 const KEY = (1 << 3) | 2
 const CREATE_REVISION = 2 << 3
@@ -26,6 +26,42 @@ export function writeRows(w: Writer, tag: number, records: Records): void {
     writeRow(w, records, row)
     w.end(mark)
   }
+}
+
+/** One of those. */
+export function writeTaggedRow(
+  w: Writer,
+  { tag, records }: { readonly tag: number; readonly records: Records },
+  row: number,
+): void {
+  w.byte(tag)
+  w.uint32(rowBytes(records, row))
+  writeRow(w, records, row)
+}
+
+/** Exactly what `writeRows` writes. */
+export function rowsBytes(records: Records): number {
+  let bytes = 0
+  for (let row = 0; row < records.length; row++) bytes += fieldBytes(rowBytes(records, row))
+  return bytes
+}
+
+function rowBytes(records: Records, row: number): number {
+  const valueBytes = records.valueLength(row)
+  const lease = records.lease(row)
+  return (
+    fieldBytes(records.keyLength(row)) +
+    (1 + varintSize(records.createRevision(row))) +
+    (1 + varintSize(records.modRevision(row))) +
+    (1 + varintSize(records.version(row))) +
+    (valueBytes === 0 ? 0 : fieldBytes(valueBytes)) +
+    (lease === '' ? 0 : 1 + Math.ceil(BigInt(`0x${lease}`).toString(2).length / 7))
+  )
+}
+
+/** With its tag and its length. */
+function fieldBytes(bytes: number): number {
+  return 1 + varintSize(bytes) + bytes
 }
 
 /** As a field of its own. */

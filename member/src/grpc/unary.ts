@@ -20,7 +20,9 @@ import {
   type StoreRevisions,
   TOO_MANY_REQUESTS,
 } from './error-map.ts'
+import { lengthOf, type Part, piecesOf } from './long-answer.ts'
 import { PREFIX_BYTES } from './message-reader.ts'
+import { prefixed } from './on-the-wire.ts'
 import type { Method, Services } from './services.ts'
 import { FAILURE, OK, type Status, status } from './status.ts'
 import { timeoutOf } from './timeout.ts'
@@ -36,6 +38,8 @@ export interface UnaryMethod<Request> {
   confirmed?(call: UnaryCall<Request>, member: ServingMember): void
 }
 
+/** As etcd has it: no client takes more. */
+const ANSWER_BYTES_MAX = 2 ** 31 - 1
 const NO_DATA = new Uint8Array(0)
 const PREFIX = new Uint8Array(PREFIX_BYTES)
 
@@ -61,6 +65,8 @@ export class UnaryCall<Request>
   /** Whether a place has to be given back. */
   #hasPlace = false
   #isOver = false
+  /** What is left of a long answer. */
+  #pieces: Iterator<Uint8Array, void> | undefined
 
   /** Its client wants no answer later than it says. */
   readonly #hasOwnDeadline: boolean
@@ -117,6 +123,23 @@ export class UnaryCall<Request>
     this.#finish(OK, message.finish())
   }
 
+  /** `parts` follow the header. The call gives its place back at once, however slowly its client reads. */
+  answerLong(revision: number, parts: readonly Part[]): void {
+    const head = this.begun(revision).finish()
+    const length = head.length - PREFIX_BYTES + lengthOf(parts)
+    if (length > ANSWER_BYTES_MAX) {
+      const message = `grpc: trying to send message larger than max (${length} vs. ${ANSWER_BYTES_MAX})`
+      this.#finish(status('resourceExhausted', message))
+    } else if (this.#call.sendPiece === undefined) {
+      const w = this.begun(revision, length)
+      for (const piece of piecesOf(parts)) w.raw(piece)
+      this.answer(w)
+    } else if (this.#leave()) {
+      this.#pieces = piecesOf([prefixed(head, length), ...parts])
+      this.ready()
+    }
+  }
+
   /** The key space refuses it. */
   turnDown(reason: ApplyRefusal, at?: StoreRevisions): void {
     this.#finish(refusalStatus(reason, at))
@@ -154,10 +177,19 @@ export class UnaryCall<Request>
     }
   }
 
-  ready(): void {}
+  ready(): void {
+    while (this.#pieces !== undefined) {
+      const next = this.#pieces.next()
+      if (next.done === true) {
+        this.#pieces = undefined
+        this.#call.end(OK)
+      } else if (!this.#call.sendPiece!(next.value)) return
+    }
+  }
 
   closed(): void {
     this.isAborted = true
+    this.#pieces = undefined
     // What was sent to the log runs its course and gives its place back then.
     if (this.#hasPlace && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
   }
@@ -222,9 +254,14 @@ export class UnaryCall<Request>
   }
 
   #finish(ending: Status, message?: Uint8Array): void {
-    if (this.#isOver) return
+    if (this.#leave()) this.#call.end(ending, message)
+  }
+
+  /** Returns whether the client still waits for an answer. */
+  #leave(): boolean {
+    if (this.#isOver) return false
     this.#isOver = true
     if (this.#hasPlace) this.#services.admission.leave()
-    if (!this.isAborted) this.#call.end(ending, message)
+    return !this.isAborted
   }
 }

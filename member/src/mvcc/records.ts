@@ -39,11 +39,17 @@ export class Records {
   get bytes(): number {
     let bytes = 0
     for (let row = 0; row < this.#words.length; row++) {
-      const slab = this.#slabs[row]!
-      const word = this.#words[row]!
-      bytes += slab.keyLength(word) + (this.keysOnly ? 0 : slab.valueLength(word))
+      bytes += this.keyLength(row) + this.valueLength(row)
     }
     return bytes
+  }
+
+  keyLength(row: number): number {
+    return this.#slabs[row]!.keyLength(this.#words[row]!)
+  }
+
+  valueLength(row: number): number {
+    return this.keysOnly ? 0 : this.#slabs[row]!.valueLength(this.#words[row]!)
   }
 
   key(row: number): Uint8Array {

@@ -1,0 +1,91 @@
+// Large answers of the KV service leave as their client reads, and say what they would have said in one go.
+
+import { expect, test } from 'vitest'
+import type { Call } from '../../../member/src/grpc/connection.ts'
+import { range, txn, writeRange } from '../../../member/src/grpc/kv.ts'
+import { PIECE_BYTES } from '../../../member/src/grpc/long-answer.ts'
+import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
+import type { Method } from '../../../member/src/grpc/services.ts'
+import { OK, type Status } from '../../../member/src/grpc/status.ts'
+import { newMessage } from '../../../member/src/grpc/unary.ts'
+import { type RangeResult, Store } from '../../../member/src/mvcc/store.ts'
+import * as kv from '../../../member/src/wire/kv.gen.ts'
+import { loneMember } from './lone-member.ts'
+
+const ALL = { key: Buffer.from('a'), rangeEnd: Buffer.from('b') }
+const READ = kv.newRangeRequest({ ...ALL, serializable: true })
+
+/** With lengths, revisions and leases on both sides of where their encoding grows. */
+function filled(): Store {
+  const store = new Store()
+  for (let i = 0; i < 400; i++) {
+    const lease = i % 65 === 64 ? '' : (1n << BigInt(i % 65)).toString(16).padStart(16, '0')
+    const value = Buffer.alloc([0, 127, 128, 16_384][i % 4]!, i)
+    store.put({ key: Buffer.from(`a${i}`.padEnd(i * 5)), value, lease })
+  }
+  return store
+}
+
+/** As a client that takes one piece at a time, or only whole messages. */
+function ask(store: Store, [method, request]: readonly [Method, Uint8Array], takesPieces = true) {
+  const seen = { places: 0, pieces: [] as Uint8Array[], endings: [] as Status[] }
+  const admission = { maybeEnter: () => ++seen.places > 0, leave: () => void seen.places-- }
+  const sendPiece = (bytes: Uint8Array): boolean => {
+    seen.pieces.push(bytes)
+    return false
+  }
+  const call: Call = {
+    path: '',
+    header: () => undefined,
+    send: () => true,
+    ...(takesPieces ? { sendPiece } : {}),
+    end(ending, message) {
+      if (message !== undefined) seen.pieces.push(prefixed(message))
+      seen.endings.push(ending)
+    },
+  }
+  const handler = method(call, Object.assign(loneMember(store).services, { admission }))
+  handler.message(request)
+  return { seen, handler }
+}
+
+test.each([
+  { keysOnly: false, takesPieces: true },
+  { keysOnly: true, takesPieces: true },
+  { keysOnly: false, takesPieces: false },
+])(
+  'it is the same byte for byte, whatever is deleted and compacted meanwhile: %j',
+  ({ keysOnly, takesPieces }) => {
+    const store = filled()
+    const { services, member } = loneMember(store)
+    const whole = newMessage()
+    services.headerOf(member).write(whole, store.revision)
+    writeRange(whole, store.range({ ...ALL, keysOnly, limit: 399 }) as RangeResult)
+    const request = kv.encodeRangeRequest({ ...READ, keysOnly, limit: 399n })
+    const { seen, handler } = ask(store, [range, request], takesPieces)
+    store.delete(ALL)
+    store.compact(store.revision)
+    while (store.compactStep(1000));
+    for (let i = 0; i < 100; i++) handler.ready()
+    expect(seen.endings).toEqual([OK])
+    expect(Buffer.concat(seen.pieces).equals(prefixed(whole.finish()))).toBe(true)
+  },
+)
+
+test('a client that does not read holds one piece and no place, and nothing once it has gone (X4)', () => {
+  const { seen, handler } = ask(filled(), [range, kv.encodeRangeRequest(READ)])
+  expect(seen.places).toBe(0)
+  handler.closed()
+  handler.ready()
+  expect(seen.pieces.map(({ length }) => length < 2 * PIECE_BYTES)).toEqual([true])
+})
+
+test('a transaction whose answer no client could take is refused before any of it is encoded (X5)', () => {
+  const store = new Store()
+  for (let i = 0; i < 17; i++)
+    store.put({ key: Buffer.from(`a${i}`), value: Buffer.alloc(1_000_000) })
+  const read = { request: { type: 'requestRange', value: READ } } as const
+  const request = kv.newTxnRequest({ success: Array.from({ length: 128 }, () => read) })
+  const { seen } = ask(store, [txn, kv.encodeTxnRequest(request)])
+  expect(seen).toMatchObject({ places: 0, pieces: [], endings: [{ code: 8 }] })
+})
