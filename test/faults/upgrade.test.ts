@@ -4,8 +4,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
+import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
 import { runCommand } from '../support/command.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { checkOutRelease, type Released } from '../support/released.ts'
@@ -70,7 +71,14 @@ test('0.1.0 is upgraded under writes, member by member, and its commands go on w
     const peerUrl = 'http://127.0.0.1:1'
     await command(program, run, ['member', 'add', 'n4', '--peer-urls', peerUrl])
     await command(program, run, ['member', 'remove', 'n4'])
+    const client = new EtcdClient(`http://127.0.0.1:${n2.clientPort}`)
+    onTestFinished(() => client.close())
+    // Asked again where a busy machine costs the cluster its leader.
+    const granting = () =>
+      expect.poll(() => refusalOf(client.grant({ TTL: 600n })), { timeout: 60_000 })
+    await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
     await command(program, run, ['finalize'])
+    await granting().toBe('accepted')
     await run.acknowledges(50)
     // A member of 0.1.0 says nothing of disks, and nobody makes anything of that.
     for (const { output } of run.members) {
