@@ -41,6 +41,7 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
       'package/README.md',
       'package/member/package/embed.js',
       'package/member/package/refuse-old-node.js',
+      'package/member/package/simulator.js',
       'package/member/raftbase.js',
       'package/package.json',
     ])
@@ -59,6 +60,21 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
   test('runs the commands', () => {
     expect(type('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
   })
+
+  test.each(['raftbase', 'raftbase/simulator'])(
+    '%s tells an old Node.js so in one line',
+    (name) => {
+      const program = `
+      Object.defineProperty(process.versions, 'node', { value: '22.1.0' })
+      await import('${name}')
+    `
+      const argv = ['--input-type=module', '--eval', program]
+      expect(spawnSync(process.execPath, argv, { cwd: folder, encoding: 'utf8' })).toMatchObject({
+        status: 1,
+        stderr: 'raftbase needs Node.js 24 or newer, this is 22.1.0\n',
+      })
+    },
+  )
 
   test('starts three members that answer', async () => {
     const offset = 1000 + Math.floor(Math.random() * 20_000)
