@@ -119,6 +119,9 @@ test('what is wrong with the settings is said by their names, before anything st
 test('a program that stands still for three seconds costs its member no leadership', async () => {
   const [first, second] = await startEmbedded(3)
   await first.kv.put('a', '1')
+  // A write needs only two of the three: this one may not have heard of a leader yet.
+  await second!.kv.get('a')
+  await expect.poll(() => second!.state!.status.leader, { timeout: 20_000 }).toBeDefined()
   const { term, leader } = second!.state!.status
   const untilMs = performance.now() + 3000
   while (performance.now() < untilMs);
