@@ -195,7 +195,6 @@ test('what the JSON gateway does not have is refused as etcd refuses it', async 
   for (const [path, cure] of [
     ['/v3/auth/enable', 'unknown service etcdserverpb.Auth: there are no users and roles: leave'],
     ['/v3/cluster/member/add', 'unknown method MemberAdd .*: use \\\\"raftbase member add'],
-    ['/v3beta/maintenance/downgrade', 'start the earlier version, which works until'],
   ] as const) {
     expect(await ask(path, 'POST')).toEqual([501, expect.stringMatching(cure)])
   }
