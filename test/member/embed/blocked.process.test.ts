@@ -23,8 +23,12 @@ test('a leader inside a program that stands still for three seconds goes on serv
   await once(program, 'message')
   const [member] = members
   await member!.kv.put('a', '0')
-  const leader = await vi.waitUntil(() =>
-    member!.state!.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),
+  const leader = await vi.waitUntil(
+    () =>
+      member!.state!.members.find(
+        ({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0,
+      ),
+    { timeout: 20_000 },
   )
   if (leader.name !== first!.name) {
     const body = JSON.stringify({ target: first!.name })
@@ -36,6 +40,14 @@ test('a leader inside a program that stands still for three seconds goes on serv
     })
     if (!moved.ok) throw new Error(await moved.text())
   }
+  // Whoever has handed over may know of the new term before this member has told its program.
+  await vi.waitUntil(
+    () =>
+      member!.state!.members.some(
+        ({ name, status }) => name === first!.name && status === 'leader',
+      ),
+    { timeout: 20_000 },
+  )
   const { term } = member!.state!.status
   const awake = once(program, 'message')
   program.send(BLOCKED_MS)

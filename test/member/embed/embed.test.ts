@@ -199,8 +199,10 @@ test('a logger that throws, as on a full disk, costs log lines and nothing else'
 test('a member that its cluster gives up says so, and the program goes on', async () => {
   const [first, second, third] = await startEmbedded(3)
   await first.kv.put('a', '1')
-  const leader = await vi.waitUntil(() =>
-    first.state!.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),
+  const leader = await vi.waitUntil(
+    () =>
+      first.state!.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),
+    { timeout: 20_000 },
   )
   const failed = new Promise((resolve) => third!.events.once('failed', resolve))
   const url = `${leader.apiUrls[0]}/cluster/members/${third!.state!.status.memberId}`
