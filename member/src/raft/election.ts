@@ -1,6 +1,9 @@
 // Elections: pre-vote, vote, the early campaign after a leader is lost, and hand-over of leadership. A pre-vote asks
 // whether an election could be won and changes nothing; members that hear a live leader refuse it, so that whoever was
-// cut off disturbs nobody when it returns (§9.6).
+// cut off disturbs nobody when it returns (§9.6). The early campaign, in order (times: docs/architecture.md#elections):
+// `loseLeader` sets `leaderLost` and `suspect`, and starts the countdown `earlyTicks`. In `believeLeader` a first message of
+// the suspect sets `suspectHeardAt` and puts the campaign off, a later one calls it off. At zero `tickElection` campaigns.
+// `standSoon` starts the same countdown after a vote was refused to a shorter log.
 
 import type { MsgTimeoutNow, MsgVote, MsgVoteResp } from './message.ts'
 import { jointVotes } from './quorum.ts'

@@ -54,6 +54,7 @@ export interface MsgVoteResp extends Addressed {
 /** `context` names the newest read-index round this heartbeat confirms; empty when there is none. */
 export interface MsgHeartbeat extends Addressed {
   readonly type: 'MsgHeartbeat'
+  /** At most what the receiver has acknowledged (`match`): it commits this without comparing logs. */
   readonly commit: Index
   /** How much of what is committed is on the leader's own disk; 0 from leaders of 0.1.0. */
   readonly held: Index
