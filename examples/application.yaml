@@ -27,14 +27,18 @@ spec:
           const file = (name) => readFileSync(`/etc/raftbase/tls/${name}`)
           const tls = { ca: file('ca.crt'), cert: file('tls.crt'), key: file('tls.key') }
           const url = 'https://demo-client:8080/v1/kv/greeting'
-          const ask = (method, body) =>
+          const ask = (method, body, tries = 20) =>
             new Promise((resolve, reject) => {
               const sent = https.request(url, { method, ...tls }, (answer) => {
                 let text = ''
                 answer.on('data', (chunk) => (text += chunk))
                 answer.on('end', () => resolve({ ok: answer.statusCode === 200, text }))
               })
-              sent.once('error', reject)
+              // The Service of a new cluster leads to its members a few seconds after they serve.
+              sent.once('error', (error) => {
+                if (error.code !== 'ECONNREFUSED' || tries === 1) reject(error)
+                else setTimeout(() => resolve(ask(method, body, tries - 1)), 1000)
+              })
               sent.end(body)
             })
           const written = await ask('PUT', 'hello from a pod')
