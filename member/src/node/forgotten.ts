@@ -23,7 +23,7 @@ export function awaitingReplacement(
   return {
     state: 'AwaitingReplacement',
     code: 'AWAITING_REPLACEMENT',
-    detail: `member ${memberId} has already been bootstrapped: the data directory ${WHAT[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id`,
+    detail: `member ${memberId} has already been bootstrapped: the data directory ${WHAT[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id, unless its data is elsewhere: check -data-dir`,
   }
 }
 
