@@ -17,7 +17,7 @@ describe('names', () => {
     ['raftbase_Wal_sync_seconds', 'gauge', false],
     ['wal_sync_seconds', 'gauge', false],
     ['process_anything_seconds', 'gauge', false],
-  ] as const)('%s as a %s follows the convention: %s (style section 7)', (name, type, follows) => {
+  ] as const)('%s as a %s follows the convention: %s', (name, type, follows) => {
     expect(isMetricName(name, type)).toBe(follows)
   })
 
