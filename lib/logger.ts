@@ -3,6 +3,7 @@
 // last one before the process ends is there; there are few of them, one for each change of state. The only importer of pino.
 
 import { type DestinationStream, type Logger, pino } from 'pino'
+import { defined } from './defined.ts'
 import { systemClock } from './clock.ts'
 import { RaftbaseError } from './errors.ts'
 import type { LogLevel } from './log-level.ts'
@@ -78,9 +79,9 @@ export function describeError(error: unknown, depth = 0): unknown {
   const code = 'code' in error ? error.code : undefined
   return {
     type: name,
-    ...(code === undefined ? {} : { code }),
+    ...defined({ code }),
     message,
-    ...(details === undefined ? {} : { details }),
+    ...defined({ details }),
     // The stack of a failure of the world says nothing that code and details do not.
     ...(isBug(error, depth) ? { stack } : {}),
     ...(cause === undefined || depth >= CAUSES_MAX

@@ -2,6 +2,7 @@
 // of them. A change is asked for again until an answer comes or time is up: members answer one that has happened already as
 // done, so repeating it after a lost answer is safe.
 
+import { defined } from '../../../lib/defined.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { Membership, Nodes, Problem } from '../rest/contract.ts'
@@ -183,7 +184,7 @@ export class ClusterClient {
       method,
       apiUrl,
       path: `${path}?${query.toString()}`,
-      ...(body === undefined ? {} : { body }),
+      ...defined({ body }),
       timeoutMs: timeoutMs + ANSWER_GRACE_MS,
     })
   }

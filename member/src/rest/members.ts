@@ -1,6 +1,7 @@
 // /cluster/members: who the members are, and changing that at the leader. Each call is safe to repeat after an answer that
 // was lost, and refused when the membership is not the one its caller means.
 
+import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { MembershipRequest, NodeInfo } from '../node/member-node.ts'
 import { parseAdvertiseUrl } from '../address.ts'
@@ -72,10 +73,10 @@ function parsePeerUrls(peerUrls: unknown): readonly string[] {
 async function change(call: Call, request: MembershipRequest): Promise<Answer> {
   const { node } = call.services
   const expectedEpoch = expectedEpochOf(call)
-  const options = { ...call.options(), ...(expectedEpoch === undefined ? {} : { expectedEpoch }) }
+  const options = { ...call.options(), ...defined({ expectedEpoch }) }
   try {
     const { epoch, id } = await node.mustServe().changeMembership(request, options)
-    return jsonAnswer({ ...membership(call), epoch, ...(id === undefined ? {} : { id }) })
+    return jsonAnswer({ ...membership(call), epoch, ...defined({ id }) })
   } catch (error) {
     if (hasCode(error, 'NOT_LEADER')) throw notLeader(node, error)
     if (hasCode(error, 'MEMBER_REMOVED')) {

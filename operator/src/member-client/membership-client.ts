@@ -3,6 +3,7 @@
 // not come says nothing: the caller looks again.
 
 import type { IncomingMessage } from 'node:http'
+import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import { Deadline } from '../deadline.ts'
@@ -149,7 +150,7 @@ function readAnswer(status: number, text: string): ChangeAnswer {
     return { kind: 'unknown', detail: `${code ?? `HTTP ${status}`}: ${detail}` }
   }
   const reason = textOf(problem, 'reason')
-  return { kind: 'refused', code, detail, ...(reason === undefined ? {} : { reason }) }
+  return { kind: 'refused', code, detail, ...defined({ reason }) }
 }
 
 function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {

@@ -296,9 +296,9 @@ function headOf(secret: KubeObject, cluster: RaftCluster): SecretFacts {
   const since = annotations?.[CERTIFICATES_SINCE_ANNOTATION]
   return {
     uid,
-    ...(resourceVersion === undefined ? {} : { resourceVersion }),
+    ...defined({ resourceVersion }),
     isOurs: belongsTo(secret, cluster.metadata),
     ...(isOwnerless(secret) ? { isOwnerless: true } : {}),
-    ...(since === undefined ? {} : { since }),
+    ...defined({ since }),
   }
 }

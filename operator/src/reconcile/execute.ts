@@ -1,6 +1,7 @@
 // Carries out one action. Each names its object by uid, so that a decision made from old facts fails with a conflict
 // instead of hitting another object of the same name. What is gone already counts as done.
 
+import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
 import { CLEANUP_FINALIZER, FIELD_MANAGER, MEMORY_ANNOTATION, ownersOf } from '../api/labels.ts'
 import type { ResourceType } from '../api/kube-object.ts'
@@ -87,7 +88,7 @@ async function patchNamed(
   patch: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const { name, uid, resourceVersion } = meant
-  const preconditions = { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) }
+  const preconditions = { uid, ...defined({ resourceVersion }) }
   const { namespace } = cluster.metadata
   const options = { fieldManager: FIELD_MANAGER, preconditions, signal }
   await ignoreAbsent(api.patch(type, { namespace, name }, patch, options))

@@ -97,11 +97,11 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
       restarts > 0 ||
       container?.state?.terminated !== undefined ||
       container?.lastState?.terminated !== undefined,
-    ...(runningSince === undefined ? {} : { runningSince }),
+    ...defined({ runningSince }),
     ...troubleOf(status, container),
     ...(killedAt === undefined ? {} : { killedForMemoryAt: killedAt }),
     restarts,
-    ...(revision === undefined ? {} : { revision }),
+    ...defined({ revision }),
     ...(labels?.[ROLE_LABEL] === undefined ? {} : { roleLabel: labels[ROLE_LABEL] }),
     ...(labels?.[VOTER_LABEL] === undefined ? {} : { voterLabel: labels[VOTER_LABEL] }),
     ...defined({ membershipEpoch, configEpoch }),

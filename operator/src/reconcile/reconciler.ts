@@ -1,6 +1,7 @@
 // One pass over one RaftCluster: observe, plan, write the status, carry out the plan. The status goes first, because what
 // it latches has to be on record before anything follows from it, and it is written on every way out that can write.
 
+import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { canonicalJson } from '../api/canonical.ts'
@@ -304,7 +305,7 @@ export class ClusterReconciler implements Reconciler {
         name,
         namespace,
         uid,
-        ...(resourceVersion === undefined ? {} : { resourceVersion }),
+        ...defined({ resourceVersion }),
       },
       status: next,
     }
@@ -408,7 +409,7 @@ export class ClusterReconciler implements Reconciler {
     return this.#options.log.child({
       namespace,
       name,
-      ...(reconcileId === undefined ? {} : { reconcileId }),
+      ...defined({ reconcileId }),
     })
   }
 }

@@ -139,9 +139,9 @@ function reportOf(status: Status): MemberReport {
     ...defined({ clusterId, memberId, incarnation }),
     version: status.version,
     state: status.state,
-    dataDirectory: { state, ...(detail === undefined ? {} : { detail }) },
+    dataDirectory: { state, ...defined({ detail }) },
     ready: status.ready,
-    ...(notReadyReason === undefined ? {} : { notReadyReason }),
+    ...defined({ notReadyReason }),
     alarms: status.alarms,
     ...defined({
       role,

@@ -2,6 +2,7 @@
 // never deletes a volume and never decides who belongs to the cluster. Its template is the same for one member and for
 // five, so that a change of size touches no pod. Pure.
 
+import { defined } from '../../../lib/defined.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
@@ -65,7 +66,7 @@ function claimTemplate({ cluster, token }: StatefulSetContext): Readonly<Record<
     spec: {
       accessModes: ['ReadWriteOnce'],
       resources: { requests: { storage: String(size) } },
-      ...(storageClassName === undefined ? {} : { storageClassName }),
+      ...defined({ storageClassName }),
       volumeMode: 'Filesystem',
     },
   }

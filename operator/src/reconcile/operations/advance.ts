@@ -1,5 +1,6 @@
 // What a step of an operation says: where it is, and what it does next. Shared by every operation. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import type { Gate } from '../../api/gates.ts'
 import { memberBaseUrl } from '../../api/member-url.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
@@ -23,7 +24,7 @@ export interface Advancing {
 }
 
 export function waiting(step: string, message: string, member?: string): Advance {
-  return { step, message, actions: [], ...(member === undefined ? {} : { member }) }
+  return { step, message, actions: [], ...defined({ member }) }
 }
 
 /** Waits, because a gate is closed. */

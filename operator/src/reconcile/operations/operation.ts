@@ -2,6 +2,7 @@
 // is done for it, and it goes on until it has ended, whatever the spec says meanwhile; only a change of size can be turned
 // round. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
@@ -176,7 +177,7 @@ function beginReplacement(facts: Facts, { member, reason }: Loss): Work {
     step: 'Begin',
     member: member.name,
     startedAt: now,
-    ...(volume === undefined ? {} : { volume }),
+    ...defined({ volume }),
   }
   const begun = { member: member.name, startedAt: now, reason }
   return started(

@@ -1,5 +1,6 @@
 // What a user reads in `kubectl describe`: the differences between the status before and now, in sentences. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import { conditionOf, type ConditionType } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
 import { plain } from '../../api/pointers.ts'
@@ -153,7 +154,7 @@ function deferralEvents(model: Model): readonly PlannedEvent[] {
 }
 
 function at(event: PlannedEvent, { startedAt = '', member }: OperationStatus): PlannedEvent {
-  return { ...event, occasion: startedAt, ...(member === undefined ? {} : { member }) }
+  return { ...event, occasion: startedAt, ...defined({ member }) }
 }
 
 function what({ type, member, fromReplicas, toReplicas }: OperationStatus): string {

@@ -2,6 +2,7 @@
 // that the cluster exists, and that is latched for ever. Whatever has happened in between, a cluster that may already hold
 // data is never made again. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
 import { NOTHING, type StepResult, stop } from '../actions.ts'
 import type { Model } from './model.ts'
@@ -25,7 +26,7 @@ export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | '
     replicas: founders,
     token,
     startedAt,
-    ...(completedAt === undefined ? {} : { completedAt }),
+    ...defined({ completedAt }),
   }
   return {
     ...(isDecided ? { bootstrap } : {}),

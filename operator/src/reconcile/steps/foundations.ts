@@ -1,6 +1,7 @@
 // Every object of the cluster as it shall be: made when absent, written again when it is wanted different or when somebody
 // has changed it, deleted when it is not wanted any more. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import { includes } from '../../api/differences.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION, VERSION_ANNOTATION } from '../../api/labels.ts'
@@ -122,7 +123,7 @@ function onlyOver(live: KubeObject, object: KubeObject, kind: ChildKind): KubeOb
   const { uid, resourceVersion } = live.metadata
   const version =
     VERSIONED.has(kind.title) && resourceVersion !== undefined ? { resourceVersion } : {}
-  const metadata = { ...object.metadata, ...(uid === undefined ? {} : { uid }), ...version }
+  const metadata = { ...object.metadata, ...defined({ uid }), ...version }
   return { ...object, metadata }
 }
 

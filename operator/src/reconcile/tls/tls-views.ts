@@ -1,6 +1,7 @@
 // What the steps about certificates look at in the same way: which authorities members trust and what they show, by their own words, and
 // whose turn it is in the life of a certificate. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import {
   type AuthorityFacts,
   authorityName,
@@ -166,5 +167,5 @@ function lifeUsed({ notBefore, notAfter }: CertificateFacts, now: string): numbe
 }
 
 export function overOf({ uid, resourceVersion }: SecretFacts) {
-  return { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) }
+  return { uid, ...defined({ resourceVersion }) }
 }

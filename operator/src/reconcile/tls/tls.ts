@@ -2,6 +2,7 @@
 // that is exchanged in three phases, each of which every member has acknowledged before the next begins: the new one is
 // trusted beside the old one; leaves are signed by the new one; the old one is forgotten. Nothing restarts. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import {
   type AuthorityFacts,
   authorityName,
@@ -95,7 +96,7 @@ function requestAction({ observed, cluster }: Model): Action | undefined {
   const why = differenceOf(request.live, object, observed.applied?.get(apply.title))
   if (why === undefined) return undefined
   const { uid } = request.live.metadata
-  const metadata = { ...object.metadata, ...(uid === undefined ? {} : { uid }) }
+  const metadata = { ...object.metadata, ...defined({ uid }) }
   return { ...apply, object: { ...object, metadata }, why, over: request.live }
 }
 
