@@ -30,14 +30,17 @@ export interface ArmedFault {
 }
 
 const ROOT = '/data'
+/** Changes of one snapshot that take their time on a disk that is well. Only small limits make more: a flush for each kilobyte. */
+const SLOW_SNAPSHOT_CHANGES = 32
 
 export class SimDisk {
   #fs: MemoryFileSystem
   readonly #prng: Prng
   readonly #onCrash: (losesPower: boolean) => void
   speed: DiskSpeed
-  /** As `speed` has it, until it is made well. */
-  snapshotMs: number
+  #hurriesSnapshots = false
+  /** How often each snapshot has been changed since its file was made. */
+  readonly #snapshotChanges = new Map<string, number>()
   /** Changes that have begun and have not ended. */
   #underWay = new Set<Operation>()
   /** How many times slower than `speed` at present. */
@@ -53,7 +56,6 @@ export class SimDisk {
     this.#prng = options.prng
     this.#onCrash = options.onCrash
     this.speed = options.speed
-    this.snapshotMs = options.speed.snapshotMs ?? 0
     this.#fs = this.#attended(new MemoryFileSystem())
   }
 
@@ -108,6 +110,11 @@ export class SimDisk {
 
   makeRoom(): void {
     this.fs.capacityBytes = Number.POSITIVE_INFINITY
+  }
+
+  /** From now on a snapshot takes no longer than a few flushes, in however many pieces it is written. */
+  hurrySnapshots(): void {
+    this.#hurriesSnapshots = true
   }
 
   /** From now on no change returns. */
@@ -173,8 +180,15 @@ export class SimDisk {
     if (this.#hung !== undefined || this.slowness > 1) this.#wasSlow = true
     if (this.#hung !== undefined) await this.#hung.promise
     if (this.slowness > 1) this.#wasSlow = true
-    const snapshotMs = operation.path.includes('/snap/') ? this.snapshotMs * share : 0
-    await process.sleep(ms * this.slowness + snapshotMs)
+    await process.sleep(this.#durationMs(operation, ms * this.slowness, share))
     underWay.delete(operation)
+  }
+
+  #durationMs({ path, kind }: Operation, usualMs: number, share: number): number {
+    if (!path.includes('/snap/')) return usualMs
+    const count = kind === 'create' ? 1 : (this.#snapshotChanges.get(path) ?? 0) + 1
+    this.#snapshotChanges.set(path, count)
+    if (!this.#hurriesSnapshots) return usualMs + (this.speed.snapshotMs ?? 0) * share
+    return count <= SLOW_SNAPSHOT_CHANGES ? usualMs : 0
   }
 }

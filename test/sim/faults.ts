@@ -61,7 +61,7 @@ export class FaultInjector {
     this.#isOver = true
     this.#healthy = new Set(healthy)
     // Whoever leads may need one of the others, and that one a snapshot.
-    for (const { disk } of members) disk.snapshotMs = 0
+    for (const { disk } of members) disk.hurrySnapshots()
     this.#cluster.tell(`healthy from now on: ${healthy.map(({ name }) => name).join(' ')}`)
     for (const one of healthy) for (const other of healthy) network.heal(one.id, other.id)
     // A connection delays, it does not lose for ever: what a storm of losses stands for passes.
@@ -89,7 +89,7 @@ export class FaultInjector {
     const { disk } = member
     disk.release()
     disk.slowness = 1
-    disk.snapshotMs = 0
+    disk.hurrySnapshots()
     disk.disarm()
     disk.makeRoom()
     this.#operations.settle(member)

@@ -45,3 +45,9 @@ test('a seed that is no number is refused', async () => {
   const { code, stderr } = await simulate({ SEED: 'x7' })
   expect([code, stderr]).toEqual([2, 'SEED=x7 is not a number\n'])
 })
+
+test('a snapshot that small bounds cut into hundreds of flushes is no lack of progress', async () => {
+  const { code, stdout } = await simulate({ LIMITS: '3', SEED: '22' })
+  expect(stdout).toMatch(/nothing was wrong\n$/)
+  expect(code).toBeUndefined()
+}, 120_000)
