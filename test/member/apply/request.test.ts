@@ -187,3 +187,17 @@ describe('guards', () => {
     })
   })
 })
+
+test.each([
+  { target: 'version', number: 1 },
+  { target: 'create', number: 2 },
+  { target: 'mod', number: 3 },
+  { target: 'value', value: Uint8Array.of(4) },
+  { target: 'lease', lease: '8000000000000005' },
+] as const)('a guard of $target over a range keeps everything that it says', (operand) => {
+  const interval = { key: Uint8Array.of(97), rangeEnd: Uint8Array.of(98) }
+  const compares = [{ ...interval, result: 'less', ...operand }] as const
+  const request = { type: 'txn', compares, success: [], failure: [] } as const
+  const data = encodeRequest({ origin: ORIGIN, sequence: 1, request })
+  expect(decodeRequest(data).request).toEqual(request)
+})

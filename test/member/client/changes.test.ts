@@ -40,3 +40,31 @@ test('behind the last change that it was given, however far the store was', asyn
   stop.abort()
   await expect(second).rejects.toBe(stop.signal.reason)
 })
+
+test('a reader that is still behind holds up each new connection as it did the last', async () => {
+  const calls: { readonly listener: Listener; readonly flows: boolean[] }[] = []
+  const caller = {
+    isClosed: false,
+    listen(_path: string, _request: Uint8Array, listener: Listener) {
+      const flows: boolean[] = []
+      calls.push({ listener, flows })
+      return { flow: (isWanted: boolean) => flows.push(isWanted), cancel() {} }
+    },
+    pause: () => Promise.resolve(),
+  } as unknown as Caller
+  const changes = changesOf(caller, {} as Keys, { since: 0 })
+  const first = changes.next()
+  let revision = 0
+  const next = () =>
+    newEvent({ kv: newKeyValue({ key: Buffer.from('a'), modRevision: ++revision }) })
+  for (let i = 0; i < 3; i++) {
+    const { listener, flows } = calls[i]!
+    const events = Array.from({ length: 1000 }, next)
+    listener.message(encodeWatchResponse(newWatchResponse({ events })))
+    expect(flows).toEqual([false])
+    listener.ended(status('unavailable', 'gone'))
+    await expect.poll(() => calls.length).toBe(i + 2)
+  }
+  await first
+  await changes.return()
+})

@@ -120,3 +120,10 @@ test('what we pack is read again, texts of every length too', () => {
   }
   expect(reader.read(Buffer.of(STATUS_200), LIST_BYTES_MAX)).toEqual([[':status', '200']])
 })
+
+test('the same block twice puts its field into the table twice', () => {
+  const reader = new HeaderReader()
+  for (const value of ['1', '2', '2']) reader.read(packRemembered([['a', value]]), LIST_BYTES_MAX)
+  const fields = reader.read(Buffer.of(REMEMBERED, REMEMBERED + 1, REMEMBERED + 2), LIST_BYTES_MAX)
+  expect(fields?.map(([, value]) => value)).toEqual(['2', '2', '1'])
+})

@@ -85,3 +85,14 @@ test('a snapshot that was handed out lets go of the state when it is released, o
   snapshot.release()
   expect(released).toEqual([1])
 })
+
+test('a snapshot that is further on does not change which revision it is of', async () => {
+  const { exporter, state, pauses } = setUp()
+  const { revision } = state.store
+  const further = storeOf('a')
+  further.put({ key: Buffer.from('later'), value: Buffer.from('a') })
+  pauses.act = () => {
+    state.store = further
+  }
+  expect(await exporter.hash(0, { timeoutMs: 60_000 })).toEqual(further.hash(revision))
+})
