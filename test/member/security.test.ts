@@ -112,3 +112,16 @@ test('it says until when its certificate lasts, and for which advertised hosts i
     ['db.example', '10.0.0.1'],
   ])
 })
+
+test('of clients that were turned away the last 64 are not told of again', async () => {
+  const { port, lines } = await serve()
+  const other = authority()
+  const linesAfter = async (number: number): Promise<number> => {
+    const { certificate: cert, key } = leaf(other, { commonName: `client-${number}` })
+    await ask(port, { cert, key })
+    return lines.filter((line) => line.includes('rejected')).length
+  }
+  for (let i = 1; i <= 130; i++) expect(await linesAfter(i)).toBe(i)
+  expect(await linesAfter(130 - 63)).toBe(130)
+  expect(await linesAfter(130 - 64)).toBe(131)
+})

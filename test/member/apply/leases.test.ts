@@ -136,3 +136,16 @@ test('what is written takes as much of the quota as it was judged by, and gives 
   apply({ type: 'leaseRevoke', id: FIRST }, 1)
   expect(machine.quotaUsedBytes).toBe(before)
 })
+
+test('there are a million at most, and each that ends makes room for one', () => {
+  // All but the last are only counted: granting them would take seconds.
+  const leases = machine.leases as Map<unknown, number>
+  for (let i = 1; i < 1_000_000; i++) leases.set(i, 60)
+  for (let round = 0; round < 10; round++) {
+    const [id, other] = round % 2 === 0 ? [FIRST, SECOND] : [SECOND, FIRST]
+    expect(grant(id)).toMatchObject({ type: 'leaseGrant', id })
+    expect(grant(other)).toMatchObject({ reason: 'tooManyLeases' })
+    apply({ type: 'leaseRevoke', id })
+  }
+  leases.clear()
+})

@@ -209,6 +209,16 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     await once(client.session, 'close')
   })
 
+  test('a client is sent away for more than a hundred pings without a call', async () => {
+    const { client } = await serve(echo)
+    const reasons: string[] = []
+    client.session.on('goaway', (_code, _last, reason) => reasons.push(String(reason)))
+    for (let i = 0; i < 100; i++) await settled(client.session)
+    expect(reasons).toEqual([])
+    await settled(client.session)
+    await expect.poll(() => reasons[0], PATIENT).toBe('too_many_pings')
+  })
+
   test('pings keep a connection, and between calls there may be as many as a client likes', async () => {
     const { client, look, ends } = await serve(echo)
     for (let round = 0; round < 3; round++) {

@@ -103,3 +103,19 @@ test.each([
     serializable ? 0 : 1,
   ])
 })
+
+test('a piece has ten thousand keys at most, however small they are', async () => {
+  const store = new Store()
+  for (let i = 0; i < 31_000; i++) store.put({ key: keyOf(i), value: OLD })
+  const sizes: number[] = []
+  const send = (message: Uint8Array): boolean =>
+    sizes.push(
+      decodeRangeStreamResponse(message.subarray(PREFIX_BYTES)).rangeResponse!.kvs.length,
+    ) > 0
+  await new Promise<Status>((end) => {
+    const call: Call = { path: '', header: () => undefined, send, end }
+    const request = newRangeRequest({ key: keyOf(0), rangeEnd: Buffer.from('b') })
+    rangeStream(call, loneMember(store).services).message(encodeRangeRequest(request))
+  })
+  expect(sizes).toEqual([256, 10_000, 10_000, 10_000, 744])
+})

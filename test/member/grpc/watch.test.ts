@@ -103,3 +103,33 @@ test('a client that asks and does not read is told its progress once, and sent a
   for (let i = 0; i <= 100_000; i++) handler.message(PROGRESS)
   expect([answers, endings]).toMatchObject([[], [{ code: 8 }]])
 })
+
+test('a call has only so many watchers, and each that is cancelled makes room for one', () => {
+  let last: Uint8Array = new Uint8Array(0)
+  const call: Call = {
+    path: '/etcdserverpb.Watch/Watch',
+    header: () => undefined,
+    send(message) {
+      last = message
+      return true
+    },
+    end: () => undefined,
+  }
+  const handler = watch(call, loneMember(new Store()).services)
+  const ask = (request: Uint8Array): WatchResponse => {
+    handler.message(request)
+    return decodeWatchResponse(last.subarray(PREFIX_BYTES))
+  }
+  const value = newWatchCreateRequest({ key: KEY })
+  const create = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
+  for (let i = 1; i < 100_000; i++) handler.message(create)
+  for (let watchId = 1n; watchId <= 10n; watchId++) {
+    expect(ask(create)).toMatchObject({ created: true, canceled: false })
+    expect(ask(create)).toMatchObject({
+      canceled: true,
+      cancelReason: 'etcdserver: too many requests',
+    })
+    ask(encodeWatchRequest({ requestUnion: { type: 'cancelRequest', value: { watchId } } }))
+  }
+  handler.closed()
+})

@@ -102,3 +102,15 @@ test('a disk that fails is not taken for a full one', async () => {
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
   await expect(lives.storeIfRoom()).rejects.toMatchObject({ code: 'DISK_FAILED' })
 })
+
+test('the disks of a thousand members are kept, and further ones push none of them out', async () => {
+  const fs = await blankDisk()
+  const lives = await open(fs)
+  const ids = Array.from({ length: 3000 }, (_, i) => String(i + 1).padStart(16, '0') as MemberId)
+  for (const id of ids) lives.meet(id, id)
+  lives.recall(ids.map((id) => [id, { term: 2 ** 50, index: 2 ** 50 }]))
+  await lives.store()
+  const again = await open(fs)
+  expect(ids.filter((id) => again.of(id) === id)).toEqual(ids.slice(0, 1000))
+  expect(ids.filter((id) => again.seenOf(id).term > 0)).toEqual(ids.slice(0, 1000))
+})

@@ -347,3 +347,21 @@ test('without a majority a change is refused for that, and not for another leade
     code('NO_LEADER'),
   )
 })
+
+test('a learner that answers is not promoted while it lacks more than a thousand entries (F50)', async () => {
+  const cluster = new MemberCluster({ count: 2 })
+  const [founder, { id, name }] = [cluster.hosts[0]!, cluster.hosts[1]!]
+  const founders = [{ name: founder.name, peerUrls: [`http://${founder.name}:2380`] }]
+  for (const host of cluster.hosts) await cluster.start(host, {}, founders)
+  await cluster.until('a leader', () => cluster.running.some(isLeading))
+  await cluster.pass(2 * HEARTBEAT_MS)
+  await ask(cluster, { type: 'addLearner', id, name, peerUrls: [`http://${name}:2380`] })
+  await cluster.pass(20 * HEARTBEAT_MS)
+  const { lastIndex: match } = founder.member!.status()
+  cluster.network.lose(({ type }) => type === 'MsgAppResp')
+  const writes = Array.from({ length: 1001 }, () => put(founder, 'k', 'v'))
+  await cluster.until('all written', () => writes.every(({ outcome }) => outcome === 'done'))
+  await expect(ask(cluster, { type: 'promote', ids: [id] })).rejects.toEqual(
+    code('NOT_READY', { match, lastIndex: match + 1001 }),
+  )
+})

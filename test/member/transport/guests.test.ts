@@ -193,3 +193,15 @@ test('a snapshot of a leader nobody has heard of is taken', async () => {
   await leader.transport.sendSnapshot(away.id, chunks(), new AbortController().signal)
   expect(taken.reduce((sum, length) => sum + length, 0)).toBe(10)
 })
+
+test('of callers that were refused the last 64 are not told of again', async () => {
+  const a = await start(1)
+  const linesAfter = async (number: number): Promise<number> => {
+    const { socket } = await rawHello(a, identityOf(number, { clusterId: '00000000000000ff' }))
+    socket.destroy()
+    return a.log.warnings.length
+  }
+  for (let i = 1; i <= 200; i++) expect(await linesAfter(1000 + i)).toBe(i)
+  expect(await linesAfter(1200 - 63)).toBe(200)
+  expect(await linesAfter(1200 - 64)).toBe(201)
+})

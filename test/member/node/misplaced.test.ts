@@ -1,0 +1,19 @@
+// The search for a member's data next to a blank directory ends, however much else is there.
+
+import { expect, test } from 'vitest'
+import { refuseMisplaced } from '../../../member/src/node/misplaced.ts'
+import type { MemberId } from '../../../member/src/raft/types.ts'
+import { MemoryFileSystem } from '../../support/memory-file-system.ts'
+
+test('of its entries a hundred are looked into', async () => {
+  const fs = new MemoryFileSystem()
+  await fs.makeDirectory('/home')
+  for (let i = 0; i < 300; i++) await (await fs.open(`/home/d${i}`, 'create')).close()
+  const seen = new Set<string>()
+  fs.fault = ({ path }) => {
+    if (path.startsWith('/home/d')) seen.add(path.split('/')[2]!)
+    return undefined
+  }
+  await refuseMisplaced(fs, '/home', { clusterId: '1', memberId: '2' as MemberId, name: 'a' })
+  expect(seen.size).toBe(100)
+})
