@@ -26,6 +26,7 @@ import {
 } from './address.ts'
 import { readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
+import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
   ELECTION_HEARTBEATS_MIN,
   ELECTION_MS_DEFAULT,
@@ -107,6 +108,7 @@ export interface MemberConfig {
   readonly watchProgressMs: number
   /** What speaks HTTP/2 with clients without TLS. */
   readonly clientHttp2: (typeof HTTP2_KINDS)[number]
+  readonly grpc: GrpcConfig
   readonly logLevel: LogLevel
   readonly tls: MemberTls
 }
@@ -244,6 +246,7 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
       inRange(parseDuration, WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX),
     ),
     clientHttp2: reader.read('client-http2', 'node', oneOf(HTTP2_KINDS)),
+    grpc: readGrpc(reader),
     logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),
     tls,
   }

@@ -29,7 +29,18 @@ export const REQUEST_BYTES_MIN = 1024
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 
 /** Operations of one transaction: the most of its guards and of either branch. */
-export const TXN_OPS_MAX = 128
+export const TXN_OPS_DEFAULT = 128
+export const TXN_OPS_MAX = 65_536
+
+/** Calls at a time on one connection. The most is what HTTP/2 can say, and etcd's default. */
+export const STREAMS_DEFAULT = 10_000
+export const STREAMS_MAX = 2 ** 32 - 1
+
+/** Times around pings of HTTP/2. The defaults are etcd's. */
+export const PING_INTERVAL_MS_DEFAULT = 2 * 3_600_000
+export const PING_TIMEOUT_MS_DEFAULT = 20_000
+export const PING_MS_MIN = 100
+export const PING_MS_MAX = 24 * 3_600_000
 
 /** What the encoding of a request adds to it, and the message that carries it to a peer: far more than they do. */
 export const MESSAGE_OVERHEAD_BYTES = 64 * 1024

@@ -424,6 +424,7 @@ const GRPC_GRACE_MS = 1000
 function createGrpc(options: ClientOptions): GrpcServer {
   const { config, live, host, log } = options
   return new GrpcServer({
+    ...config.grpc,
     member: () => host.serving,
     meters: registerCallMetrics(options.registry, systemClock),
     admission: host.admission,

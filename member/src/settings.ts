@@ -21,7 +21,11 @@ import {
   SNAPSHOT_LOG_BYTES_DEFAULT,
   SNAPSHOT_LOG_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_MIN,
+  STREAMS_DEFAULT,
+  STREAMS_MAX,
   TOKEN_LENGTH_MAX,
+  TXN_OPS_DEFAULT,
+  TXN_OPS_MAX,
 } from './limits.ts'
 import { TLS_SETTINGS } from './tls-settings.ts'
 
@@ -45,6 +49,7 @@ const PLAIN_LISTEN_URLS =
   'http://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
 const ADVERTISE_URLS =
   'http://HOST:PORT or https://HOST:PORT with a name or an IP, several separated by commas'
+const PING_TIME = '0 (off), or 100ms to 24h'
 
 export const HELP_SWITCH: Setting = {
   name: 'help',
@@ -242,6 +247,41 @@ export const MEMBER_SETTINGS = [
     accepted: 'a duration from 100ms to 24h',
   },
   {
+    name: 'max-txn-ops',
+    aliases: [],
+    help: 'most operations in a transaction',
+    fallback: String(TXN_OPS_DEFAULT),
+    accepted: `1 to ${TXN_OPS_MAX}`,
+  },
+  {
+    name: 'max-concurrent-streams',
+    aliases: [],
+    help: 'most calls at once on a connection',
+    fallback: String(STREAMS_DEFAULT),
+    accepted: `1 to ${STREAMS_MAX}`,
+  },
+  {
+    name: 'grpc-keepalive-interval',
+    aliases: [],
+    help: 'silence before a client is pinged',
+    fallback: '2h',
+    accepted: PING_TIME,
+  },
+  {
+    name: 'grpc-keepalive-timeout',
+    aliases: [],
+    help: 'time to answer a ping',
+    fallback: '20s',
+    accepted: PING_TIME,
+  },
+  {
+    name: 'grpc-keepalive-min-time',
+    aliases: [],
+    help: 'least time between a client’s pings',
+    fallback: '0',
+    accepted: PING_TIME,
+  },
+  {
     name: 'client-http2',
     aliases: [],
     help: 'what speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor time',
@@ -290,9 +330,9 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   experimental-compact-hash-check-enabled experimental-corrupt-check-time
   experimental-initial-corrupt-check experimental-snapshot-catchup-entries
   experimental-warning-apply-duration
-  force-new-cluster grpc-keepalive-interval grpc-keepalive-min-time grpc-keepalive-timeout
+  force-new-cluster
   initial-election-tick-advance listen-client-http-urls log-outputs
-  log-rotation-config-json logger max-concurrent-streams max-learners max-snapshots max-txn-ops
+  log-rotation-config-json logger max-learners max-snapshots
   max-wals memory-mlock metrics pre-vote raft-read-timeout raft-write-timeout
   snapshot-catchup-entries snapshot-count socket-reuse-address socket-reuse-port
   strict-reconfig-check unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration

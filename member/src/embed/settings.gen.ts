@@ -101,6 +101,16 @@ export interface MemberSettings {
    * duration from 100ms to 24h. Default: 10m.
    */
   readonly watchProgressNotifyInterval?: string | undefined
+  /** Most operations in a transaction. Takes 1 to 65536. Default: 128. */
+  readonly maxTxnOps?: number | string | undefined
+  /** Most calls at once on a connection. Takes 1 to 4294967295. Default: 10000. */
+  readonly maxConcurrentStreams?: number | string | undefined
+  /** Silence before a client is pinged. Takes 0 (off), or 100ms to 24h. Default: 2h. */
+  readonly grpcKeepaliveInterval?: string | undefined
+  /** Time to answer a ping. Takes 0 (off), or 100ms to 24h. Default: 20s. */
+  readonly grpcKeepaliveTimeout?: string | undefined
+  /** Least time between a client’s pings. Takes 0 (off), or 100ms to 24h. Default: 0. */
+  readonly grpcKeepaliveMinTime?: string | undefined
   /**
    * What speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor
    * time. Takes node or own. Default: node.

@@ -3,7 +3,6 @@
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
-import { TXN_OPS_MAX } from '../limits.ts'
 import { type Status, type StatusDetails, status } from './status.ts'
 
 export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
@@ -36,10 +35,7 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
   keyNotFound: status('invalidArgument', 'etcdserver: key not found'),
   valueProvided: status('invalidArgument', 'etcdserver: value is provided'),
   leaseProvided: status('invalidArgument', 'etcdserver: lease is provided'),
-  tooManyOps: {
-    ...status('invalidArgument', 'etcdserver: too many operations in txn request'),
-    details: { limitOps: TXN_OPS_MAX },
-  },
+  tooManyOps: status('invalidArgument', 'etcdserver: too many operations in txn request'),
   duplicateKey: status('invalidArgument', 'etcdserver: duplicate key given in txn request'),
   invalidSortOption: status('invalidArgument', 'etcdserver: invalid sort option'),
   compacted: COMPACTED,
@@ -56,6 +52,11 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
   memberNotFound: status('notFound', 'etcdserver: member not found'),
   leaseExists: status('failedPrecondition', 'etcdserver: lease already exists'),
   tooManyLeases: TOO_MANY_REQUESTS,
+}
+
+/** With the limit of the member that was asked. */
+export function tooManyOps(limitOps: number): Status {
+  return { ...REFUSALS.tooManyOps, details: { limitOps } }
 }
 
 /** Only what a request of these services can meet; anything else is a failure of ours. */

@@ -26,7 +26,6 @@ import {
   type TxnResult,
   validateTxn,
 } from '../mvcc/store.ts'
-import { TXN_OPS_MAX } from '../limits.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
   type CompactionRequest,
@@ -40,6 +39,7 @@ import {
   type RangeRequest,
   type TxnRequest as TxnMessage,
 } from '../wire/kv.gen.ts'
+import { tooManyOps } from './error-map.ts'
 import type { Writer } from '../wire/writer.ts'
 import { writeInnerHeader } from './header.ts'
 import { nested, type Part, PIECE_BYTES, rowsPart, written } from './long-answer.ts'
@@ -124,8 +124,9 @@ export const txn = unary<TxnCall>({
   },
   begin(call, member) {
     const request = { type: 'txn', ...call.request.txn } as const
-    const reason = validateTxn(request, { opsMax: TXN_OPS_MAX }) ?? refuseLease(request, member)
-    if (reason !== undefined) call.turnDown(reason)
+    const reason = validateTxn(request, { opsMax: call.txnOpsMax }) ?? refuseLease(request, member)
+    if (reason === 'tooManyOps') call.end(tooManyOps(call.txnOpsMax))
+    else if (reason !== undefined) call.turnDown(reason)
     else if (!isReadOnlyTxn(request)) call.write(request)
     else if (call.request.isSerializable && !member.isLearner) this.confirmed!(call, member)
     else call.read()

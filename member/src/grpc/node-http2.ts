@@ -25,6 +25,8 @@ interface Http2Options {
   readonly answerPlainly: AnswerPlainly
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error' | 'debug'>
+  /** A ping of the client. Returns whether it was one too many. */
+  readonly onPing?: () => boolean
   readonly onClose: (connection: NodeConnection) => void
 }
 
@@ -38,6 +40,8 @@ const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
 const SESSION_MEGABYTES_MAX = 64
 /** Pings between two messages of any kind: a client that sends more has nothing else to say. */
 const IDLE_PINGS_MAX = 100
+/** Frames of settings between two requests. Node.js bounds only those whose answers are not read. */
+const SETTINGS_MAX = 1000
 
 const HEADERS = { ':status': 200, 'content-type': GRPC_TYPE, 'grpc-accept-encoding': 'identity' }
 const WITH_TRAILERS = { waitForTrailers: true }
@@ -47,6 +51,7 @@ const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in tim
 
 /** A connection that begins with the preface of HTTP/2, from its first byte to its last. */
 export class NodeConnection {
+  readonly #socket: Duplex
   readonly #session: ServerHttp2Session
   readonly #options: CallOptions
   readonly #calls = new Set<Http2Call>()
@@ -55,9 +60,18 @@ export class NodeConnection {
   #idlePings = 0
   /** Since it last had a call or said anything. */
   #idleLooks = 0
+  /** Since the last request. */
+  #settingsCount = 0
+  /** The last stream whose headers are known to have ended, and the last that had begun at the last look. */
+  #wholeStream = 0
+  #begunStream = 0
+  #isSentAway = false
+  /** Since the session ended. */
+  #lateLooks = 0
 
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
+    this.#socket = socket
     this.#options = { ...options, calls: this.#calls }
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
@@ -73,11 +87,26 @@ export class NodeConnection {
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       this.#idlePings = 0
       this.#idleLooks = 0
+      this.#settingsCount = 0
+      this.#wholeStream = stream.id ?? this.#wholeStream
       this.#serve(stream, headers)
     })
     session.on('ping', () => this.#onPing())
+    session.on('remoteSettings', () => {
+      if (++this.#settingsCount > SETTINGS_MAX) this.#sendAway('too many frames that say nothing')
+    })
     session.on('error', (err) => log.debug({ err }, 'http/2 connection failed'))
     session.once('close', () => options.onClose(this))
+  }
+
+  ping(): void {
+    if (!this.#session.destroyed) this.#session.ping(ignore)
+  }
+
+  /** Ends it at once, without waiting for the client to read. */
+  cut(): void {
+    this.#session.destroy()
+    this.#socket.destroy()
   }
 
   /** Takes no more calls, and closes once those it has are over. */
@@ -93,6 +122,26 @@ export class NodeConnection {
     for (const call of this.#calls) call.endIfLate()
     this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
     if (this.#idleLooks > this.#options.limits.idleLooksMax) this.#session.close()
+    if (!this.#session.destroyed) this.#lookAtHeaders()
+    else if (++this.#lateLooks > 1) this.cut()
+  }
+
+  /**
+   * Node.js tells of a stream only once its headers have ended, and never of one that it has refused. A ping tells the two apart:
+   * a client in the middle of headers cannot answer it.
+   */
+  #lookAtHeaders(): void {
+    const session = this.#session
+    if (this.#begunStream > this.#wholeStream) {
+      this.cut()
+      return
+    }
+    const begun = session.state.lastProcStreamID ?? 0
+    this.#begunStream = begun
+    if (begun <= this.#wholeStream) return
+    session.ping((error) => {
+      if (error === null) this.#wholeStream = Math.max(this.#wholeStream, begun)
+    })
   }
 
   get #isBusy(): boolean {
@@ -101,10 +150,18 @@ export class NodeConnection {
 
   #onPing(): void {
     this.#idleLooks = 0
-    if (this.#isBusy || ++this.#idlePings <= IDLE_PINGS_MAX) return
+    const isIdle = !this.#isBusy && ++this.#idlePings > IDLE_PINGS_MAX
+    if (isIdle || this.#options.onPing?.() === true) this.#sendAway('too_many_pings')
+  }
+
+  #sendAway(reason: string): void {
     const session = this.#session
-    session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from('too_many_pings'))
+    if (session.destroyed || this.#isSentAway) return
+    this.#isSentAway = true
+    session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
     session.close()
+    // Calls that last would hold it open. Node.js writes the reason first, at the end of this turn.
+    setImmediate(() => session.destroy())
   }
 
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {

@@ -16,6 +16,8 @@ interface OwnOptions {
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error'>
+  /** A ping of the client. Returns whether it was one too many. */
+  readonly onPing?: () => boolean
   readonly onClose: (connection: OwnConnection) => void
 }
 
@@ -39,6 +41,7 @@ const OK_TRAILERS = packPlain([['grpc-status', '0']])
 const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in time')
 
 export class OwnConnection {
+  readonly #socket: Duplex
   readonly #connection: ServerConnection
   readonly limits: ConnectionLimits
   readonly #accept: Accept
@@ -49,7 +52,8 @@ export class OwnConnection {
   #idlePings = 0
   #idleLooks = 0
 
-  constructor(socket: Duplex, { accept, limits, log, meters, onClose }: OwnOptions) {
+  constructor(socket: Duplex, { accept, limits, log, meters, onPing, onClose }: OwnOptions) {
+    this.#socket = socket
     this.#accept = accept
     this.meters = meters
     this.log = log
@@ -65,10 +69,20 @@ export class OwnConnection {
       accept: (stream, fields) => this.#begin(stream, fields),
       onPing: () => {
         this.#idleLooks = 0
+        if (onPing?.() === true) return true
         return this.#calls.size === 0 && ++this.#idlePings > IDLE_PINGS_MAX
       },
       onClose: () => onClose(this),
     })
+  }
+
+  ping(): void {
+    this.#connection.ping()
+  }
+
+  /** Ends it at once, without waiting for the client to read. */
+  cut(): void {
+    this.#socket.destroy()
   }
 
   /** Takes no more calls, and closes once those it has are over. */

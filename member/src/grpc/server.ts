@@ -5,11 +5,13 @@ import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { STREAMS_DEFAULT } from '../limits.ts'
 import type { Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
 import { type AnswerPlainly, NodeConnection } from './node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
+import { type ByteCounts, Pings, type PingTimes } from './pings.ts'
 import { Room } from './room.ts'
 import { Services, type ServicesOptions } from './services.ts'
 import { status, type Status } from './status.ts'
@@ -17,6 +19,7 @@ import { status, type Status } from './status.ts'
 export { registerCallMetrics } from './call-metrics.ts'
 export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
 export { databaseBytes, ETCD_VERSION } from './maintenance.ts'
+export type { PingTimes } from './pings.ts'
 export type { Room } from './room.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
@@ -30,8 +33,9 @@ const LEADERLESS_LOOKS_MAX = 3
 /** How often connections are looked at: a message may take so long from its first byte to its last, at most twice as long. */
 const LOOK_EVERY_MS = 10_000
 
+const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
+
 const LIMITS = {
-  callsMax: 10_000,
   headerBytesMax: 32 * 1024,
   /** Two hours. */
   idleLooksMax: 720,
@@ -46,13 +50,16 @@ interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   readonly hasOwnHttp2: boolean
   /** Between notices of progress to watchers that ask for them. */
   readonly progressMs: number
+  /** At a time, on each connection. */
+  readonly callsMax?: number
+  readonly pings?: PingTimes
 }
 
 export class GrpcServer {
   readonly #options: GrpcServerOptions
   readonly #services: Services
   readonly #limits: ConnectionLimits
-  readonly #connections = new Set<NodeConnection | OwnConnection>()
+  readonly #connections = new Map<NodeConnection | OwnConnection, Pings>()
   #timers: readonly TimerHandle[] = []
   #leaderlessLooks = 0
   #onAllClosed: (() => void) | undefined
@@ -64,6 +71,7 @@ export class GrpcServer {
     this.#services = new Services({ ...options, messageBytesMax })
     this.#limits = {
       ...LIMITS,
+      callsMax: options.callsMax ?? STREAMS_DEFAULT,
       room: new Room(),
       get messageBytesMax() {
         return messageBytesMax()
@@ -83,14 +91,20 @@ export class GrpcServer {
 
   start(): void {
     const { timers, electionMs, progressMs } = this.#options
+    const { intervalMs, timeoutMs } = this.#options.pings ?? NO_PINGS
+    const tickMs = Math.min(LOOK_EVERY_MS, intervalMs / 2, timeoutMs / 2)
     this.#timers = [
       timers.every(electionMs, () => this.#lookForLeader()),
       timers.every(progressMs, () => {
         for (const call of this.#services.lasting) call.tellPeriodically()
       }),
       timers.every(LOOK_EVERY_MS, () => {
-        for (const connection of this.#connections) connection.look()
+        for (const [connection, pings] of this.#connections) {
+          connection.look()
+          pings.look()
+        }
       }),
+      ...(tickMs === 0 ? [] : [timers.every(tickMs, () => this.#pingSilent(tickMs))]),
     ]
   }
 
@@ -98,12 +112,14 @@ export class GrpcServer {
    * Serves a connection whose client speaks HTTP/2; what is not gRPC is for `answerPlainly`, or refused where there is nothing but
    * gRPC.
    */
-  serve(socket: Duplex, answerPlainly: AnswerPlainly, hasOnlyGrpc: boolean): void {
+  serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly, hasOnlyGrpc: boolean): void {
+    const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
     const common = {
       limits: this.#limits,
       log: this.#options.log,
       meters: this.#options.meters,
       accept: (call: Call) => this.accept(call),
+      onPing: () => pings.pinged(this.#options.clock.monotonicMs()),
       onClose: (closed: NodeConnection | OwnConnection) => {
         this.#connections.delete(closed)
         if (this.#connections.size === 0) this.#onAllClosed?.()
@@ -113,7 +129,7 @@ export class GrpcServer {
       hasOnlyGrpc && this.#options.hasOwnHttp2
         ? new OwnConnection(socket, common)
         : new NodeConnection(socket, { ...common, answerPlainly })
-    this.#connections.add(connection)
+    this.#connections.set(connection, pings)
   }
 
   /**
@@ -124,7 +140,7 @@ export class GrpcServer {
     this.#isStopping = true
     for (const timer of this.#timers) timer.cancel()
     for (const call of this.#services.lasting) call.stop(STOPPED)
-    for (const connection of this.#connections) connection.close()
+    for (const connection of this.#connections.keys()) connection.close()
     if (this.#connections.size === 0) return
     await new Promise<void>((resolve) => {
       const timer = this.#options.timers.after(graceMs, resolve)
@@ -144,6 +160,14 @@ export class GrpcServer {
     const needsLeader = call.header('hasleader') === 'true'
     if (needsLeader && this.#services.member?.leader === undefined) return refused(call, NO_LEADER)
     return method(call, this.#services)
+  }
+
+  #pingSilent(tickMs: number): void {
+    for (const [connection, pings] of this.#connections) {
+      const due = pings.tick(tickMs)
+      if (due === 'ping') connection.ping()
+      else if (due === 'cut') connection.cut()
+    }
   }
 
   /** An election takes a moment; a member that is cut off does not come back by itself. */

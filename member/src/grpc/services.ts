@@ -2,6 +2,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { TXN_OPS_DEFAULT } from '../limits.ts'
 import type { Admission } from '../node/admission.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler } from './connection.ts'
@@ -19,6 +20,7 @@ export interface ServicesOptions {
   readonly requestTimeoutMs: number
   /** Largest message taken from a client, and sent in one piece to those that ask for pieces. */
   readonly messageBytesMax: () => number
+  readonly txnOpsMax?: number
 }
 
 /** A call that lasts until somebody ends it. */
@@ -40,6 +42,7 @@ export class Services {
   readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
   readonly requestTimeoutMs: number
+  readonly txnOpsMax: number
   readonly lasting = new Set<LastingCall>()
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0
@@ -53,6 +56,7 @@ export class Services {
     this.timers = options.timers
     this.log = options.log
     this.requestTimeoutMs = options.requestTimeoutMs
+    this.txnOpsMax = options.txnOpsMax ?? TXN_OPS_DEFAULT
     this.#messageBytesMax = options.messageBytesMax
     this.#member = options.member
   }

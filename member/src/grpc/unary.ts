@@ -100,6 +100,10 @@ export class UnaryCall<Request>
     return this.#services.clock
   }
 
+  get txnOpsMax(): number {
+    return this.#services.txnOpsMax
+  }
+
   /** Proposes it; `applied` of the method follows. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)

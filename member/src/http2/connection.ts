@@ -33,6 +33,7 @@ import {
 } from './frames.ts'
 import { BOUNDS, Failure, type Http2Limits, unpadded } from './failure.ts'
 import { FrameWriter } from './frame-writer.ts'
+import { HeaderBlock } from './header-block.ts'
 import { type Field, HeaderReader, NO_TABLE, TABLE_BYTES, Unpackable } from './hpack.ts'
 import { Http2Stream, type StreamCarrier, type StreamUser } from './stream.ts'
 
@@ -61,9 +62,8 @@ export class ServerConnection implements StreamCarrier {
   #hasPreface = false
   #lastStream = 0
   /** Headers whose end has not come. */
-  #headers:
-    | { readonly stream: number; readonly flags: number; parts: Uint8Array[]; bytes: number }
-    | undefined
+  #headers: HeaderBlock | undefined
+  #headerLooks = 0
   sendWindow = INITIAL_WINDOW_BYTES
   #receiveWindow: number
   #streamSendWindow = INITIAL_WINDOW_BYTES
@@ -123,10 +123,16 @@ export class ServerConnection implements StreamCarrier {
     this.#maybeEnd()
   }
 
-  /** To be called at intervals: resets are counted anew, and who has not taken the last words by the second time is cut off. */
+  /** To be called at intervals: resets are counted anew, and a client has until the second time to end headers or take our last words. */
   look(): void {
     this.#resets = 0
     if (this.#isOver && ++this.#lateLooks > 1) this.#socket.destroy()
+    const isInHeaders = this.#headers !== undefined || this.#partial[3] === HEADERS
+    if (isInHeaders && ++this.#headerLooks > 1) this.fail(ENHANCE_YOUR_CALM, 'headers do not end')
+  }
+
+  ping(): void {
+    this.#writer.ping()
   }
 
   fail(code: number, reason: string): void {
@@ -292,26 +298,18 @@ export class ServerConnection implements StreamCarrier {
     if (stream % 2 === 0) throw new Failure(PROTOCOL_ERROR, 'headers of no stream')
     const whole = unpadded(flags, payload)
     const bytes = (flags & WITH_PRIORITY) === 0 ? whole : whole.subarray(5)
-    if ((flags & END_HEADERS) !== 0) {
-      this.#headersOf(stream, flags, bytes)
-      return
-    }
-    this.#headers = { stream, flags, parts: [Buffer.from(bytes)], bytes: bytes.length }
+    if ((flags & END_HEADERS) === 0) this.#headers = new HeaderBlock(stream, flags, bytes)
+    else this.#headersOf(stream, flags, bytes)
   }
 
   #moreHeaders(flags: number, payload: Buffer): void {
     const headers = this.#headers
     if (headers === undefined) throw new Failure(PROTOCOL_ERROR, 'headers go on that had ended')
-    headers.bytes += payload.length
     if (payload.length === 0) this.#countEmpty()
-    // Packed they are smaller than what counts, but for the code of rare letters.
-    if (headers.bytes > 2 * this.#options.limits.headerBytesMax) {
-      throw new Failure(ENHANCE_YOUR_CALM, 'headers are too large')
-    }
-    headers.parts.push(Buffer.from(payload))
+    headers.add(payload, this.#options.limits.headerBytesMax)
     if ((flags & END_HEADERS) === 0) return
     this.#headers = undefined
-    this.#headersOf(headers.stream, headers.flags, Buffer.concat(headers.parts))
+    this.#headersOf(headers.stream, headers.flags, headers.whole())
   }
 
   #headersOf(id: number, flags: number, block: Uint8Array): void {
@@ -319,6 +317,7 @@ export class ServerConnection implements StreamCarrier {
     // Read in any case: both sides have to keep the same table.
     const fields = this.#reader.read(block, limits.headerBytesMax)
     this.#emptyFrames = 0
+    this.#headerLooks = 0
     const isLast = (flags & END_STREAM) !== 0
     const known = this.#streams.get(id)
     if (known !== undefined) {
@@ -336,7 +335,7 @@ export class ServerConnection implements StreamCarrier {
       return
     }
     this.#lastStream = id
-    if (this.#isClosing || this.#streams.size >= limits.streamsMax) {
+    if (this.#isClosing || this.#streams.size - this.#gone.length >= limits.streamsMax) {
       this.writeReset(id, REFUSED_STREAM)
       this.#countReset()
       return

@@ -49,6 +49,12 @@ export class FrameWriter {
     this.wake()
   }
 
+  ping(): void {
+    this.#out.head(8, PING, 0, 0)
+    this.#out.raw(new Uint8Array(8))
+    this.wake()
+  }
+
   pong(payload: Uint8Array): void {
     this.#out.head(payload.length, PING, ACK, 0)
     this.#out.raw(payload)

@@ -1,0 +1,33 @@
+// Headers that come in several frames, until their end has come.
+
+import { Buffer } from 'node:buffer'
+import { Failure } from './failure.ts'
+import { ENHANCE_YOUR_CALM } from './frames.ts'
+
+export class HeaderBlock {
+  readonly stream: number
+  /** Of its first frame. */
+  readonly flags: number
+  readonly #parts: Uint8Array[]
+  #bytes: number
+
+  constructor(stream: number, flags: number, first: Uint8Array) {
+    this.stream = stream
+    this.flags = flags
+    this.#parts = [Buffer.from(first)]
+    this.#bytes = first.length
+  }
+
+  /** Keeps a copy. Throws a Failure once the headers are too large. */
+  add(part: Uint8Array, headerBytesMax: number): void {
+    this.#bytes += part.length
+    // Packed they are smaller than what counts, but for the code of rare letters.
+    if (this.#bytes > 2 * headerBytesMax)
+      throw new Failure(ENHANCE_YOUR_CALM, 'headers are too large')
+    this.#parts.push(Buffer.from(part))
+  }
+
+  whole(): Buffer {
+    return Buffer.concat(this.#parts)
+  }
+}

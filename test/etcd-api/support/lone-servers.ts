@@ -1,0 +1,74 @@
+// One server with flags that a test chooses, listeners included: ours, and an etcd where one is found.
+
+import { once } from 'node:events'
+import { afterAll, beforeAll, describe } from 'vitest'
+import { eventually, freePorts, ProcessCluster } from '../../support/process-cluster.ts'
+import { ETCD, EtcdCluster } from './etcd-cluster.ts'
+import { ask } from './http-client.ts'
+
+interface Place {
+  /** Removed afterwards. */
+  readonly directory: string
+  /** Free for listeners. */
+  readonly ports: readonly number[]
+}
+
+interface LoneServer extends Place {
+  /** Kills it and starts it again. */
+  restart(): Promise<void>
+}
+
+/** Defines the same tests for each server there is. */
+export function onEachLoneServer(
+  flagsFor: (place: Place) => Promise<readonly string[]>,
+  define: (server: LoneServer) => void,
+): void {
+  describe.each(ETCD === undefined ? ['raftbase'] : ['raftbase', 'etcd'])('%s', (kind) => {
+    let ours: ProcessCluster
+    let etcd: EtcdCluster | undefined
+    let probeUrl = ''
+    const flags: string[] = []
+    const start = async (): Promise<void> => {
+      const cluster = etcd ?? ours
+      cluster.startAll()
+      const isReady = () =>
+        ask(`${probeUrl}/readyz`).then(
+          ({ status }) => status === 200 || undefined,
+          () => undefined,
+        )
+      await eventually('a ready server', isReady, {
+        timeoutMs: 30_000,
+        everyMs: 20,
+        explain: () => ours.outputs(),
+      })
+    }
+    const server = {
+      directory: '',
+      ports: [] as number[],
+      async restart() {
+        const child = (etcd ?? ours).members[0]!.child!
+        child.kill('SIGKILL')
+        await once(child, 'exit')
+        await start()
+      },
+    }
+    beforeAll(async () => {
+      ours = await ProcessCluster.create(1, flags)
+      if (kind === 'etcd') etcd = await EtcdCluster.create(1, flags)
+      server.directory = ours.directory
+      server.ports = await freePorts(4)
+      probeUrl = `http://127.0.0.1:${server.ports.pop()}`
+      flags.push(
+        `--listen-metrics-urls=${probeUrl}`,
+        '--election-timeout=500',
+        ...(await flagsFor(server)),
+      )
+      await start()
+    }, 60_000)
+    afterAll(async () => {
+      await etcd?.destroy()
+      await ours.destroy()
+    })
+    define(server)
+  })
+}

@@ -1,0 +1,189 @@
+// Clients that flood a connection, never end their headers or fall silent, on both kinds of HTTP/2. The sockets are real, and
+// the server's time moves only when a test moves it.
+
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { GrpcServer, type PingTimes } from '../../../member/src/grpc/server.ts'
+import { packPlain } from '../../../member/src/http2/hpack.ts'
+import { Store } from '../../../member/src/mvcc/store.ts'
+import type { Admission } from '../../../member/src/node/admission.ts'
+import {
+  ACK,
+  CONTINUATION,
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  frame,
+  HEADERS,
+  PING,
+  PREFACE,
+  RESET,
+  SETTINGS,
+  uint32,
+} from '../../support/http2-frames.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+import { loneMember } from './lone-member.ts'
+
+const LOOK_MS = 10_000
+const PATIENT = { timeout: 20_000, interval: 2 }
+const WATCH = request('/etcdserverpb.Watch/Watch')
+const OPEN = frame(HEADERS, END_HEADERS, 1, WATCH)
+const A_PING = frame(PING, 0, 0, Buffer.alloc(8))
+
+function request(path: string): Uint8Array {
+  return packPlain([
+    [':method', 'POST'],
+    [':scheme', 'http'],
+    [':authority', 'member'],
+    [':path', path],
+    ['content-type', 'application/grpc'],
+  ])
+}
+
+async function until(isSo: () => boolean): Promise<void> {
+  await vi.waitUntil(isSo, PATIENT)
+}
+
+async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
+  const timers = new ManualTimers()
+  const { member } = loneMember(new Store())
+  const grpc = new GrpcServer({
+    member: () => member,
+    admission: undefined as unknown as Admission,
+    clock: timers,
+    timers,
+    log: { error() {}, debug() {} },
+    requestTimeoutMs: 7000,
+    requestBytesMax: () => 1000,
+    electionMs: 1000,
+    progressMs: 600_000,
+    hasOwnHttp2,
+    pings: { intervalMs: 0, timeoutMs: 0, spacingMs: 0, ...pings },
+  })
+  grpc.start()
+  const server = createServer({ noDelay: true }, (socket) =>
+    grpc.serve(socket, () => undefined, true),
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  const client = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => undefined)
+  const [served] = (await once(server, 'connection')) as [Socket]
+  onTestFinished(() => {
+    client.destroy()
+    served.destroy()
+    server.close()
+  })
+  let heard = Buffer.alloc(0)
+  client.on('data', (chunk: Buffer) => (heard = Buffer.concat([heard, chunk])))
+  /** The payloads of the server's pings, or of its answers to pings. */
+  const pingsWith = (flags: number): Buffer[] => {
+    const found: Buffer[] = []
+    for (let at = 0; at + 17 <= heard.length; at += 9 + heard.readUIntBE(at, 3)) {
+      if (heard[at + 3] === PING && heard[at + 4] === flags)
+        found.push(heard.subarray(at + 9, at + 17))
+    }
+    return found
+  }
+  /** Resolves once the server has read them, or has hung up. */
+  const say = async (...frames: Buffer[]): Promise<void> => {
+    client.write(Buffer.concat(frames))
+    await until(() => client.destroyed || served.bytesRead === client.bytesWritten)
+  }
+  const answersPing = async (): Promise<boolean> => {
+    const before = pingsWith(ACK).length
+    client.write(A_PING)
+    await until(() => client.destroyed || pingsWith(ACK).length > before)
+    return pingsWith(ACK).length > before
+  }
+  await say(PREFACE)
+  await answersPing()
+  return { timers, client, say, answersPing, pingsWith, heard: () => heard.toString('latin1') }
+}
+
+describe.each([
+  ['Node.js', false],
+  ['raftbase', true],
+])('on HTTP/2 of %s', (_, isOwn) => {
+  test.each<[string, Buffer, (stream: number) => Buffer[]]>([
+    [
+      'resets',
+      OPEN,
+      (stream) => [frame(HEADERS, END_HEADERS, stream, WATCH), frame(RESET, 0, stream, uint32(8))],
+    ],
+    ['continuations', frame(HEADERS, 0, 1, WATCH), () => [frame(CONTINUATION, 0, 1)]],
+    ['pings', OPEN, () => [A_PING]],
+    ['settings', OPEN, () => [frame(SETTINGS, 0, 0)]],
+    ['empty frames', OPEN, () => [frame(DATA, 0, 1)]],
+  ])('a flood of %s ends the connection (X4)', async (_what, first, next) => {
+    const { timers, client, say } = await scene(isOwn)
+    await say(first)
+    for (let sent = 0; sent < 10_000 && !client.destroyed; sent += 250) {
+      await say(...Array.from({ length: 250 }, (_one, i) => next(3 + 2 * (sent + i))).flat())
+    }
+    timers.advance(2 * LOOK_MS)
+    await expect.poll(() => client.destroyed, PATIENT).toBe(true)
+  })
+
+  test.each([
+    ['between frames', frame(HEADERS, 0, 3, WATCH)],
+    ['within a frame', frame(HEADERS, END_HEADERS, 3, WATCH).subarray(0, 20)],
+  ])('headers that break off %s end the connection at the second look', async (_where, half) => {
+    const { timers, client, say } = await scene(isOwn)
+    await say(OPEN, half)
+    timers.advance(2 * LOOK_MS)
+    await expect.poll(() => client.destroyed, PATIENT).toBe(true)
+  })
+
+  test('the headers of each call have their own time', async () => {
+    const { timers, say, answersPing } = await scene(isOwn)
+    for (const stream of [1, 3, 5]) {
+      await say(frame(HEADERS, 0, stream, WATCH))
+      timers.advance(LOOK_MS)
+      await say(frame(CONTINUATION, END_HEADERS, stream))
+    }
+    timers.advance(3 * LOOK_MS)
+    expect(await answersPing()).toBe(true)
+  })
+
+  test('headers that were refused do not count as unfinished', async () => {
+    const { timers, say, answersPing, pingsWith } = await scene(isOwn)
+    await say(frame(HEADERS, END_HEADERS, 1, packPlain([[':method', 'POST']])))
+    timers.advance(LOOK_MS)
+    await answersPing()
+    await say(...pingsWith(0).map((payload) => frame(PING, ACK, 0, payload)))
+    timers.advance(3 * LOOK_MS)
+    expect(await answersPing()).toBe(true)
+  })
+
+  test('a silent client is pinged, kept while it answers, and cut off when it does not', async () => {
+    const { timers, client, say, pingsWith } = await scene(isOwn, {
+      intervalMs: 4000,
+      timeoutMs: 2000,
+    })
+    await say(OPEN)
+    for (const count of [1, 2, 3]) {
+      timers.advance(6000)
+      await until(() => pingsWith(0).length === count)
+      if (count < 3) await say(frame(PING, ACK, 0, pingsWith(0).at(-1)))
+    }
+    timers.advance(1000)
+    await expect.poll(() => client.destroyed, PATIENT).toBe(true)
+  })
+
+  test('a client may ping at the least spacing, and after each answer, but not more often', async () => {
+    const { timers, client, say, answersPing, heard } = await scene(isOwn, { spacingMs: 5000 })
+    await say(OPEN)
+    for (let i = 0; i < 6; i++) {
+      timers.advance(5000)
+      expect(await answersPing()).toBe(true)
+    }
+    for (let i = 0; i < 6; i++) {
+      await say(frame(HEADERS, END_HEADERS | END_STREAM, 3 + 2 * i, request('/no/Such')))
+      expect(await answersPing()).toBe(true)
+    }
+    for (let i = 0; i < 4 && !heard().includes('too_many_pings'); i++) await answersPing()
+    await until(() => client.destroyed)
+    expect(heard()).toContain('too_many_pings')
+  })
+})
