@@ -64,8 +64,8 @@ export function secureServer(server: Server, options: SecureServerOptions): Secu
   const handshakes = new Handshakes(options)
   let secureContext = contextOf(options.context)
   server.on('connection', (socket) => {
-    // It is gone already, and with it what it is known by.
-    if (socket.remotePort === undefined) {
+    // It is gone already, and with it what it is known by. A Unix socket never has a port.
+    if (socket.remotePort === undefined && typeof server.address() !== 'string') {
       socket.destroy()
       return
     }

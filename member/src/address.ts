@@ -8,26 +8,42 @@ import type { Parsed } from '../../lib/typed-text.ts'
 export interface HostPort {
   readonly host: string
   readonly port: number
+  /** Of a Unix socket, which has no host and port 0. A relative one is relative to the working directory. */
+  readonly path?: string
 }
 
 export interface ListenAddress extends HostPort {
-  /** Whether the URL says https. */
+  /** Whether the URL says https or unixs. */
   readonly isSecure: boolean
   /** Canonical: lower case, no trailing slash, port always given. */
   readonly url: string
 }
+
+const SOCKET_URL = /^(unixs?):\/\/(.*)$/is
+/** The kernel's bound. Node.js may cut a longer path short without a word. */
+const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103
 
 const HOST_NAME =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*\.?$/
 
 /** Takes an IP host, or `localhost` for 127.0.0.1; a host name is refused because it may resolve to anything. */
 export function parseListenUrl(text: string): Parsed<ListenAddress> {
-  const parsed = parseUrl(text)
+  const parsed = parseUrl(text, 0)
   if (!parsed.ok) return parsed
   const { host } = parsed.value
   if (host === 'localhost') return { ok: true, value: { ...parsed.value, host: '127.0.0.1' } }
   if (isIP(host) === 0) return refused(`expected IP in URL for binding (${text})`)
   return parsed
+}
+
+/** As {@link parseListenUrl}, or a Unix socket. */
+export function parseClientListenUrl(text: string): Parsed<ListenAddress> {
+  return parseSocketUrl(text) ?? parseListenUrl(text)
+}
+
+/** As {@link parseAdvertiseUrl}, or a Unix socket, or port 0 as the tests of Kubernetes give it: no member dials these. */
+export function parseClientAdvertiseUrl(text: string): Parsed<string> {
+  return advertised(parseSocketUrl(text) ?? parseUrl(text, 0))
 }
 
 /** As {@link parseListenUrl}, for what is never served with TLS. */
@@ -39,7 +55,10 @@ export function parsePlainListenUrl(text: string): Parsed<ListenAddress> {
 
 /** Takes a name or an IP that others can reach; returns the canonical URL. */
 export function parseAdvertiseUrl(text: string): Parsed<string> {
-  const parsed = parseUrl(text)
+  return advertised(parseUrl(text, 1))
+}
+
+function advertised(parsed: Parsed<ListenAddress>): Parsed<string> {
   if (!parsed.ok) return parsed
   const { host, url } = parsed.value
   if (isWildcard(host)) return refused('means every address, which others cannot connect to')
@@ -55,7 +74,7 @@ export function parseListenAddress(text: string): Parsed<HostPort> {
       address === undefined ? 'is not an address and a port' : `is a URL: write ${address}`
     return refused(what)
   }
-  const port = parsePort(match[2]!)
+  const port = parsePort(match[2]!, 1)
   if (port === undefined) return refused('has a port out of range')
   const given = match[1] ?? ''
   const host = given.replace(/^\[|\]$/g, '')
@@ -78,12 +97,27 @@ export function isWildcard(host: string): boolean {
 
 /** Whether two listeners cannot both be opened: the same port on the same address or on every address. */
 export function isOverlapping(a: HostPort, b: HostPort): boolean {
-  if (a.port !== b.port) return false
+  if (a.path !== undefined) return a.path === b.path
+  if (a.port !== b.port || a.port === 0) return false
   if (a.host === b.host) return true
   // Node.js listens on `::` for both families.
   const takesEverything = (host: string) => isWildcard(host) && isIP(host) === 6
   if (takesEverything(a.host) || takesEverything(b.host)) return true
   return isIP(a.host) === isIP(b.host) && (isWildcard(a.host) || isWildcard(b.host))
+}
+
+/** Whether two URLs name exactly the same place, one with TLS and one without: they share a listener. */
+export function areTwins(a: ListenAddress, b: ListenAddress): boolean {
+  return a.isSecure !== b.isSecure && a.host === b.host && a.port === b.port && a.path === b.path
+}
+
+/** One address for each listener: of twins, the one with TLS. */
+export function withoutPlainTwins(addresses: readonly ListenAddress[]): readonly ListenAddress[] {
+  return addresses.filter((one) => one.isSecure || !addresses.some((other) => areTwins(one, other)))
+}
+
+export function isSocketUrl(url: string): boolean {
+  return SOCKET_URL.test(url)
 }
 
 /** `http://host:port`, with brackets where they belong; `https` when it is secure. */
@@ -101,7 +135,24 @@ export function hostOf(url: string): string {
   return new URL(url).hostname.replace(/^\[|\]$/g, '')
 }
 
-function parseUrl(text: string): Parsed<ListenAddress> {
+/** Undefined for any other scheme. As in etcd, all behind the scheme is the path: `unix://localhost:1` is a file of that name. */
+function parseSocketUrl(text: string): Parsed<ListenAddress> | undefined {
+  const match = SOCKET_URL.exec(text)
+  if (match === null) return undefined
+  const [scheme, path] = [match[1]!.toLowerCase(), match[2]!]
+  // Node.js takes a number for a port.
+  if (path.endsWith('/') || !Number.isNaN(Number(path)))
+    return refused(`names no file: write ${scheme}:///run/raftbase.sock`)
+  if (/[\p{Cc}?#%]/u.test(path)) return refused('has ?, #, % or a control character in its path')
+  if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX) {
+    return refused(`has a path of more than ${SOCKET_PATH_BYTES_MAX} bytes: choose a shorter one`)
+  }
+  const url = `${scheme}://${path}`
+  return { ok: true, value: { host: '', port: 0, path, isSecure: scheme === 'unixs', url } }
+}
+
+/** With port 0 the kernel chooses one. */
+function parseUrl(text: string, portMin: 0 | 1): Parsed<ListenAddress> {
   if (/^https?:\/\/[0-9a-f]*(:[0-9a-f]*){2,}\/?$/i.test(text)) {
     return refused('has an IPv6 address without brackets: write it as in http://[::1]:2379')
   }
@@ -112,7 +163,7 @@ function parseUrl(text: string): Parsed<ListenAddress> {
   const rest = match[4]!
   if (rest !== '' && rest !== '/') return refused('has more than a scheme, a host and a port')
   if (match[3] === undefined || match[3] === '') return refused('has no port')
-  const port = parsePort(match[3])
+  const port = parsePort(match[3], portMin)
   if (port === undefined) return refused('has a port out of range')
   const bracketed = match[2]!.startsWith('[')
   const spelled = match[2]!.replace(/^\[|\]$/g, '').toLowerCase()
@@ -135,9 +186,9 @@ function isHostName(host: string): boolean {
   return HOST_NAME.test(host) && !/(^|\.)[0-9]+\.?$/.test(host)
 }
 
-function parsePort(text: string): number | undefined {
+function parsePort(text: string, portMin: 0 | 1): number | undefined {
   const port = Number(text)
-  return port >= 1 && port <= 65_535 ? port : undefined
+  return port >= portMin && port <= 65_535 ? port : undefined
 }
 
 function refused(reason: string): { readonly ok: false; readonly reason: string } {

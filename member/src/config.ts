@@ -11,18 +11,22 @@ import {
   gatherSettings,
 } from '../../lib/config.ts'
 import { LOG_LEVELS, type LogLevel } from '../../lib/log-level.ts'
-import { parseBytes, parseDuration } from '../../lib/typed-text.ts'
+import { parseBoolean, parseBytes, parseDuration } from '../../lib/typed-text.ts'
 import {
   type HostPort,
   hostOf,
   httpUrl,
   isOverlapping,
+  isSocketUrl,
   isWildcard,
   type ListenAddress,
   parseAdvertiseUrl,
+  parseClientAdvertiseUrl,
+  parseClientListenUrl,
   parseListenAddress,
   parseListenUrl,
   parsePlainListenUrl,
+  withoutPlainTwins,
 } from './address.ts'
 import { readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
@@ -79,6 +83,10 @@ export interface MemberConfig {
   /** Absolute. */
   readonly dataDir: string
   readonly listenClient: readonly ListenAddress[]
+  /** Given any, these serve only HTTP and `listenClient` only gRPC. */
+  readonly listenClientHttp: readonly ListenAddress[]
+  /** Whether etcd's services are served as JSON too. */
+  readonly hasGateway: boolean
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
@@ -162,6 +170,7 @@ export function loadMemberConfig(sources: ConfigSources): LoadedConfig {
   if (gathered.switches.has('version')) return { kind: 'version' }
   const reader = new SettingsReader(gathered)
   const config = readConfig(reader, sources.workingDirectory)
+  checkPeerPort(config, reader)
   checkCluster(config, reader)
   checkMembership(config, reader)
   checkListeners(config, reader)
@@ -193,7 +202,7 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
   const client = readUrls(reader, 'client', { host: '127.0.0.1', port: 2379 })
   const peer = readUrls(reader, 'peer', { host: '127.0.0.1', port: 2380 })
   const apiListen = reader.read('api-addr', { host: '::', port: 8080 }, parseListenAddress)
-  const apiHost = isWildcard(apiListen.host) ? hostOf(client.advertise[0]!) : apiListen.host
+  const apiHost = isWildcard(apiListen.host) ? firstHost(client.advertise) : apiListen.host
   const dataDir = readDataDir(reader, resolve(workingDirectory, 'data', name), workingDirectory)
   const tls = readTls(reader, { dataDir, workingDirectory })
   const isApiSecure = tls.client !== undefined
@@ -209,6 +218,8 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
     name,
     dataDir,
     listenClient: client.listen,
+    listenClientHttp: reader.read('listen-client-http-urls', [], listOf(parseClientListenUrl)),
+    hasGateway: reader.read('enable-grpc-gateway', true, parseBoolean),
     listenPeer: peer.listen,
     advertiseClientUrls: client.advertise,
     advertisePeerUrls: peer.advertise,
@@ -252,6 +263,12 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
   }
 }
 
+/** Clients of Unix sockets are on this machine. */
+function firstHost(urls: readonly string[]): string {
+  const first = urls.find((url) => !isSocketUrl(url))
+  return first === undefined ? '127.0.0.1' : hostOf(first)
+}
+
 /** Version 0.1.0 took quotes and spaces around the path for a part of it: what it stored there is still found. */
 function readDataDir(reader: SettingsReader, fallback: string, workingDirectory: string): string {
   const typed = reader.typed('data-dir')
@@ -271,7 +288,7 @@ function readUrls(
   const listen = reader.read(
     listenName,
     [{ ...fallback, isSecure: false, url: httpUrl(fallback) }],
-    listOf(parseListenUrl),
+    listOf(kind === 'client' ? parseClientListenUrl : parseListenUrl),
   )
   const urls = listen.map((address) => address.url)
   const wildcard = listen.find((address) => isWildcard(address.host))
@@ -280,7 +297,8 @@ function readUrls(
     const reason = `--${etcdAdvertise} is required when --${etcdListen} is set explicitly to every address (${wildcard.url})`
     reader.refuse(advertiseName, reason)
   }
-  return { listen, advertise: reader.read(advertiseName, urls, listOf(parseAdvertiseUrl)) }
+  const parse = kind === 'client' ? parseClientAdvertiseUrl : parseAdvertiseUrl
+  return { listen, advertise: reader.read(advertiseName, urls, listOf(parse)) }
 }
 
 /** As a user of etcd knows them. */
@@ -311,6 +329,16 @@ function parseQuota(text: string) {
   if (!parsed.ok || parsed.value < 0) return parsed
   if (parsed.value === 0) return { ok: true, value: QUOTA_BACKEND_BYTES_DEFAULT } as const
   return bytesIn(QUOTA_BACKEND_BYTES_MIN, QUOTA_BACKEND_BYTES_MAX)(text)
+}
+
+/** Nobody can be told a port that the kernel has yet to choose. */
+function checkPeerPort(config: MemberConfig, reader: SettingsReader): void {
+  const isAlone = config.initialCluster.length === 1 && config.membershipFile === undefined
+  if (isAlone || config.listenPeer.some(({ port }) => port !== 0)) return
+  reader.refuse(
+    'peer-url',
+    'has port 0, where the other members cannot find it: give it a fixed port',
+  )
 }
 
 /** This member must be in the initial cluster under exactly the peer URLs it advertises. */
@@ -349,7 +377,14 @@ function checkMembership({ membershipFile }: MemberConfig, reader: SettingsReade
 /** No two listeners of this member may take the same port of the same address. */
 function checkListeners(config: MemberConfig, reader: SettingsReader): void {
   const listeners = [
-    ...config.listenClient.map((address) => ({ setting: 'client-url' as const, address })),
+    ...withoutPlainTwins(config.listenClient).map((address) => ({
+      setting: 'client-url' as const,
+      address,
+    })),
+    ...withoutPlainTwins(config.listenClientHttp).map((address) => ({
+      setting: 'listen-client-http-urls' as const,
+      address,
+    })),
     ...config.listenPeer.map((address) => ({ setting: 'peer-url' as const, address })),
     { setting: 'api-addr' as const, address: config.apiListen },
     ...config.listenMetrics.map((address) => ({
@@ -366,11 +401,8 @@ function checkListeners(config: MemberConfig, reader: SettingsReader): void {
           reader.areSound(earlier.setting, later.setting),
       )
     if (clash === undefined) continue
-    const { port } = later.address
-    reader.refuse(
-      later.setting,
-      `takes port ${port}, which ${reader.field(clash.setting)} takes too`,
-    )
+    const taken = later.address.path ?? `port ${later.address.port}`
+    reader.refuse(later.setting, `takes ${taken}, which ${reader.field(clash.setting)} takes too`)
   }
 }
 

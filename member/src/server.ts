@@ -15,15 +15,16 @@ import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/process-metrics.ts'
 import { processVariables } from '../../lib/process-variables.ts'
 import { readRegularText, UnreadableFile } from '../../lib/text-file.ts'
-import type { HostPort, ListenAddress } from './address.ts'
+import { areTwins, type HostPort, type ListenAddress, withoutPlainTwins } from './address.ts'
 import { logAlarms } from './alarm-log.ts'
 import type { MemberConfig } from './config.ts'
 import { DiskSpace } from './disk-space.ts'
-import { createClientServer } from './client-url/client-listener.ts'
+import { createClientServer, secureBesidePlain } from './client-url/client-listener.ts'
 import { Pages } from './client-url/pages.ts'
 import type { Accept } from './grpc/connection.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { checkLimits, clientConnectionsMax, HAND_OVER_TIMEOUT_MS } from './limits.ts'
+import { closeServer, listening } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { MemberHost } from './node/host.ts'
 import { identityOf, memberIdOf } from './node/identity.ts'
@@ -190,7 +191,8 @@ interface ClientOptions {
 
 async function openClients(options: ClientOptions, lifecycle: Lifecycle): Promise<GrpcServer> {
   const grpc = createGrpc(options)
-  for (const address of options.config.listenClient) {
+  const { listenClient, listenClientHttp } = options.config
+  for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
     await lifecycle.start({
       name: 'client listener',
       open: () => openClient({ ...options, address, grpc }),
@@ -390,7 +392,7 @@ async function openProbes(options: {
 }): Promise<Server> {
   const { address, host, log, registry } = options
   const server = createProbeServer({ node: host, metrics: registry, log })
-  return listening(server, address, 'listen-metrics-urls')
+  return listening(server, address, { field: 'listen-metrics-urls', log })
 }
 
 async function openRest(options: ClientOptions): Promise<RestServer> {
@@ -443,7 +445,11 @@ function openClient(
   options: ClientOptions & { readonly grpc: GrpcServer; readonly address: ListenAddress },
 ): Promise<Server> {
   const { address, host, config, log, registry, security, grpc } = options
+  const { listenClient, listenClientHttp } = config
+  const isHttp = listenClientHttp.includes(address)
   const server = createClientServer({
+    ...(listenClientHttp.length === 0 ? {} : { only: isHttp ? 'http' : 'grpc' }),
+    hasGateway: config.hasGateway,
     node: host,
     grpc,
     log,
@@ -454,21 +460,20 @@ function openClient(
     healthTimeoutMs: 5 * config.electionMs,
     connectionsMax: connectionsMax(config),
   })
-  if (address.isSecure) security.secureFront(server, ['h2', 'http/1.1'])
-  return listening(server, address, 'client-url')
+  const secure = (): void =>
+    security.secureFront(server, isHttp ? ['http/1.1'] : ['h2', 'http/1.1'])
+  const hasTwin = (isHttp ? listenClientHttp : listenClient).some((one) => areTwins(one, address))
+  if (hasTwin) secureBesidePlain(server, secure)
+  else if (address.isSecure) secure()
+  return listening(server, address, {
+    field: isHttp ? 'listen-client-http-urls' : 'client-url',
+    log,
+  })
 }
 
 /** Of each listener that serves clients. */
-function connectionsMax(config: MemberConfig): number {
-  return clientConnectionsMax(descriptorsMax(), 1 + config.listenClient.length)
-}
-
-function listening(server: Server, address: HostPort, field: string): Promise<Server> {
-  const { host, port } = address
-  return new Promise((resolve, reject) => {
-    server.once('error', (error) => reject(listenError(error, { field, host, port })))
-    server.listen({ host: listenHost(host), port }, () => resolve(server))
-  })
+function connectionsMax({ listenClient, listenClientHttp }: MemberConfig): number {
+  return clientConnectionsMax(descriptorsMax(), 1 + listenClient.length + listenClientHttp.length)
 }
 
 /** Rejects when `signal` aborts; never resolves. */
@@ -478,13 +483,6 @@ function aborted(signal: AbortSignal | undefined): Promise<never> {
       reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
     if (signal?.aborted === true) stop()
     signal?.addEventListener('abort', stop, { once: true })
-  })
-}
-
-function closeServer(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve())
-    server.closeAllConnections()
   })
 }
 

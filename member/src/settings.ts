@@ -45,6 +45,7 @@ export interface Setting extends SettingNames {
 
 const LISTEN_URLS =
   'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
+const CLIENT_URLS = `${LISTEN_URLS}; also unix://PATH, unixs://PATH`
 const PLAIN_LISTEN_URLS =
   'http://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
 const ADVERTISE_URLS =
@@ -91,7 +92,7 @@ export const MEMBER_SETTINGS = [
     aliases: ['client-urls', 'listen-client-urls'],
     help: 'URLs to listen on for clients',
     fallback: 'http://127.0.0.1:2379',
-    accepted: LISTEN_URLS,
+    accepted: CLIENT_URLS,
   },
   {
     name: 'peer-url',
@@ -282,6 +283,21 @@ export const MEMBER_SETTINGS = [
     accepted: PING_TIME,
   },
   {
+    name: 'listen-client-http-urls',
+    aliases: [],
+    help: 'URLs for HTTP, leaving -client-url only gRPC',
+    fallback: 'none',
+    accepted: CLIENT_URLS,
+  },
+  {
+    name: 'enable-grpc-gateway',
+    aliases: [],
+    isBoolean: true,
+    help: 'serve JSON under /v3',
+    fallback: 'true',
+    accepted: 'true or false',
+  },
+  {
     name: 'client-http2',
     aliases: [],
     help: 'what speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor time',
@@ -326,12 +342,12 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   discovery-srv discovery-srv-name discovery-token discovery-user distributed-tracing-address
   distributed-tracing-instance-id distributed-tracing-sampling-rate
   distributed-tracing-service-name downgrade-check-time enable-distributed-tracing
-  enable-grpc-gateway enable-log-rotation enable-pprof feature-gates
+  enable-log-rotation enable-pprof feature-gates
   experimental-compact-hash-check-enabled experimental-corrupt-check-time
   experimental-initial-corrupt-check experimental-snapshot-catchup-entries
   experimental-warning-apply-duration
   force-new-cluster
-  initial-election-tick-advance listen-client-http-urls log-outputs
+  initial-election-tick-advance log-outputs
   log-rotation-config-json logger max-learners max-snapshots
   max-wals memory-mlock metrics pre-vote raft-read-timeout raft-write-timeout
   snapshot-catchup-entries snapshot-count socket-reuse-address socket-reuse-port

@@ -178,6 +178,7 @@ export function checkTlsUrls(
   config: {
     readonly tls: MemberTls
     readonly listenClient: readonly ListenAddress[]
+    readonly listenClientHttp: readonly ListenAddress[]
     readonly listenPeer: readonly ListenAddress[]
     readonly advertisePeerUrls: readonly string[]
     readonly initialCluster: readonly InitialMember[]
@@ -185,16 +186,17 @@ export function checkTlsUrls(
   reader: SettingsReader,
 ): void {
   const { tls, listenClient, listenPeer } = config
-  for (const [kind, listen] of [
-    ['client', listenClient],
-    ['peer', listenPeer],
+  for (const [kind, setting, listen] of [
+    ['client', 'client-url', listenClient],
+    ['client', 'listen-client-http-urls', config.listenClientHttp],
+    ['peer', 'peer-url', listenPeer],
   ] as const) {
     const { certificate, key, auto } = NAMES[kind]
     const secure = listen.find(({ isSecure }) => isSecure)
-    const isSound = reader.areSound(`${kind}-url`, certificate, key, auto)
+    const isSound = reader.areSound(setting, certificate, key, auto)
     if (secure === undefined || tls[kind] !== undefined || !isSound) continue
     const reason = `TLS key/cert (--${certificate}, --${key}) must be provided for ${kind} url ${secure.url} with HTTPS scheme`
-    reader.refuse(`${kind}-url`, reason)
+    reader.refuse(setting, reason)
   }
   if (!reader.areSound('peer-url', 'advertise-peer-url', 'initial-cluster')) return
   const isListening = (url: string) => listenPeer.some((own) => own.isSecure === isSecureUrl(url))
@@ -215,9 +217,12 @@ export function checkTlsUrls(
 export function plainClientUrls(config: {
   readonly tls: MemberTls
   readonly listenClient: readonly ListenAddress[]
+  readonly listenClientHttp: readonly ListenAddress[]
 }): readonly string[] {
   if (config.tls.client === undefined) return []
-  const plain = config.listenClient.filter(({ isSecure, host }) => !isSecure && !isLoopback(host))
+  const plain = [...config.listenClient, ...config.listenClientHttp].filter(
+    ({ isSecure, host, path }) => !isSecure && path === undefined && !isLoopback(host),
+  )
   return plain.map(({ url }) => url)
 }
 

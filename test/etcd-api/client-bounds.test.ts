@@ -1,8 +1,9 @@
-// Settings that bound clients: operations of a transaction, calls of a connection, and pings.
+// Settings that bound clients: operations of a transaction, calls of a connection, pings, and the JSON gateway.
 
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { EtcdClient, refusalOf } from './support/etcd-client.ts'
+import { ask } from './support/http-client.ts'
 import { onEachLoneServer } from './support/lone-servers.ts'
 import { put } from './support/operations.ts'
 
@@ -12,6 +13,7 @@ const FLAGS = [
   '--grpc-keepalive-interval=1s',
   '--grpc-keepalive-timeout=1m',
   '--grpc-keepalive-min-time=1h',
+  '--enable-grpc-gateway=false',
 ]
 
 function puts(length: number) {
@@ -34,6 +36,12 @@ onEachLoneServer(
       expect(await refusalOf(client.txn(puts(201)))).toBe(
         '3 etcdserver: too many operations in txn request',
       )
+    })
+
+    test('-enable-grpc-gateway=false removes /v3 and leaves the other endpoints', async () => {
+      const url = `http://127.0.0.1:${server.ports[0]}`
+      expect((await ask(`${url}/v3/kv/range`, { method: 'POST' })).status).toBe(404)
+      expect((await ask(`${url}/version`)).status).toBe(200)
     })
 
     test('a client is told -max-concurrent-streams', async () => {

@@ -137,6 +137,7 @@ function logConfig(log: Logger, config: MemberConfig): void {
   const summary = {
     ...config,
     listenClient: config.listenClient.map(({ url }) => url),
+    listenClientHttp: config.listenClientHttp.map(({ url }) => url),
     listenPeer: config.listenPeer.map(({ url }) => url),
     initialCluster: config.initialCluster
       .map((member) => `${member.name}=${member.peerUrls.join(',')}`)

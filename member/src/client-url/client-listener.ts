@@ -13,7 +13,7 @@ import type { GrpcServer } from '../grpc/server.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
 import { type JsonGatewayOptions, serveAsJson } from './json-gateway.ts'
-import { splitProtocols } from './protocols.ts'
+import { splitProtocols, splitTls } from './protocols.ts'
 
 /** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
 const REQUEST_TIMEOUT_MS = 10_000
@@ -31,6 +31,10 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
   /** Beside the bound of its own. */
   readonly connectionsMax: number
   readonly requestTimeoutMs?: number
+  /** Absent: both. */
+  readonly only?: 'grpc' | 'http'
+  /** Absent: it has. */
+  readonly hasGateway?: boolean
 }
 
 /** Of HTTP/2. */
@@ -38,6 +42,11 @@ const INTERNAL_ERROR = 2
 const CANCEL = 8
 
 const FAILURE = problem(500, 'INTERNAL', 'the member met a failure of its own; its log says more')
+const ONLY_GRPC = problem(
+  404,
+  'ROUTE_NOT_FOUND',
+  'this port serves only gRPC; HTTP is served at -listen-client-http-urls',
+)
 
 /** A server for one client URL; the caller listens and closes. */
 export function createClientServer(options: ClientServerOptions): Server {
@@ -55,6 +64,10 @@ export function createClientServer(options: ClientServerOptions): Server {
   })
   splitProtocols(server, {
     serveHttp2: (socket) => {
+      if (options.only === 'http') {
+        socket.destroy()
+        return
+      }
       socket.setKeepAlive(true, KEEP_ALIVE_MS)
       const answerPlainly: Parameters<typeof grpc.serve>[1] = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
@@ -66,6 +79,11 @@ export function createClientServer(options: ClientServerOptions): Server {
     firstByteTimeoutMs: requestTimeoutMs,
   })
   return server
+}
+
+/** Has `secure` put TLS in front of a client URL that goes on serving clients without it. */
+export function secureBesidePlain(server: Server, secure: () => void): void {
+  splitTls(server, secure, REQUEST_TIMEOUT_MS)
 }
 
 /** Node.js bounds the time of a request over HTTP/1.1 only. Its answer may take as long as it likes. */
@@ -116,7 +134,7 @@ async function answerHttp2(
       stream.respond({ ':status': status, ...invitation, ...fields })
     }
     const exchange = { headers, body: stream, answer: stream, begin }
-    if (method !== 'OPTIONS' && serveAsJson({ method, ...target }, exchange, options)) return
+    if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
     send(await answer({ method, ...target }, options), invitation)
   } catch (err) {
@@ -147,7 +165,7 @@ function serveHttp1(
   for (const [name, value] of Object.entries(options.pages.fieldsFor(headers))) {
     response.setHeader(name, value)
   }
-  if (method === 'OPTIONS') return false
+  if (!mayBeJson(method, options)) return false
   let isWhole = false
   const begin: Exchange['begin'] = (status, fields) => {
     // An answer in one piece has to be read; what is sent bit by bit waits for its reader without taking memory.
@@ -163,17 +181,27 @@ function serveHttp1(
   return true
 }
 
+function mayBeJson(method: string, { only, hasGateway = true }: ClientServerOptions): boolean {
+  return hasGateway && only !== 'grpc' && method !== 'OPTIONS'
+}
+
 function isSecure(socket: Duplex): boolean {
   return 'encrypted' in socket && socket.encrypted === true
 }
 
 async function answer(question: Question, options: ClientServerOptions): Promise<ShortAnswer> {
+  if (options.only === 'grpc') return ONLY_GRPC
   // A browser asks in advance whether a page may ask; the headers say so.
   if (question.method === 'OPTIONS') return { status: 200, headers: {}, body: '' }
   const found = await answerEndpoint(question, options)
   if (found !== undefined) return found
   const apiUrl = options.apiUrls[0] ?? 'the address of -api-addr'
-  const detail = `this port serves etcd's API, by gRPC and as JSON under /v3, and its probes; the REST API is at ${apiUrl}`
+  const ways = [
+    ...(options.only === 'http' ? [] : ['by gRPC']),
+    ...(options.hasGateway === false ? [] : ['as JSON under /v3']),
+  ]
+  const served = ways.length === 0 ? 'probes' : `API, ${ways.join(' and ')}, and its probes`
+  const detail = `this port serves etcd's ${served}; the REST API is at ${apiUrl}`
   return problem(404, 'ROUTE_NOT_FOUND', detail)
 }
 

@@ -1,11 +1,14 @@
-// One port for HTTP/1.1 and HTTP/2: the first bytes of a connection say which it speaks.
+// One port for HTTP/1.1 and HTTP/2, with TLS and without: the first bytes of a connection say which it speaks.
 
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { invariant } from '../../../lib/assert.ts'
+import { systemTimers } from '../../../lib/clock.ts'
 
 /** What every HTTP/2 connection begins with; no method of HTTP/1.1 does. */
 const HTTP2_BEGINNING = 'PRI '
+/** The record of a handshake. */
+const TLS_BEGINNING = '\x16'
 
 interface SplitOptions {
   /** Takes over connections that speak HTTP/2. */
@@ -27,8 +30,8 @@ export function splitProtocols(server: Server, options: SplitOptions): void {
   server.on('connection', function connectionListener(socket: Socket) {
     open.add(socket)
     socket.once('close', () => open.delete(socket))
-    firstWord(socket, options.firstByteTimeoutMs, (isHttp2) => {
-      if (!isHttp2) {
+    firstWord(socket, options.firstByteTimeoutMs, (word) => {
+      if (word !== HTTP2_BEGINNING) {
         serve.call(server, socket)
         return
       }
@@ -42,8 +45,42 @@ export function splitProtocols(server: Server, options: SplitOptions): void {
   }
 }
 
+/** Calls `secure`, which puts TLS in front of `server`, and leads connections that begin with no handshake around it. */
+export function splitTls(server: Server, secure: () => void, firstByteTimeoutMs: number): void {
+  const servePlainly = onlyListener(server)
+  secure()
+  const serveSecurely = onlyListener(server)
+  server.removeListener('connection', serveSecurely)
+  const open = new Set<Socket>()
+  server.on('connection', (socket: Socket) => {
+    open.add(socket)
+    socket.once('close', () => open.delete(socket))
+    firstWord(socket, firstByteTimeoutMs, (word) => {
+      const serve = word.startsWith(TLS_BEGINNING) ? serveSecurely : servePlainly
+      socket.on('error', () => socket.destroy())
+      // A stream takes until then to note that its reader has gone.
+      systemTimers.endOfTurn(() => {
+        if (!socket.destroyed) serve.call(server, socket)
+      })
+    })
+  })
+  const closeAll = server.closeAllConnections.bind(server)
+  server.closeAllConnections = () => {
+    closeAll()
+    for (const socket of open) socket.destroy()
+  }
+}
+
+function onlyListener(server: Server): (socket: Socket) => void {
+  const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
+  invariant(listeners.length === 1, 'connections have not one listener', {
+    count: listeners.length,
+  })
+  return listeners[0]!
+}
+
 /** Calls `known` once it is clear, with everything still to be read; never for a client that says nothing. */
-function firstWord(socket: Socket, timeoutMs: number, known: (isHttp2: boolean) => void): void {
+function firstWord(socket: Socket, timeoutMs: number, known: (word: string) => void): void {
   let heard: Buffer = Buffer.alloc(0)
   const cut = (): void => {
     socket.destroy()
@@ -63,6 +100,6 @@ function firstWord(socket: Socket, timeoutMs: number, known: (isHttp2: boolean) 
     socket.setTimeout(0)
     socket.removeListener('timeout', cut)
     socket.unshift(heard)
-    known(beginning === HTTP2_BEGINNING)
+    known(beginning)
   })
 }

@@ -50,6 +50,8 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'grpc-keepalive-interval': 'text',
   'grpc-keepalive-timeout': 'text',
   'grpc-keepalive-min-time': 'text',
+  'listen-client-http-urls': 'texts',
+  'enable-grpc-gateway': 'flag',
   'client-http2': ['node', 'own'],
   'log-level': LOG_LEVELS,
   'cert-file': 'text',

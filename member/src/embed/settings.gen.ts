@@ -14,7 +14,7 @@ export interface MemberSettings {
   readonly dataDir?: string | undefined
   /**
    * URLs to listen on for clients. Takes http://IP:PORT or https://IP:PORT, or a list of them; localhost stands
-   * for 127.0.0.1. Default: http://127.0.0.1:2379.
+   * for 127.0.0.1; also unix://PATH, unixs://PATH. Default: http://127.0.0.1:2379.
    */
   readonly clientUrl?: string | readonly string[] | undefined
   /**
@@ -111,6 +111,13 @@ export interface MemberSettings {
   readonly grpcKeepaliveTimeout?: string | undefined
   /** Least time between a client’s pings. Takes 0 (off), or 100ms to 24h. Default: 0. */
   readonly grpcKeepaliveMinTime?: string | undefined
+  /**
+   * URLs for HTTP, leaving clientUrl only gRPC. Takes http://IP:PORT or https://IP:PORT, or a list of them;
+   * localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH. Default: none.
+   */
+  readonly listenClientHttpUrls?: string | readonly string[] | undefined
+  /** Serve JSON under /v3. Default: true. */
+  readonly enableGrpcGateway?: boolean | undefined
   /**
    * What speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor
    * time. Takes node or own. Default: node.

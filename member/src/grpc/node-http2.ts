@@ -9,6 +9,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import type { Duplex } from 'node:stream'
+import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { MessageReader } from './message-reader.ts'
@@ -161,7 +162,7 @@ export class NodeConnection {
     session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
     session.close()
     // Calls that last would hold it open. Node.js writes the reason first, at the end of this turn.
-    setImmediate(() => session.destroy())
+    systemTimers.endOfTurn(() => session.destroy())
   }
 
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {

@@ -6,6 +6,7 @@ import {
   connect,
   constants,
   type IncomingHttpHeaders,
+  type SecureClientSessionOptions,
 } from 'node:http2'
 import { eventually } from '../../support/process-cluster.ts'
 
@@ -22,8 +23,8 @@ export class GrpcClient {
   readonly #session: ClientHttp2Session
   failure: Error | undefined
 
-  constructor(url: string) {
-    this.#session = connect(url, { settings: { initialWindowSize: 1024 * 1024 } })
+  constructor(url: string, options: SecureClientSessionOptions = {}) {
+    this.#session = connect(url, { ...options, settings: { initialWindowSize: 1024 * 1024 } })
     this.#session.on('error', (error: Error) => (this.failure = error))
   }
 

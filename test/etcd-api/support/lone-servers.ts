@@ -28,14 +28,14 @@ export function onEachLoneServer(
     let etcd: EtcdCluster | undefined
     let probeUrl = ''
     const flags: string[] = []
+    const isReady = () =>
+      ask(`${probeUrl}/readyz`).then(
+        ({ status }) => status === 200 || undefined,
+        () => undefined,
+      )
     const start = async (): Promise<void> => {
       const cluster = etcd ?? ours
       cluster.startAll()
-      const isReady = () =>
-        ask(`${probeUrl}/readyz`).then(
-          ({ status }) => status === 200 || undefined,
-          () => undefined,
-        )
       await eventually('a ready server', isReady, {
         timeoutMs: 30_000,
         everyMs: 20,

@@ -75,7 +75,7 @@ export async function secureEtcd(program: string): Promise<SecureServer> {
   }
 }
 
-async function writeCertificates(directory: string) {
+export async function writeCertificates(directory: string) {
   const path = (name: string): string => join(directory, name)
   /** Neither program ever sees half a file. */
   const put = async (name: string, text: string | Uint8Array): Promise<void> => {

@@ -1,0 +1,73 @@
+// Opens and closes the listeners for clients and probes: on a port, on one that the kernel chooses, or on a Unix socket.
+
+import { once } from 'node:events'
+import { lstatSync, rmSync } from 'node:fs'
+import type { Server } from 'node:http'
+import { type AddressInfo, connect } from 'node:net'
+import { RaftbaseError } from '../../lib/errors.ts'
+import { listenError, listenHost } from '../../lib/listen.ts'
+import type { Logger } from '../../lib/logger.ts'
+import type { HostPort } from './address.ts'
+
+/** `field` is the setting that has the address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
+export async function listening(
+  server: Server,
+  address: HostPort,
+  { field, log }: { readonly field: string; readonly log: Pick<Logger, 'info' | 'warn'> },
+): Promise<Server> {
+  const { host, port, path } = address
+  try {
+    if (path !== undefined) await removeAbandoned(path)
+    server.listen(path === undefined ? { host: listenHost(host), port } : { path })
+    await once(server, 'listening')
+  } catch (error) {
+    throw path === undefined
+      ? listenError(error, { field, host, port })
+      : socketError(error, { field, path })
+  }
+  server.on('error', (err) => log.warn({ err, field }, 'a connection could not be accepted'))
+  if (path === undefined && port === 0) {
+    log.info(
+      { field, host, port: (server.address() as AddressInfo).port },
+      'the kernel chose a port',
+    )
+  }
+  return server
+}
+
+export function closeServer(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve())
+    server.closeAllConnections()
+  })
+}
+
+/** A member that was killed leaves its socket behind. Any other file stays, and so does a socket that is listened on. */
+async function removeAbandoned(path: string): Promise<void> {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true) return
+  // The kernel answers at once.
+  const probe = connect({ path })
+  try {
+    await once(probe, 'connect')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') rmSync(path, { force: true })
+  } finally {
+    probe.destroy()
+  }
+}
+
+function socketError(
+  cause: unknown,
+  { field, path }: { readonly field: string; readonly path: string },
+): RaftbaseError {
+  const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown'
+  const isTaken = reason === 'EADDRINUSE'
+  const why = isTaken
+    ? `address already in use: a process listens there, or the file is no socket; give -${field} another path`
+    : `the socket cannot be made: give -${field} a path in a directory that exists and can be written`
+  return new RaftbaseError(
+    isTaken ? 'ADDRESS_IN_USE' : 'CONFIG_INVALID',
+    `listen unix ${path}: bind: ${why}`,
+    { details: { field, path, reason } },
+  )
+}
