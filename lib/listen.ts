@@ -44,3 +44,20 @@ export function listenError(cause: unknown, address: RefusedAddress): RaftbaseEr
   const details = { ...address, reason }
   return new RaftbaseError(code, message, known === undefined ? { details, cause } : { details })
 }
+
+/** As `listenError`, for a Unix socket. */
+export function socketError(
+  cause: unknown,
+  { field, path }: { readonly field: string; readonly path: string },
+): RaftbaseError {
+  const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown'
+  const isTaken = reason === 'EADDRINUSE'
+  const why = isTaken
+    ? `address already in use: a process listens there, or the file is no socket; give -${field} another path`
+    : `the socket cannot be made: give -${field} a path in a directory that exists and can be written`
+  return new RaftbaseError(
+    isTaken ? 'ADDRESS_IN_USE' : 'CONFIG_INVALID',
+    `listen unix ${path}: bind: ${why}`,
+    { details: { field, path, reason } },
+  )
+}

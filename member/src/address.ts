@@ -46,6 +46,24 @@ export function parseClientAdvertiseUrl(text: string): Parsed<string> {
   return advertised(parseSocketUrl(text) ?? parseUrl(text, 0))
 }
 
+/** As {@link parseAdvertiseUrl}, or a Unix socket. */
+export function parsePeerUrl(text: string): Parsed<string> {
+  return advertised(parsePeerSocketUrl(text) ?? parseUrl(text, 1))
+}
+
+export function parsePeerListenUrl(text: string): Parsed<ListenAddress> {
+  return parsePeerSocketUrl(text) ?? parseListenUrl(text)
+}
+
+/** Peers read it as a URL, and have to find the same path. */
+function parsePeerSocketUrl(text: string): Parsed<ListenAddress> | undefined {
+  const parsed = parseSocketUrl(text)
+  if (parsed?.ok !== true) return parsed
+  const url = URL.parse(parsed.value.url)
+  if (url !== null && url.host + url.pathname === parsed.value.path) return parsed
+  return refused('has a path that a URL cannot carry: write it in ASCII, without spaces or ..')
+}
+
 /** As {@link parseListenUrl}, for what is never served with TLS. */
 export function parsePlainListenUrl(text: string): Parsed<ListenAddress> {
   const parsed = parseListenUrl(text)
@@ -116,6 +134,10 @@ export function withoutPlainTwins(addresses: readonly ListenAddress[]): readonly
   return addresses.filter((one) => one.isSecure || !addresses.some((other) => areTwins(one, other)))
 }
 
+export function hasSocket(addresses: readonly HostPort[]): boolean {
+  return addresses.some(({ path }) => path !== undefined)
+}
+
 export function isSocketUrl(url: string): boolean {
   return SOCKET_URL.test(url)
 }
@@ -127,7 +149,7 @@ export function httpUrl({ host, port, isSecure }: HostPort & { isSecure?: boolea
 }
 
 export function isSecureUrl(url: string): boolean {
-  return url.startsWith('https:')
+  return url.startsWith('https:') || url.startsWith('unixs:')
 }
 
 /** The host of a canonical URL, without brackets. */

@@ -14,6 +14,7 @@ import { LOG_LEVELS, type LogLevel } from '../../lib/log-level.ts'
 import { parseBoolean, parseBytes, parseDuration } from '../../lib/typed-text.ts'
 import {
   type HostPort,
+  hasSocket,
   hostOf,
   httpUrl,
   isOverlapping,
@@ -24,7 +25,8 @@ import {
   parseClientAdvertiseUrl,
   parseClientListenUrl,
   parseListenAddress,
-  parseListenUrl,
+  parsePeerListenUrl,
+  parsePeerUrl,
   parsePlainListenUrl,
   withoutPlainTwins,
 } from './address.ts'
@@ -171,6 +173,7 @@ export function loadMemberConfig(sources: ConfigSources): LoadedConfig {
   const reader = new SettingsReader(gathered)
   const config = readConfig(reader, sources.workingDirectory)
   checkPeerPort(config, reader)
+  checkPeerSockets(config, reader)
   checkCluster(config, reader)
   checkMembership(config, reader)
   checkListeners(config, reader)
@@ -288,7 +291,7 @@ function readUrls(
   const listen = reader.read(
     listenName,
     [{ ...fallback, isSecure: false, url: httpUrl(fallback) }],
-    listOf(kind === 'client' ? parseClientListenUrl : parseListenUrl),
+    listOf(kind === 'client' ? parseClientListenUrl : parsePeerListenUrl),
   )
   const urls = listen.map((address) => address.url)
   const wildcard = listen.find((address) => isWildcard(address.host))
@@ -297,7 +300,7 @@ function readUrls(
     const reason = `--${etcdAdvertise} is required when --${etcdListen} is set explicitly to every address (${wildcard.url})`
     reader.refuse(advertiseName, reason)
   }
-  const parse = kind === 'client' ? parseClientAdvertiseUrl : parseAdvertiseUrl
+  const parse = kind === 'client' ? parseClientAdvertiseUrl : parsePeerUrl
   return { listen, advertise: reader.read(advertiseName, urls, listOf(parse)) }
 }
 
@@ -334,11 +337,19 @@ function parseQuota(text: string) {
 /** Nobody can be told a port that the kernel has yet to choose. */
 function checkPeerPort(config: MemberConfig, reader: SettingsReader): void {
   const isAlone = config.initialCluster.length === 1 && config.membershipFile === undefined
-  if (isAlone || config.listenPeer.some(({ port }) => port !== 0)) return
+  if (isAlone || config.listenPeer.some(({ port, path }) => port !== 0 || path !== undefined))
+    return
   reader.refuse(
     'peer-url',
     'has port 0, where the other members cannot find it: give it a fixed port',
   )
+}
+
+/** Only a member that listens on a Unix socket for its peers dials any. */
+function checkPeerSockets(config: MemberConfig, reader: SettingsReader): void {
+  const url = config.initialCluster.flatMap(({ peerUrls }) => peerUrls).find(isSocketUrl)
+  if (url === undefined || !reader.areSound('peer-url') || hasSocket(config.listenPeer)) return
+  reader.refuse('peer-url', `has no Unix socket, while the cluster has ${url}: add one`)
 }
 
 /** This member must be in the initial cluster under exactly the peer URLs it advertises. */

@@ -4,8 +4,7 @@ import { once } from 'node:events'
 import { lstatSync, rmSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
-import { RaftbaseError } from '../../lib/errors.ts'
-import { listenError, listenHost } from '../../lib/listen.ts'
+import { listenError, listenHost, socketError } from '../../lib/listen.ts'
 import type { Logger } from '../../lib/logger.ts'
 import type { HostPort } from './address.ts'
 
@@ -16,8 +15,8 @@ export async function listening(
   { field, log }: { readonly field: string; readonly log: Pick<Logger, 'info' | 'warn'> },
 ): Promise<Server> {
   const { host, port, path } = address
+  await removeAbandoned(address, field)
   try {
-    if (path !== undefined) await removeAbandoned(path)
     server.listen(path === undefined ? { host: listenHost(host), port } : { path })
     await once(server, 'listening')
   } catch (error) {
@@ -43,31 +42,25 @@ export function closeServer(server: Server): Promise<void> {
 }
 
 /** A member that was killed leaves its socket behind. Any other file stays, and so does a socket that is listened on. */
-async function removeAbandoned(path: string): Promise<void> {
-  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true) return
+export async function removeAbandoned({ path }: HostPort, field: string): Promise<void> {
+  if (path === undefined) return
+  try {
+    const isSocket = lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true
+    if (isSocket && (await isRefusing(path))) rmSync(path, { force: true })
+  } catch (error) {
+    throw socketError(error, { field, path })
+  }
+}
+
+async function isRefusing(path: string): Promise<boolean> {
   // The kernel answers at once.
   const probe = connect({ path })
   try {
     await once(probe, 'connect')
+    return false
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') rmSync(path, { force: true })
+    return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
   } finally {
     probe.destroy()
   }
-}
-
-function socketError(
-  cause: unknown,
-  { field, path }: { readonly field: string; readonly path: string },
-): RaftbaseError {
-  const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown'
-  const isTaken = reason === 'EADDRINUSE'
-  const why = isTaken
-    ? `address already in use: a process listens there, or the file is no socket; give -${field} another path`
-    : `the socket cannot be made: give -${field} a path in a directory that exists and can be written`
-  return new RaftbaseError(
-    isTaken ? 'ADDRESS_IN_USE' : 'CONFIG_INVALID',
-    `listen unix ${path}: bind: ${why}`,
-    { details: { field, path, reason } },
-  )
 }

@@ -8,7 +8,7 @@ import type { Logger } from '../../lib/logger.ts'
 import type { Registry } from '../../lib/metrics.ts'
 import type { TlsHolder } from '../../lib/tls/holder.ts'
 import type { CertificateRefusal } from '../../lib/tls/judge.ts'
-import { hostOf, isSecureUrl } from './address.ts'
+import { hostOf, isSecureUrl, isSocketUrl } from './address.ts'
 import type { MemberConfig } from './config.ts'
 import type { TlsReport } from './node/member-node.ts'
 import { plainClientUrls, type TlsUse } from './tls-config.ts'
@@ -144,7 +144,7 @@ function advertisedHosts(config: MemberConfig, name: 'client' | 'peer'): readonl
     name === 'peer'
       ? config.advertisePeerUrls
       : [...config.advertiseClientUrls, ...config.advertiseApiUrls]
-  return [...new Set(urls.filter(isSecureUrl).map(hostOf))]
+  return [...new Set(urls.filter((url) => isSecureUrl(url) && !isSocketUrl(url)).map(hostOf))]
 }
 
 /** A name that is missing makes others refuse this member; a new file cures it without a restart. */

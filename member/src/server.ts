@@ -15,7 +15,13 @@ import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/process-metrics.ts'
 import { processVariables } from '../../lib/process-variables.ts'
 import { readRegularText, UnreadableFile } from '../../lib/text-file.ts'
-import { areTwins, type HostPort, type ListenAddress, withoutPlainTwins } from './address.ts'
+import {
+  areTwins,
+  hasSocket,
+  type HostPort,
+  type ListenAddress,
+  withoutPlainTwins,
+} from './address.ts'
 import { logAlarms } from './alarm-log.ts'
 import type { MemberConfig } from './config.ts'
 import { DiskSpace } from './disk-space.ts'
@@ -24,7 +30,7 @@ import { Pages } from './client-url/pages.ts'
 import type { Accept } from './grpc/connection.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { checkLimits, clientConnectionsMax, HAND_OVER_TIMEOUT_MS } from './limits.ts'
-import { closeServer, listening } from './listening.ts'
+import { closeServer, listening, removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { MemberHost } from './node/host.ts'
 import { identityOf, memberIdOf } from './node/identity.ts'
@@ -47,6 +53,7 @@ import {
   type PeerNetwork,
   PeerTransport,
   tcpNetwork,
+  unixNetwork,
 } from './transport/peer-transport.ts'
 import { VERSION } from './version.ts'
 import { DiskFileSystem } from './wal/disk.ts'
@@ -163,6 +170,7 @@ async function openAll(options: OpenOptions): Promise<Pick<RunningMember, 'node'
     name: 'peers',
     open: async () => {
       await checkPlace(config)
+      for (const address of config.listenPeer) await removeAbandoned(address, 'peer-url')
       await starter.start()
     },
     close: async () => {
@@ -246,7 +254,8 @@ function createStarter(
   const onFailure = (error: unknown): void => options.onFailure(asError(error))
   const membership = membershipSource(config, { log, host })
   // One for everything that resolves names: each name is looked up once at a time.
-  const network = tcpNetwork(options.security.peer)
+  const open = hasSocket(config.listenPeer) ? unixNetwork : tcpNetwork
+  const network = open(options.security.peer)
   return new Starter({
     host,
     configured: {

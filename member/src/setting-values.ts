@@ -18,7 +18,7 @@ import {
   whyNoPath,
 } from '../../lib/typed-text.ts'
 import { CLUSTER_MEMBERS_MAX, NAME_LENGTH_MAX, TOKEN_LENGTH_MAX, URLS_MAX } from './limits.ts'
-import { parseAdvertiseUrl } from './address.ts'
+import { parsePeerUrl } from './address.ts'
 import { MEMBER_SETTINGS, type MemberSettingName } from './settings.ts'
 import { ALLOWED_NAMES_MAX } from './tls-settings.ts'
 
@@ -198,7 +198,7 @@ export function parseInitialCluster(text: string): Parsed<readonly InitialMember
     if (url === undefined) return unusable(`a part is not NAME=URL: "${part}"`)
     const parsedName = parseName(name)
     if (!parsedName.ok) return unusable(`"${name}" ${parsedName.reason}`)
-    const parsedUrl = parseAdvertiseUrl(url)
+    const parsedUrl = parsePeerUrl(url)
     if (!parsedUrl.ok) return unusable(`the URL of ${name} ${parsedUrl.reason}`)
     if (names.has(name)) return unusable(`the name ${name} is there twice`)
     const other = namesByUrl.get(parsedUrl.value)

@@ -44,8 +44,7 @@ export interface Setting extends SettingNames {
 }
 
 const LISTEN_URLS =
-  'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
-const CLIENT_URLS = `${LISTEN_URLS}; also unix://PATH, unixs://PATH`
+  'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH'
 const PLAIN_LISTEN_URLS =
   'http://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
 const ADVERTISE_URLS =
@@ -92,7 +91,7 @@ export const MEMBER_SETTINGS = [
     aliases: ['client-urls', 'listen-client-urls'],
     help: 'URLs to listen on for clients',
     fallback: 'http://127.0.0.1:2379',
-    accepted: CLIENT_URLS,
+    accepted: LISTEN_URLS,
   },
   {
     name: 'peer-url',
@@ -287,7 +286,7 @@ export const MEMBER_SETTINGS = [
     aliases: [],
     help: 'URLs for HTTP, leaving -client-url only gRPC',
     fallback: 'none',
-    accepted: CLIENT_URLS,
+    accepted: LISTEN_URLS,
   },
   {
     name: 'enable-grpc-gateway',

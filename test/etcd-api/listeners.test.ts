@@ -39,7 +39,7 @@ onEachLoneServer(
     `--listen-client-urls=${twins(ports[0]!)},https://${HOST}:${ports[2]},unix://${directory}/plain,unixs://${directory}/secure,http://${HOST}:0`,
     `--listen-client-http-urls=${twins(ports[1]!)}`,
     `--advertise-client-urls=http://${HOST}:0,unix://${directory}/plain`,
-    `--listen-peer-urls=http://${HOST}:0`,
+    `--listen-peer-urls=http://${HOST}:0,unix://${directory}/peer`,
     ...(await writeCertificates(directory)).flags,
   ],
   (server) => {

@@ -39,6 +39,8 @@ test.each([
   ['-listen-client-http-urls=https://127.0.0.1:1', 'TLS key/cert'],
   ['-client-url=unixs:///a', 'TLS key/cert'],
   ['-client-url=unix:///a -listen-client-http-urls=unix:///a', 'takes /a'],
+  ['-peer-url=unix:///a/../b', 'a URL cannot carry'],
+  ['-initial-cluster=n1=http://127.0.0.1:2380,n2=unix:///a', 'has no Unix socket'],
   // Sharing either port would serve plain clients where the user asked for TLS.
   ['-auto-tls -listen-client-http-urls=https://127.0.0.1:2379', 'takes port 2379'],
   [

@@ -291,7 +291,7 @@ describe('values are read as people write them', () => {
 
 describe('a value is refused with the field, the reason, what was given and what is accepted', () => {
   const listen =
-    'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
+    'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH'
   const name = '1 to 63 letters, digits, dots, dashes, underscores; first a letter or digit'
   test.each([
     [

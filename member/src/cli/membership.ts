@@ -1,7 +1,7 @@
 // `raftbase member …`. Members are named as people name them; what is sent has ids, and the epoch of the membership in which
 // the names were looked up, so that a change never meets another member than the one that was meant.
 
-import { parseAdvertiseUrl } from '../address.ts'
+import { parsePeerUrl } from '../address.ts'
 import type { ConfiguredMember, Membership } from '../rest/contract.ts'
 import { integerIn, listOf, parseName } from '../setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
@@ -268,7 +268,7 @@ function readPeerUrls(flags: CommandFlags): readonly string[] {
     flags.refuse({ field: '-peer-urls', reason: 'is missing', accepted })
     return []
   }
-  return flags.read('peer-urls', [], listOf(parseAdvertiseUrl))
+  return flags.read('peer-urls', [], listOf(parsePeerUrl))
 }
 
 export function readEpoch(flags: CommandFlags): Fence {

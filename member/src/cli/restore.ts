@@ -3,7 +3,7 @@
 import type { InitialMember } from '../../../lib/identity.ts'
 import { resolve } from 'node:path'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/restore.ts'
-import { parseAdvertiseUrl, parseListenUrl } from '../address.ts'
+import { parsePeerUrl, parsePeerListenUrl } from '../address.ts'
 import { roomOf } from '../disk-space.ts'
 import {
   integerIn,
@@ -46,7 +46,7 @@ function read(flags: CommandFlags): RestoreRequest {
   const peerUrls = flags.read(
     'initial-advertise-peer-urls',
     ['http://127.0.0.1:2380'],
-    listOf(parseAdvertiseUrl),
+    listOf(parsePeerUrl),
   )
   const members = flags.read('initial-cluster', [{ name, peerUrls }], parseInitialCluster)
   checkMembers(flags, { name, peerUrls, members })
@@ -133,7 +133,7 @@ function describe(
   ])
   const { peerUrls } = members.find((member) => member.name === name)!
   // A name can be advertised, and not be listened on.
-  const canListen = peerUrls.every((url) => parseListenUrl(url).ok)
+  const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
   const flags = [
     `-name ${name} -data-dir ${directory}`,
     ...(canListen ? [`-peer-url ${peerUrls.join(',')}`] : []),

@@ -19,7 +19,7 @@ export interface MemberSettings {
   readonly clientUrl?: string | readonly string[] | undefined
   /**
    * URLs to listen on for the other members. Takes http://IP:PORT or https://IP:PORT, or a list of them; localhost
-   * stands for 127.0.0.1. Default: http://127.0.0.1:2380.
+   * stands for 127.0.0.1; also unix://PATH, unixs://PATH. Default: http://127.0.0.1:2380.
    */
   readonly peerUrl?: string | readonly string[] | undefined
   /**

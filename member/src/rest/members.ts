@@ -4,7 +4,7 @@
 import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { MembershipRequest, NodeInfo } from '../node/member-node.ts'
-import { parseAdvertiseUrl } from '../address.ts'
+import { parsePeerUrl } from '../address.ts'
 import { expectedEpochOf, notLeader } from './cluster.ts'
 import type { Membership } from './contract.ts'
 import { memberIn } from './endpoints.ts'
@@ -64,7 +64,7 @@ function parsePeerUrls(peerUrls: unknown): readonly string[] {
     throw invalid('peerUrls', `a list of 1 to ${URLS_MAX} URLs, like ["http://HOST:2380"]`)
   }
   return peerUrls.map((url: unknown) => {
-    const parsed = typeof url === 'string' ? parseAdvertiseUrl(url) : undefined
+    const parsed = typeof url === 'string' ? parsePeerUrl(url) : undefined
     if (parsed?.ok !== true) throw invalid('peerUrls', 'http://HOST:PORT or https://HOST:PORT')
     return parsed.value
   })

@@ -214,10 +214,12 @@ function readPeerUrls(value: string | readonly string[] | undefined): string[] |
   return urls.every((url) => url !== undefined && isPeerUrl(url)) ? (urls as string[]) : undefined
 }
 
-/** A scheme, a host and perhaps a port, and nothing that could make a dial say something else. */
+/** A scheme, a host and perhaps a port, or the path of a socket, and nothing that could make a dial say something else. */
 function isPeerUrl(url: string): boolean {
   if (!URL.canParse(url)) return false
   const { protocol, hostname, username, password, pathname, search, hash } = new URL(url)
+  if (protocol === 'unix:' || protocol === 'unixs:')
+    return hostname + pathname !== '' && username + password + search + hash === ''
   if (protocol !== 'http:' && protocol !== 'https:') return false
   return hostname !== '' && pathname === '/' && username + password + search + hash === ''
 }

@@ -3,7 +3,7 @@
 // handshake.ts; what happens on an accepted connection is left to others.
 
 import { Buffer } from 'node:buffer'
-import { listenError, listenHost } from '../../../lib/listen.ts'
+import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
@@ -144,9 +144,18 @@ export class Listener {
       socket.destroy()
     })
     await new Promise<void>((resolve, reject) => {
-      const { host, port } = address
-      server.once('error', (error) => reject(listenError(error, { field: 'peer-url', host, port })))
-      server.listen({ host: listenHost(host), port }, () => resolve())
+      const { host, port, path } = address
+      const field = 'peer-url'
+      server.once('error', (error) =>
+        reject(
+          path === undefined
+            ? listenError(error, { field, host, port })
+            : socketError(error, { field, path }),
+        ),
+      )
+      server.listen(path === undefined ? { host: listenHost(host), port } : { path }, () =>
+        resolve(),
+      )
     })
     server.on('error', (error) => this.#options.log.error({ err: error }, 'peer listener failed'))
     this.#servers.push(server)

@@ -23,6 +23,8 @@ export interface ListenAddress {
   readonly host: string
   /** 0: any free port; `PeerTransport.addresses()` tells which. */
   readonly port: number
+  /** Of a Unix socket, in place of host and port. */
+  readonly path?: string
   /** With TLS; default: without. */
   readonly isSecure?: boolean
 }

@@ -49,7 +49,7 @@ export {
   type ClusterView,
   type PeerAnswer,
 } from './peer-question.ts'
-export { type PeerNetwork, type PeerSecurity, tcpNetwork } from './socket.ts'
+export { type PeerNetwork, type PeerSecurity, tcpNetwork, unixNetwork } from './socket.ts'
 export type { PeerTlsOptions } from './tls.ts'
 
 export class PeerTransport implements Transport {

@@ -44,7 +44,7 @@ interface Accepting {
 /** How TLS is put between; see tls.ts. */
 export interface PeerSecurity {
   secure(server: Server, accepting: Accepting): void
-  connect(options: TcpNetConnectOpts): Socket
+  connect(options: TcpNetConnectOpts | { readonly path: string; readonly host: string }): Socket
   judgePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
@@ -84,6 +84,29 @@ export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNet
   }
 }
 
+/**
+ * TCP and Unix sockets, for a member that listens on one itself. Peer URLs come from outside: they must not lead any other member
+ * to the sockets of its machine.
+ */
+export function unixNetwork(security?: PeerSecurity): PeerNetwork {
+  const tcp = tcpNetwork(security)
+  return {
+    ...tcp,
+    connect(url) {
+      const path = url.host + url.pathname
+      if (url.protocol === 'unix:') return connect({ path })
+      if (url.protocol !== 'unixs:') return tcp.connect(url)
+      if (security === undefined) throw new TypeError('unixs without certificates')
+      return security.connect({ path, host: certifiedHost(url) })
+    },
+  }
+}
+
+/** The host that the certificate behind a peer URL has to be valid for. An absolute path has none of its own. */
+export function certifiedHost({ hostname }: URL): string {
+  return hostname === '' ? 'localhost' : hostname.replace(/^\[|\]$/g, '')
+}
+
 /** An HTTP/1.1 request on `socket`, which it closes after the answer. No redirect is followed. */
 export function requestOn(
   socket: Socket,
@@ -93,7 +116,7 @@ export function requestOn(
     createConnection: () => socket,
     method: options.method,
     path: options.path,
-    headers: { Host: options.url.host, ...options.headers },
+    headers: { Host: options.url.host || 'localhost', ...options.headers },
     maxHeaderSize: HEADER_BYTES_MAX,
   })
 }

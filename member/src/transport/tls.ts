@@ -15,7 +15,7 @@ import type { TlsHolder } from '../../../lib/tls/holder.ts'
 import { type AllowedCertificates, judgeHosts, serverName } from '../../../lib/tls/judge.ts'
 import { type SecureServer, secureServer } from '../../../lib/tls/secure-server.ts'
 import type { TransportLog } from './options.ts'
-import type { PeerSecurity } from './socket.ts'
+import { certifiedHost, type PeerSecurity } from './socket.ts'
 
 export interface PeerTlsOptions {
   readonly holder: Pick<TlsHolder, 'material' | 'subscribe'>
@@ -78,7 +78,7 @@ export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
     judgePeer(socket, peerUrls) {
       if (!requiresCertificate || !options.checksPeerHosts) return undefined
       if (!(socket instanceof TLSSocket)) return undefined
-      const hosts = peerUrls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ''))
+      const hosts = peerUrls.map((url) => certifiedHost(new URL(url)))
       return judgeHosts(socket.getPeerX509Certificate()!, hosts)
     },
   }

@@ -18,7 +18,11 @@ export function troubleText({ code, message, details }: RaftbaseError): string {
   const { url, reason, detail } = details
   const where = URL.canParse(String(url)) ? new URL(String(url)) : undefined
   const text = TEXTS[String(reason)]
-  if (code === 'PEER_UNREACHABLE' && text !== undefined && where !== undefined) {
+  if (
+    code === 'PEER_UNREACHABLE' &&
+    text !== undefined &&
+    where?.protocol.startsWith('http') === true
+  ) {
     return `${text({ host: where.hostname, port: where.port })} (${String(reason)})`
   }
   const why = [detail ?? reason].filter((part) => part !== undefined).map(String)
