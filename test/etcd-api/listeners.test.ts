@@ -1,11 +1,15 @@
-// Where clients are served: gRPC and HTTP apart, TLS and plain text on one port, Unix sockets, and port 0.
+// Where clients are served: gRPC and HTTP apart, TLS and plain text on one port, Unix sockets, and port 0. The same servers
+// show the settings that bound clients: operations, calls, pings and the JSON gateway.
 
+import { once } from 'node:events'
 import { connect } from 'node:net'
 import { connect as connectSecurely, type ConnectionOptions } from 'node:tls'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
+import { EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { GrpcClient } from './support/grpc-client.ts'
 import { ask } from './support/http-client.ts'
 import { onEachLoneServer } from './support/lone-servers.ts'
+import { put } from './support/operations.ts'
 import { REVOKED, STRANGER, TRUSTED, writeCertificates } from './support/secure-servers.ts'
 
 const HOST = '127.0.0.1'
@@ -36,8 +40,8 @@ function twins(port: number): string {
 
 onEachLoneServer(
   async ({ directory, ports }) => [
-    `--listen-client-urls=${twins(ports[0]!)},https://${HOST}:${ports[2]},unix://${directory}/plain,unixs://${directory}/secure,http://${HOST}:0`,
-    `--listen-client-http-urls=${twins(ports[1]!)}`,
+    `--listen-client-urls=http://${HOST}:${ports[0]},unix://${directory}/plain,unixs://${directory}/secure,http://${HOST}:0`,
+    `--listen-client-http-urls=http://${HOST}:${ports[1]}`,
     `--advertise-client-urls=http://${HOST}:0,unix://${directory}/plain`,
     `--listen-peer-urls=http://${HOST}:0,unix://${directory}/peer`,
     ...(await writeCertificates(directory)).flags,
@@ -62,11 +66,33 @@ onEachLoneServer(
       await server.restart()
       expect(await servesGrpc(place)).toBe(true)
     })
+  },
+)
 
+const FLAGS = [
+  '--max-txn-ops=200',
+  '--max-concurrent-streams=3',
+  '--grpc-keepalive-interval=1s',
+  '--grpc-keepalive-timeout=1m',
+  '--grpc-keepalive-min-time=1h',
+  '--enable-grpc-gateway=false',
+]
+
+function puts(length: number) {
+  return { success: Array.from({ length }, (_, i) => put({ key: `k${i}` })) }
+}
+
+onEachLoneServer(
+  async ({ directory, ports }) => [
+    `--listen-client-urls=${twins(ports[0]!)},https://${HOST}:${ports[2]}`,
+    ...(await writeCertificates(directory)).flags,
+    ...FLAGS,
+  ],
+  (server) => {
     /** Over gRPC and over HTTP. */
     async function served(tls?: typeof STRANGER): Promise<boolean[]> {
-      const [grpc, http] = server.ports as [number, number]
-      return [await servesGrpc({ port: grpc }, tls), await servesHttp(http, tls)]
+      const port = server.ports[0]!
+      return [await servesGrpc({ port }, tls), await servesHttp(port, tls)]
     }
 
     test('a port under both http and https serves both', async () => {
@@ -78,6 +104,49 @@ onEachLoneServer(
       expect(await served(STRANGER)).toEqual([false, false])
       expect(await served(REVOKED)).toEqual([false, false])
       expect(await servesGrpc({ port: server.ports[2]! })).toBe(false)
+    })
+
+    async function connected(): Promise<EtcdClient> {
+      const client = new EtcdClient(`http://127.0.0.1:${server.ports[0]}`)
+      onTestFinished(() => client.close())
+      await once(client.grpc.session, 'remoteSettings')
+      return client
+    }
+
+    test('a transaction has at most -max-txn-ops operations', async () => {
+      const client = await connected()
+      expect(await refusalOf(client.txn(puts(200)))).toBe('accepted')
+      expect(await refusalOf(client.txn(puts(201)))).toBe(
+        '3 etcdserver: too many operations in txn request',
+      )
+    })
+
+    test('-enable-grpc-gateway=false removes /v3 and leaves the other endpoints', async () => {
+      const url = `http://127.0.0.1:${server.ports[0]}`
+      expect((await ask(`${url}/v3/kv/range`, { method: 'POST' })).status).toBe(404)
+      expect((await ask(`${url}/version`)).status).toBe(200)
+    })
+
+    test('a client is told -max-concurrent-streams', async () => {
+      const { session } = (await connected()).grpc
+      expect(session.remoteSettings.maxConcurrentStreams).toBe(3)
+    })
+
+    test('a client that is silent for -grpc-keepalive-interval is pinged', async () => {
+      const client = await connected()
+      await once(client.grpc.session, 'ping')
+      expect(await refusalOf(client.range({ key: 'a' }))).toBe('accepted')
+    })
+
+    test('a client that keeps pinging within -grpc-keepalive-min-time is sent away', async () => {
+      const client = await connected()
+      const { session } = client.grpc
+      client.watch()
+      const reasons: string[] = []
+      session.on('goaway', (_code, _last, said) => reasons.push(String(said)))
+      // In one write: a ping that comes after the server has hung up may take the reason with it.
+      for (let i = 0; i < 9; i++) session.ping(() => undefined)
+      await expect.poll(() => reasons[0], { timeout: 20_000 }).toBe('too_many_pings')
     })
   },
 )
