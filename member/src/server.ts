@@ -2,35 +2,23 @@
 // stop. The front ends come first, so that a member tells how it is while it reads its disk, or waits for an operator; at a
 // stop leadership goes first, then the front ends, then the member itself, and the probes last.
 
-import type { Server } from 'node:http'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
-import { descriptorsMax } from '../../lib/descriptors.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
 import { Lifecycle } from '../../lib/lifecycle.ts'
-import { listenError, listenHost } from '../../lib/listen.ts'
 import type { Logger } from '../../lib/logger.ts'
 import { MEMBERSHIP_BYTES_MAX } from '../../lib/membership-file.ts'
 import { Registry } from '../../lib/metrics.ts'
 import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/process-metrics.ts'
-import { processVariables } from '../../lib/process-variables.ts'
 import { readRegularText, UnreadableFile } from '../../lib/text-file.ts'
-import {
-  areTwins,
-  hasSocket,
-  type HostPort,
-  type ListenAddress,
-  withoutPlainTwins,
-} from './address.ts'
+import { hasSocket } from './address.ts'
 import { logAlarms } from './alarm-log.ts'
 import type { MemberConfig } from './config.ts'
 import { DiskSpace } from './disk-space.ts'
-import { createClientServer, secureBesidePlain } from './client-url/client-listener.ts'
-import { Pages } from './client-url/pages.ts'
+import { openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from './grpc/connection.ts'
-import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
-import { checkLimits, clientConnectionsMax, HAND_OVER_TIMEOUT_MS } from './limits.ts'
-import { closeServer, listening, removeAbandoned } from './listening.ts'
+import { checkLimits, HAND_OVER_TIMEOUT_MS } from './limits.ts'
+import { closeServer, removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { MemberHost } from './node/host.ts'
 import { identityOf, memberIdOf } from './node/identity.ts'
@@ -43,9 +31,6 @@ import { NodeMetrics } from './metrics.ts'
 import { nodeSettings, type UserSettings } from './node/settings.ts'
 import { type OpenMemberOptions, Starter } from './node/starter.ts'
 import { askForCluster, askPeers } from './questions.ts'
-import { createRestApp, type RestServer } from './rest/app.ts'
-import { REST_LIMITS } from './rest/limits.ts'
-import { createProbeServer } from './rest/probe-listener.ts'
 import { type MemberSecurity, openSecurity } from './security.ts'
 import {
   DEFAULT_TRANSPORT_LIMITS,
@@ -186,34 +171,6 @@ async function checkPlace(config: MemberConfig): Promise<void> {
   const { name, dataDir, initialCluster: members, initialClusterToken: token } = config
   if (config.membershipFile !== undefined || config.initialClusterState !== 'new') return
   await refuseMisplaced(new DiskFileSystem(), dataDir, identityOf({ token, name, members }))
-}
-
-interface ClientOptions {
-  readonly config: MemberConfig
-  readonly live: LiveConfig | undefined
-  readonly host: MemberHost
-  readonly log: Logger
-  readonly registry: Registry
-  readonly security: MemberSecurity
-}
-
-async function openClients(options: ClientOptions, lifecycle: Lifecycle): Promise<GrpcServer> {
-  const grpc = createGrpc(options)
-  const { listenClient, listenClientHttp } = options.config
-  for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
-    await lifecycle.start({
-      name: 'client listener',
-      open: () => openClient({ ...options, address, grpc }),
-      close: closeServer,
-    })
-  }
-  // Before the listeners, whose end cuts every connection.
-  await lifecycle.start({
-    name: 'grpc',
-    open: async () => grpc.start(),
-    close: () => grpc.stop(GRPC_GRACE_MS),
-  })
-  return grpc
 }
 
 function followConfig(live: LiveConfig, host: MemberHost, lifecycle: Lifecycle): Promise<void> {
@@ -391,98 +348,6 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
       return now().autoCompaction
     },
   }
-}
-
-async function openProbes(options: {
-  address: HostPort
-  host: MemberHost
-  log: Logger
-  registry: Registry
-}): Promise<Server> {
-  const { address, host, log, registry } = options
-  const server = createProbeServer({ node: host, metrics: registry, log })
-  return listening(server, address, { field: 'listen-metrics-urls', log })
-}
-
-async function openRest(options: ClientOptions): Promise<RestServer> {
-  const { config, live, host, log, registry, security } = options
-  const limits = {
-    ...REST_LIMITS,
-    get requestBytesMax() {
-      return (live?.current ?? config).maxRequestBytes
-    },
-    connectionsMax: Math.min(REST_LIMITS.connectionsMax, connectionsMax(config)),
-  }
-  const { admission } = host
-  const app = createRestApp({ node: host, admission, log, metrics: registry, limits })
-  security.secureFront(app.server)
-  try {
-    const { host: address, port } = config.apiListen
-    await app.listen({ host: listenHost(address), port })
-  } catch (error) {
-    await app.close()
-    throw listenError(error, { field: 'api-addr', ...config.apiListen })
-  }
-  return app
-}
-
-/** How long the cluster may take over a request, beside two election timeouts: as etcd has it. */
-const REQUEST_MS = 5000
-
-/** For calls under way when the member stops. */
-const GRPC_GRACE_MS = 1000
-
-function createGrpc(options: ClientOptions): GrpcServer {
-  const { config, live, host, log } = options
-  return new GrpcServer({
-    ...config.grpc,
-    member: () => host.serving,
-    meters: registerCallMetrics(options.registry, systemClock),
-    admission: host.admission,
-    clock: systemClock,
-    timers: systemTimers,
-    log,
-    electionMs: config.electionMs,
-    requestTimeoutMs: REQUEST_MS + 2 * config.electionMs,
-    requestBytesMax: () => (live?.current ?? config).maxRequestBytes,
-    hasOwnHttp2: config.clientHttp2 === 'own',
-    progressMs: config.watchProgressMs,
-  })
-}
-
-function openClient(
-  options: ClientOptions & { readonly grpc: GrpcServer; readonly address: ListenAddress },
-): Promise<Server> {
-  const { address, host, config, log, registry, security, grpc } = options
-  const { listenClient, listenClientHttp } = config
-  const isHttp = listenClientHttp.includes(address)
-  const server = createClientServer({
-    ...(listenClientHttp.length === 0 ? {} : { only: isHttp ? 'http' : 'grpc' }),
-    hasGateway: config.hasGateway,
-    node: host,
-    grpc,
-    log,
-    metrics: registry,
-    variables: processVariables,
-    pages: new Pages(config),
-    apiUrls: config.advertiseApiUrls,
-    healthTimeoutMs: 5 * config.electionMs,
-    connectionsMax: connectionsMax(config),
-  })
-  const secure = (): void =>
-    security.secureFront(server, isHttp ? ['http/1.1'] : ['h2', 'http/1.1'])
-  const hasTwin = (isHttp ? listenClientHttp : listenClient).some((one) => areTwins(one, address))
-  if (hasTwin) secureBesidePlain(server, secure)
-  else if (address.isSecure) secure()
-  return listening(server, address, {
-    field: isHttp ? 'listen-client-http-urls' : 'client-url',
-    log,
-  })
-}
-
-/** Of each listener that serves clients. */
-function connectionsMax({ listenClient, listenClientHttp }: MemberConfig): number {
-  return clientConnectionsMax(descriptorsMax(), 1 + listenClient.length + listenClientHttp.length)
 }
 
 /** Rejects when `signal` aborts; never resolves. */
