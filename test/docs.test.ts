@@ -7,6 +7,7 @@ import { systemClock } from '../lib/clock.ts'
 import { ERROR_CODES } from '../lib/errors.ts'
 import { Registry } from '../lib/metrics.ts'
 import { registerProcessMetrics } from '../lib/process-metrics.ts'
+import { registerProbeMetrics } from '../member/src/client-url/probe-metrics.ts'
 import { registerCallMetrics } from '../member/src/grpc/server.ts'
 import { NodeMetrics } from '../member/src/metrics.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
@@ -32,6 +33,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
     new NodeMetrics(registry).observe({ status: unread, pendingCount: 0, admission: NO_ADMISSION })
   },
   (registry) => void registerCallMetrics(registry, systemClock),
+  (registry) => void registerProbeMetrics(registry),
   (registry) => registerExpiry(registry, () => []),
   (registry) => {
     registerRestMetrics(registry, { inFlight: none, heldBodyBytes: none, openConnections: none })

@@ -13,6 +13,7 @@ import { areTwins, type HostPort, type ListenAddress, withoutPlainTwins } from '
 import type { MemberConfig } from './config.ts'
 import { createClientServer, secureBesidePlain } from './client-url/client-listener.ts'
 import { Pages } from './client-url/pages.ts'
+import { type ProbeMetrics, registerProbeMetrics } from './client-url/probe-metrics.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { clientConnectionsMax } from './limits.ts'
 import { closeServer, listening } from './listening.ts'
@@ -37,11 +38,12 @@ export async function openClients(
   lifecycle: Lifecycle,
 ): Promise<GrpcServer> {
   const grpc = createGrpc(options)
+  const probeMetrics = registerProbeMetrics(options.registry)
   const { listenClient, listenClientHttp } = options.config
   for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
     await lifecycle.start({
       name: 'client listener',
-      open: () => openClient({ ...options, address, grpc }),
+      open: () => openClient({ ...options, address, grpc, probeMetrics }),
       close: closeServer,
     })
   }
@@ -112,7 +114,11 @@ function createGrpc(options: ClientOptions): GrpcServer {
 }
 
 function openClient(
-  options: ClientOptions & { readonly grpc: GrpcServer; readonly address: ListenAddress },
+  options: ClientOptions & {
+    readonly grpc: GrpcServer
+    readonly address: ListenAddress
+    readonly probeMetrics: ProbeMetrics
+  },
 ): Promise<Server> {
   const { address, host, config, log, registry, security, grpc } = options
   const { listenClient, listenClientHttp } = config
@@ -124,6 +130,7 @@ function openClient(
     grpc,
     log,
     metrics: registry,
+    probeMetrics: options.probeMetrics,
     variables: processVariables,
     pages: new Pages(config),
     apiUrls: config.advertiseApiUrls,

@@ -63,6 +63,20 @@ onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (runnin
     expect(await reaches(leader, canceled, 1)).toBe(1)
   })
 
+  test('probes are counted by their result, and calls by the version of their client', async () => {
+    const { leader } = await running.settled()
+    for (const path of ['health', 'livez'])
+      await ask(`http://127.0.0.1:${leader.clientPort}/${path}`)
+    await running.client(leader).range({ key: 'a' }, { 'client-api-version': '3.4' })
+    expect(await scrape(leader)).toMatchObject({
+      etcd_server_health_success: 1,
+      etcd_server_health_failures: 0,
+      'etcd_server_healthcheck{name="serializable_read",type="livez"}': 1,
+      'etcd_server_healthchecks_total{name="serializable_read",status="success",type="livez"}': 1,
+      'etcd_server_client_requests_total{client_api_version="3.4",type="unary"}': 1,
+    })
+  })
+
   test('each member tells its role, its log, its disk and its size', async () => {
     const { leader } = await running.settled()
     for (const member of running.cluster.members) {
@@ -108,5 +122,7 @@ onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (runnin
     await reaches(leader, unsent, (before[unsent] ?? 0) + 1)
     const isAlone = async () => (await scrape(leader))['etcd_server_has_leader'] === 0 || undefined
     await eventually('no leader', isAlone, { timeoutMs: 20_000, everyMs: 100 })
+    await ask(`http://127.0.0.1:${leader.clientPort}/health`)
+    expect((await scrape(leader))['etcd_server_health_failures']).toBe(1)
   })
 })

@@ -4,6 +4,7 @@ import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { ETCD_VERSION, failureStatus } from '../grpc/server.ts'
 import type { Consistency, MemberNode, NodeStatus } from '../node/member-node.ts'
+import type { ProbeMetrics } from './probe-metrics.ts'
 
 /** One byte: the read of a probe is of a key that need not exist. */
 const PROBE_KEY = new Uint8Array(1)
@@ -15,6 +16,7 @@ const METRICS_TYPE = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8
 export interface EndpointOptions {
   readonly node: Pick<MemberNode, 'status' | 'mustServe'>
   readonly metrics: Pick<Registry, 'render'>
+  readonly probeMetrics?: ProbeMetrics
   /** Of `/debug/vars`. */
   readonly variables: () => Readonly<Record<string, unknown>>
   /** Bounds the read behind a probe. */
@@ -74,6 +76,7 @@ async function version(_asked: URLSearchParams, { node }: EndpointOptions): Prom
 
 async function health(asked: URLSearchParams, options: EndpointOptions): Promise<ShortAnswer> {
   const reason = await unhealthyBecause(asked, options)
+  options.probeMetrics?.health(reason === undefined)
   if (reason === undefined) return json({ health: 'true', reason: '' })
   const body = `${JSON.stringify({ health: 'false', reason })}\n`
   return { status: 503, headers: TEXT, body }
@@ -96,16 +99,16 @@ async function unhealthyBecause(
 /** The probe as a whole, and each of its checks by itself. */
 function probe(path: string, names: readonly string[]): readonly (readonly [string, Endpoint])[] {
   return [
-    [path, (asked, options) => runChecks(names, asked, options)],
+    [path, (asked, options) => runChecks({ path, names }, asked, options)],
     ...names.map((name): readonly [string, Endpoint] => [
       `${path}/${name}`,
-      (asked, options) => runChecks([name], asked, options),
+      (asked, options) => runChecks({ path, names: [name] }, asked, options),
     ]),
   ]
 }
 
 async function runChecks(
-  names: readonly string[],
+  { path, names }: { readonly path: string; readonly names: readonly string[] },
   asked: URLSearchParams,
   options: EndpointOptions,
 ): Promise<ShortAnswer> {
@@ -115,6 +118,9 @@ async function runChecks(
       .filter((name) => !excluded.includes(name))
       .map(async (name) => ({ name, failure: await CHECKS[name]!(options) })),
   )
+  for (const { name, failure } of results) {
+    options.probeMetrics?.check(path.slice(1), name, failure === undefined)
+  }
   const lines = results.map(({ name, failure }) =>
     failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`,
   )

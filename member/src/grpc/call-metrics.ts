@@ -1,8 +1,7 @@
-// Counts calls over gRPC under the names that dashboards and alerts of etcd ask for. A call looks its method up once, and
-// allocates nothing to be counted.
+// Counts calls over gRPC under the names that dashboards and alerts of etcd ask for. A call looks its method up once.
 
 import type { Clock } from '../../../lib/clock.ts'
-import type { Histogram, Registry } from '../../../lib/metrics.ts'
+import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
 import type { CallMeter } from './connection.ts'
 import { METHODS } from './methods.ts'
 import { CODES } from './status.ts'
@@ -67,11 +66,14 @@ export function registerCallMetrics(
     name: 'etcd_network_client_grpc_sent_bytes_total',
     help: 'Bytes of messages to clients.',
   })
+  const versions = registerVersions(registry)
   const meterOf = ({ labels, endings }: (typeof methods)[number]): CallMeter => {
     const begun = started.labelled(...labels)
+    const countVersion = versions[labels[0] === 'unary' ? 'unary' : 'stream']
     let duration: Histogram | undefined
     return {
-      started() {
+      started(call) {
+        countVersion(call.header('client-api-version') ?? 'unknown')
         begun.increment()
         return clock.monotonicMs()
       },
@@ -85,4 +87,27 @@ export function registerCallMetrics(
     }
   }
   return new Map(methods.map((method) => [method.path, meterOf(method)]))
+}
+
+/** Clients say what they like: only what reads as a version becomes a label. */
+function registerVersions(
+  registry: Registry,
+): Record<'unary' | 'stream', (version: string) => void> {
+  const requests = registry.counterFamily({
+    name: 'etcd_server_client_requests_total',
+    help: 'Calls by the version that their client names.',
+    labelNames: ['type', 'client_api_version'],
+  })
+  const counting = (type: string) => {
+    let lastVersion: string | undefined
+    let counter: Counter
+    return (version: string): void => {
+      if (version !== lastVersion) {
+        counter = requests.labelled(type, /^[\w.-]{1,20}$/.test(version) ? version : 'unknown')
+        lastVersion = version
+      }
+      counter.increment()
+    }
+  }
+  return { unary: counting('unary'), stream: counting('stream') }
 }

@@ -42,7 +42,7 @@ export type Accept = (call: Call) => CallHandler
 /** Counts the calls of one method. */
 export interface CallMeter {
   /** Returns the time, for `ended`. */
-  started(): number
+  started(call: Pick<Call, 'header'>): number
   received(bytes: number): void
   sent(bytes: number): void
   ended(code: Code, startedMs: number): void

@@ -232,7 +232,7 @@ class Http2Call implements Call {
     this.#headers = headers
     this.#options = options
     this.#meter = options.meters?.get(this.path)
-    this.#startedMs = this.#meter?.started() ?? 0
+    this.#startedMs = this.#meter?.started(this) ?? 0
     options.calls.add(this)
     this.#reader = new MessageReader(this, options.limits.room)
     this.#handler = options.accept(this)

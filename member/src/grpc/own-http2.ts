@@ -157,7 +157,7 @@ class OwnCall implements Call, StreamUser {
     this.#stream = stream
     this.#fields = fields
     this.#meter = connection.meters?.get(this.path)
-    this.#startedMs = this.#meter?.started() ?? 0
+    this.#startedMs = this.#meter?.started(this) ?? 0
     this.#reader = new MessageReader(this, connection.limits.room)
   }
 

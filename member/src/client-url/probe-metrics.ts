@@ -1,0 +1,37 @@
+// Counts how the probes of the client URL came out, under etcd's names.
+
+import type { Registry } from '../../../lib/metrics.ts'
+
+export interface ProbeMetrics {
+  health(hasPassed: boolean): void
+  /** `probe` is `livez` or `readyz`. */
+  check(probe: string, name: string, hasPassed: boolean): void
+}
+
+export function registerProbeMetrics(registry: Registry): ProbeMetrics {
+  const passed = registry.counter({
+    name: 'etcd_server_health_success',
+    help: 'Good answers of /health.',
+  })
+  const failed = registry.counter({
+    name: 'etcd_server_health_failures',
+    help: 'Bad answers of /health.',
+  })
+  const last = registry.gaugeFamily({
+    name: 'etcd_server_healthcheck',
+    help: 'Whether a check passed when it was made last.',
+    labelNames: ['type', 'name'],
+  })
+  const all = registry.counterFamily({
+    name: 'etcd_server_healthchecks_total',
+    help: 'Checks by their result.',
+    labelNames: ['type', 'name', 'status'],
+  })
+  return {
+    health: (hasPassed) => (hasPassed ? passed : failed).increment(),
+    check(probe, name, hasPassed) {
+      last.labelled(probe, name).set(Number(hasPassed))
+      all.labelled(probe, name, hasPassed ? 'success' : 'error').increment()
+    },
+  }
+}
