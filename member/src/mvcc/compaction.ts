@@ -7,6 +7,7 @@
 import { HashTask, WORDS_PER_RECORD } from './hash.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import { Slab, SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from './slab.ts'
+import type { Slices } from './sliced-read.ts'
 import { isRetained, type State } from './state.ts'
 
 /** Compactions whose hash is remembered. */
@@ -52,15 +53,34 @@ export class Compactor {
   #remembered: Remembered[]
   #task: HashTask | undefined
   #sweep: Sweep | undefined
+  /** Of the last sweep that came to its end. Invariant: at most the compact revision. */
+  #sweptRevision: number
+  /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
+  readonly #pins: number[] = []
 
   constructor(state: State, remembered: readonly Remembered[] = []) {
     this.#state = state
+    this.#sweptRevision = state.compactRevision
     this.#remembered = remembered.map((entry) => ({ ...entry }))
   }
 
   /** The last compactions, oldest first, as they are now. */
   get remembered(): readonly Remembered[] {
     return this.#remembered.map((entry) => ({ ...entry }))
+  }
+
+  get sweptRevision(): number {
+    return this.#sweptRevision
+  }
+
+  /** Keeps the versions of `revision`, which is not compacted yet, for as long as `work` lasts. */
+  *keeping<Result>(revision: number, work: Slices<Result>): Slices<Result> {
+    this.#pins.push(revision)
+    try {
+      return yield* work
+    } finally {
+      this.#pins.splice(this.#pins.indexOf(revision), 1)
+    }
   }
 
   compact(revision: number): { readonly ok: true } | Refusal {
@@ -71,7 +91,7 @@ export class Compactor {
     this.#remembered.push({ revision, previousCompactRevision, hash: undefined })
     if (this.#remembered.length > REMEMBERED_MAX) this.#remembered.shift()
     state.compactRevision = revision
-    this.#sweep = { revision, position: 0, record: 0, deadWords: 0, deadCount: 0 }
+    this.#sweep = undefined
     return { ok: true }
   }
 
@@ -114,8 +134,10 @@ export class Compactor {
       left = this.#stepHash(pending, left)
       if (left <= 0) return true
     }
-    while (this.#sweep !== undefined) {
-      if (left <= 0) return true
+    while (this.#sweptRevision < this.#state.compactRevision) {
+      const revision = Math.min(this.#state.compactRevision, ...this.#pins)
+      if (left <= 0 || revision <= this.#sweptRevision) return true
+      this.#sweep ??= { revision, position: 0, record: 0, deadWords: 0, deadCount: 0 }
       left = this.#stepSweep(this.#sweep, left)
     }
     return false
@@ -136,6 +158,7 @@ export class Compactor {
   #stepSweep(sweep: Sweep, budget: number): number {
     const slab = this.#state.log.slabs[sweep.position]
     if (slab === undefined || slab.firstMain >= sweep.revision) {
+      this.#sweptRevision = sweep.revision
       this.#sweep = undefined
       return budget
     }

@@ -1,6 +1,5 @@
 // Reads: which keys an interval holds, and the order, limit and filters of a range request.
 
-import { compareBytes } from '../../../lib/bytes.ts'
 import type { Place } from './key-index.ts'
 import type { Location } from './record-log.ts'
 import { Records } from './records.ts'
@@ -38,8 +37,17 @@ export function refuseRevision(
   return revision < at.compactRevision ? refuse('compacted', at) : undefined
 }
 
-/** Evaluates `query`, whose revision has been checked; `revision` goes into the result. */
-export function evaluateRange(state: State, query: RangeQuery, revision: number): RangeResult {
+interface RangePlan {
+  readonly limit: number
+  readonly target: SortTarget
+  readonly isFiltered: boolean
+  readonly needsSort: boolean
+  /** Rows in key order that the result is chosen from. */
+  readonly collectMax: number
+}
+
+/** What has to be done for `query`, in one go or in slices. */
+export function planOf(query: RangeQuery): RangePlan {
   const limit = query.limit !== undefined && query.limit > 0 ? query.limit : Infinity
   const target = query.sortTarget ?? 'key'
   const order = query.sortOrder ?? 'none'
@@ -49,6 +57,12 @@ export function evaluateRange(state: State, query: RangeQuery, revision: number)
   // Without an order etcd sorts the rows up to the limit and one more, and cuts after that.
   const first = needsSort ? limit + 1 : limit
   const collectMax = query.countOnly === true ? 0 : isDefaultOrder && !isFiltered ? first : Infinity
+  return { limit, target, isFiltered, needsSort, collectMax }
+}
+
+/** Evaluates `query`, whose revision has been checked; `revision` goes into the result. */
+export function evaluateRange(state: State, query: RangeQuery, revision: number): RangeResult {
+  const { limit, target, isFiltered, needsSort, collectMax } = planOf(query)
   const { kvs: found, count } = collect(state, query, collectMax)
   if (query.countOnly === true) return { ok: true, revision, kvs: found, count, more: false }
   if (!isFiltered && !needsSort) {
@@ -56,9 +70,9 @@ export function evaluateRange(state: State, query: RangeQuery, revision: number)
   }
   const rows: number[] = []
   for (let row = 0; row < found.length; row++) if (passes(found, row, query)) rows.push(row)
-  if (needsSort) sortRows(found, rows, { target, isDescending: order === 'descend' })
+  if (needsSort) sortRows(found, rows, { target, isDescending: query.sortOrder === 'descend' })
   // Without filters in default order only the first rows have been looked at.
-  const total = isDefaultOrder && !isFiltered ? count : rows.length
+  const total = isFiltered ? rows.length : count
   return { ok: true, revision, kvs: found.picked(rows, limit), count, more: total > limit }
 }
 
@@ -68,8 +82,9 @@ function collect(state: State, query: RangeQuery, max: number): { kvs: Records; 
   const { from, to } = placesOf(state, query)
   const { log, index } = state
   const main = query.revision !== undefined && query.revision > 0 ? query.revision : undefined
+  const countMax = query.countMax ?? Infinity
   let count = 0
-  for (let place = from; place < to; place = index.next(place)) {
+  for (let place = from; place < to && count < countMax; place = index.next(place)) {
     if (main === undefined && kvs.length >= max) return { kvs, count: index.liveCount(from, to) }
     if (main === undefined && !index.isLiveAt(place)) continue
     const newest = log.mustLocate(index.sequenceAt(place))
@@ -98,7 +113,8 @@ function isSet(bound: number | undefined): boolean {
   return bound !== undefined && bound !== 0
 }
 
-function passes(records: Records, row: number, query: RangeQuery): boolean {
+/** Whether the filters let the row through. */
+export function passes(records: Records, row: number, query: RangeQuery): boolean {
   const mod = records.modRevision(row)
   const create = records.createRevision(row)
   return (
@@ -121,7 +137,8 @@ function sortRows(
   else rows.sort(compare)
 }
 
-function comparison(
+/** Undefined for the key, by which rows are in order already. */
+export function comparison(
   records: Records,
   target: SortTarget,
 ): ((a: number, b: number) => number) | undefined {
@@ -133,7 +150,7 @@ function comparison(
     case 'mod':
       return (a, b) => records.modRevision(a) - records.modRevision(b)
     case 'value':
-      return (a, b) => compareBytes(records.storedValue(a), records.storedValue(b))
+      return (a, b) => records.compareValues(a, b)
     default:
       return undefined
   }

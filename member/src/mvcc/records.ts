@@ -1,7 +1,7 @@
 // Results: lists of records that copy nothing. A row is read on demand; its key and value are views into a slab, valid for
 // as long as somebody holds them (they keep that slab's memory, up to 1 MiB, alive).
 
-import { EMPTY_BYTES } from '../../../lib/bytes.ts'
+import { compareBytes, EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { Slab } from './slab.ts'
 
 /** A version of a key. For a deletion only `key` and `modRevision` are set. */
@@ -14,6 +14,9 @@ export interface KeyValue {
   /** 16 lower-case hex digits, or '' for none. */
   readonly lease: string
 }
+
+/** Most values differ within so many bytes, and a loop over them costs less than two views. */
+const LOOPED_BYTES = 16
 
 export class Records {
   /** Rows whose value reads as empty. */
@@ -33,6 +36,16 @@ export class Records {
   push(slab: Slab, word: number): void {
     this.#slabs.push(slab)
     this.#words.push(word)
+  }
+
+  pushFrom(other: Records, row: number): void {
+    this.push(other.#slabs[row]!, other.#words[row]!)
+  }
+
+  /** Takes the last row back. */
+  pop(): void {
+    this.#slabs.pop()
+    this.#words.pop()
   }
 
   /** Of all keys, and of the values that are shown. */
@@ -63,6 +76,25 @@ export class Records {
   /** The value also where rows are shown without one. */
   storedValue(row: number): Uint8Array {
     return this.#slabs[row]!.value(this.#words[row]!)
+  }
+
+  storedValueLength(row: number): number {
+    return this.#slabs[row]!.valueLength(this.#words[row]!)
+  }
+
+  /** The order of the stored values of two rows. */
+  compareValues(a: number, b: number): number {
+    const first = this.#slabs[a]!
+    const other = this.#slabs[b]!
+    const firstStart = first.keyStart(this.#words[a]!) + this.keyLength(a)
+    const otherStart = other.keyStart(this.#words[b]!) + this.keyLength(b)
+    const looped = Math.min(LOOPED_BYTES, this.storedValueLength(a), this.storedValueLength(b))
+    for (let i = 0; i < looped; i++) {
+      const difference = first.bytes[firstStart + i]! - other.bytes[otherStart + i]!
+      if (difference !== 0) return difference
+    }
+    if (looped < LOOPED_BYTES) return this.storedValueLength(a) - this.storedValueLength(b)
+    return compareBytes(this.storedValue(a), this.storedValue(b))
   }
 
   createRevision(row: number): number {
@@ -106,10 +138,7 @@ export class Records {
   picked(rows: readonly number[], limit: number): Records {
     const result = new Records({ keysOnly: this.keysOnly })
     const count = Math.min(rows.length, limit)
-    for (let i = 0; i < count; i++) {
-      const row = rows[i]!
-      result.push(this.#slabs[row]!, this.#words[row]!)
-    }
+    for (let i = 0; i < count; i++) result.pushFrom(this, rows[i]!)
     return result
   }
 }

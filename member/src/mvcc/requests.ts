@@ -26,6 +26,8 @@ export interface RangeQuery extends Interval {
   readonly sortTarget?: SortTarget
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
+  /** Counting may stop here, above the limit. For the member's own lists in key order; no client can set it. */
+  readonly countMax?: number
   /** Inclusive bounds; 0 or absent: none. */
   readonly minModRevision?: number
   readonly maxModRevision?: number

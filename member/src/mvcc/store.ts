@@ -15,6 +15,8 @@ import { type ChangesResult, readChanges } from './history.ts'
 import type { Location } from './record-log.ts'
 import { checkRange } from './request-shape.ts'
 import type { DeleteRequest, PutRequest, RangeQuery, TxnRequest } from './requests.ts'
+import { CHEAP_COST_MAX, rangeCost, txnCost } from './read-cost.ts'
+import { SLICE_KEYS, SlicedRead, type Slices } from './sliced-read.ts'
 import { StoreSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
@@ -29,6 +31,7 @@ export type { RangeResult } from './range.ts'
 export type { KeyValue, Records } from './records.ts'
 export type { Refusal, RefusalReason } from './refusal.ts'
 export type * from './requests.ts'
+export type { Slices } from './sliced-read.ts'
 export type { StoreSnapshot } from './snapshot.ts'
 export type { DeleteResult, PutResult, WriteTxn } from './write-txn.ts'
 export { Watchers } from './watchers.ts'
@@ -62,6 +65,11 @@ export class Store {
     return this.#state.compactRevision
   }
 
+  /** How far {@link compactStep} has removed old versions. Differs between members. */
+  get sweptRevision(): number {
+    return this.#compactor.sweptRevision
+  }
+
   /** Keys that exist at the latest revision. */
   get keyCount(): number {
     return this.#state.keyCount
@@ -83,7 +91,7 @@ export class Store {
   }
 
   /**
-   * Reads an interval, in one go: many keys are better asked for in pieces. Refuses an empty key, an unknown sort, and
+   * Reads an interval, in one go: many keys are better read in slices. Refuses an empty key, an unknown sort, and
    * revisions in the future or compacted.
    */
   range(query: RangeQuery): RangeResult | Refusal {
@@ -92,6 +100,19 @@ export class Store {
     if (reason !== undefined) return refuse(reason, this.#state)
     const refusal = refuseRevision(query.revision, this.#state)
     return refusal ?? evaluateRange(this.#state, query, this.#state.revision)
+  }
+
+  /** Whether `range` may hold up other work. */
+  isCostlyRange(query: RangeQuery): boolean {
+    return rangeCost(this.#state, query) > CHEAP_COST_MAX
+  }
+
+  /** What `range` gives at the first slice, whatever is changed or compacted before the last. */
+  *rangeInSlices(query: RangeQuery, sliceKeys = SLICE_KEYS): Slices<RangeResult | Refusal> {
+    this.#checkIdle()
+    const read = new SlicedRead(this.#state, sliceKeys)
+    const oldest = read.oldestNeeded([{ type: 'range', range: query }])
+    return yield* this.#compactor.keeping(oldest, read.range(query))
   }
 
   /** The key as it exists now, or at a revision that is not compacted; undefined if it does not. */
@@ -150,6 +171,19 @@ export class Store {
   readTxn(request: TxnRequest): TxnResult | Refusal {
     invariant(isReadOnlyTxn(request), 'a transaction that writes is read')
     return this.txn(request)
+  }
+
+  /** Whether `readTxn` may hold up other work. */
+  isCostlyTxn(request: TxnRequest): boolean {
+    return txnCost(this.#state, request) > CHEAP_COST_MAX
+  }
+
+  /** What `readTxn` gives at the first slice, whatever is changed or compacted before the last. */
+  *readTxnInSlices(request: TxnRequest, sliceKeys = SLICE_KEYS): Slices<TxnResult | Refusal> {
+    this.#checkIdle()
+    const read = new SlicedRead(this.#state, sliceKeys)
+    const oldest = read.oldestNeeded([...request.success, ...request.failure])
+    return yield* this.#compactor.keeping(oldest, read.txn(request))
   }
 
   /** Makes everything before `revision` unreadable at once. Memory comes back by {@link compactStep}. */

@@ -162,11 +162,16 @@ function holds(state: State, compare: Compare): boolean {
     if (!index.isLiveAt(place)) continue
     isEmpty = false
     const location = log.mustLocate(index.sequenceAt(place))
-    if (!satisfies(compare.result, orderOf(state, compare, location))) return false
+    if (!holdsAt(state, compare, location)) return false
   }
-  if (!isEmpty) return true
+  return !isEmpty || holdsAt(state, compare, -1)
+}
+
+/** Whether the guard holds for one record, or with -1 for a missing key. */
+export function holdsAt(state: State, compare: Compare, at: Location): boolean {
   // A missing key has zero numbers, and no value that could be compared.
-  return compare.target !== 'value' && satisfies(compare.result, orderOf(state, compare, -1))
+  if (at < 0 && compare.target === 'value') return false
+  return satisfies(compare.result, orderOf(state, compare, at))
 }
 
 /** Negative, zero or positive as the stored operand is less than, equal to or greater than the given one. */

@@ -39,7 +39,7 @@ export class Keys implements KeyNode {
     const { store } = member.stateMachine
     const first = firstOf(prefix)
     const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
-    const at = revision === undefined ? {} : { revision }
+    const at = revision === undefined ? {} : { revision, countMax: limit + 1 }
     const result = rangeResult(store.range({ key, rangeEnd: prefixEnd(prefix), limit, ...at }))
     const kvs: KeyValue[] = []
     let bytes = 0

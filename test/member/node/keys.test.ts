@@ -8,6 +8,18 @@ import type { ServingMember } from '../../../member/src/node/serving-member.ts'
 const VALUE = new Uint8Array(1_500_000)
 const NAMES = ['a', 'b', 'c', 'd', 'e']
 
+test('a page at a past revision tells whether keys are behind it', async () => {
+  const store = new Store()
+  for (const name of NAMES) store.put({ key: Buffer.from(name), value: Buffer.from(name) })
+  const requests = { confirm: () => Promise.resolve() }
+  const keys = new Keys(() => ({ requests, stateMachine: { store } }) as unknown as ServingMember)
+  const request = { prefix: new Uint8Array(0), revision: 5, consistency: 'linearizable' } as const
+  for (const limit of [1, 3, 4]) {
+    const { kvs, more } = await keys.list({ ...request, limit }, { timeoutMs: 1000 })
+    expect([kvs.length, more]).toEqual([limit, limit < 4])
+  }
+})
+
 test('a list of large values comes in pages, of which only the last has nothing behind it', async () => {
   const store = new Store()
   for (const name of NAMES) store.put({ key: Buffer.from(name), value: VALUE })

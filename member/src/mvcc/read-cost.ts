@@ -1,0 +1,45 @@
+// Tells reads that may be answered in one go from those that are worked out in slices (sliced-read.ts), without looking at a
+// record. The estimate errs on the high side, and may differ between members: it decides nothing about the result.
+
+import { placesOf, planOf } from './range.ts'
+import { type Interval, intervalKind, type RangeQuery, type TxnRequest } from './requests.ts'
+import type { State } from './state.ts'
+
+/** In keys that are looked at: about a millisecond. */
+export const CHEAP_COST_MAX = 4096
+const SORT_COST = 8
+/** Values may be long, and alike up to their ends. */
+const VALUE_COST = 64
+/** The index counts the present keys of a whole leaf at once, and passes a deleted key without its record. */
+const COUNTED_PER_KEY = 1024
+const PASSED_PER_KEY = 8
+
+export function rangeCost(state: State, query: RangeQuery): number {
+  const span = spanOf(state, query)
+  if (span <= 1) return 1
+  const { collectMax, needsSort, target } = planOf(query)
+  const rows = Math.min(span, collectMax)
+  const sorting = needsSort ? rows * (target === 'value' ? VALUE_COST : SORT_COST) : 0
+  if ((query.revision ?? 0) > 0) return span + sorting
+  const deleted = rows === 0 ? 0 : Math.min(span, state.index.entryCount - state.keyCount)
+  return rows + sorting + deleted / PASSED_PER_KEY + span / COUNTED_PER_KEY
+}
+
+/** Of the guards and both branches of a transaction that only reads. */
+export function txnCost(state: State, { compares, success, failure }: TxnRequest): number {
+  let cost = 0
+  for (const compare of compares) {
+    const span = spanOf(state, compare)
+    cost += span > 1 && compare.target === 'value' ? span * VALUE_COST : span
+  }
+  for (const op of success) if (op.type === 'range') cost += rangeCost(state, op.range)
+  for (const op of failure) if (op.type === 'range') cost += rangeCost(state, op.range)
+  return cost
+}
+
+/** At least the number of entries that the index has in the interval. */
+function spanOf(state: State, interval: Interval): number {
+  if (intervalKind(interval) === 'point') return 1
+  const { from, to } = placesOf(state, interval)
+  return Math.min(Math.max(0, to - from), state.index.entryCount)
+}

@@ -1,0 +1,194 @@
+// A range or a read-only transaction that is worked out in slices, while changes and compactions go on between them (X12). Its
+// result is what range.ts and txn.ts would have given in one go at the first slice. The caller keeps the versions that it needs
+// from being removed (`oldestNeeded`).
+
+import { invariant } from '../../../lib/assert.ts'
+import {
+  comparison,
+  passes,
+  placesOf,
+  planOf,
+  pushAt,
+  type RangeResult,
+  refuseRevision,
+} from './range.ts'
+import type { Location } from './record-log.ts'
+import { Records } from './records.ts'
+import { type Refusal, refuse } from './refusal.ts'
+import { checkRange } from './request-shape.ts'
+import type { Compare, Interval, RangeQuery, TxnOp, TxnRequest } from './requests.ts'
+import type { State } from './state.ts'
+import { holdsAt, type TxnOpResult, type TxnResult } from './txn.ts'
+
+/** Work that pauses at each `yield`. Once begun, it is run to its end or ended with `return`. */
+export type Slices<Result> = Generator<void, Result, void>
+
+/** Keys that a slice looks at, compares or copies. */
+export const SLICE_KEYS = 512
+/** Comparing so many bytes of values counts as one key more. */
+const BYTES_PER_KEY = 1024
+
+export class SlicedRead {
+  readonly #state: State
+  /** Where the store stood at the beginning. */
+  readonly #at: { readonly revision: number; readonly compactRevision: number }
+  readonly #sliceKeys: number
+  #spent = 0
+
+  constructor(state: State, sliceKeys: number) {
+    this.#state = state
+    this.#at = { revision: state.revision, compactRevision: state.compactRevision }
+    this.#sliceKeys = sliceKeys
+  }
+
+  /** The oldest revision that these operations read without being refused. */
+  oldestNeeded(ops: readonly TxnOp[]): number {
+    let oldest = this.#at.revision
+    for (const op of ops) if (op.type === 'range') oldest = Math.min(oldest, this.#mainOf(op.range))
+    return Math.max(oldest, this.#at.compactRevision)
+  }
+
+  *range(query: RangeQuery): Slices<RangeResult | Refusal> {
+    return this.#refusalOf(query) ?? (yield* this.#evaluate(query))
+  }
+
+  *txn(request: TxnRequest): Slices<TxnResult | Refusal> {
+    let succeeded = true
+    for (const compare of request.compares) succeeded &&= yield* this.#holds(compare)
+    const queries: RangeQuery[] = []
+    for (const op of succeeded ? request.success : request.failure) {
+      invariant(op.type === 'range', 'a transaction that writes is read')
+      const refusal = this.#refusalOf(op.range)
+      if (refusal !== undefined) return refusal
+      queries.push(op.range)
+    }
+    const responses: TxnOpResult[] = []
+    for (const query of queries) {
+      responses.push({ type: 'range', range: yield* this.#evaluate(query) })
+      yield
+    }
+    return { ok: true, revision: this.#at.revision, succeeded, responses }
+  }
+
+  #refusalOf(query: RangeQuery): Refusal | undefined {
+    const reason = checkRange(query)
+    return reason === undefined
+      ? refuseRevision(query.revision, this.#at)
+      : refuse(reason, this.#at)
+  }
+
+  #mainOf({ revision = 0 }: RangeQuery): number {
+    return revision > 0 ? revision : this.#at.revision
+  }
+
+  *#holds(compare: Compare): Slices<boolean> {
+    const bytes = compare.target === 'value' ? (compare.value?.length ?? 0) : 0
+    let holds: boolean | undefined
+    yield* this.#walk(compare, this.#at.revision, (at) => {
+      this.#spent += bytes / BYTES_PER_KEY
+      holds = holdsAt(this.#state, compare, at)
+      return holds
+    })
+    return holds ?? holdsAt(this.#state, compare, -1)
+  }
+
+  *#evaluate(query: RangeQuery): Slices<RangeResult> {
+    const { revision } = this.#at
+    const { limit, needsSort, isFiltered } = planOf(query)
+    const { found, count } = yield* this.#collect(query)
+    const more = query.countOnly !== true && (isFiltered ? found.length : count) > limit
+    if (!needsSort && found.length <= limit) return { ok: true, revision, kvs: found, count, more }
+    const rows = needsSort ? yield* this.#sort(found, query) : undefined
+    const kvs = new Records({ keysOnly: found.keysOnly })
+    for (let i = 0; i < Math.min(found.length, limit); i++) {
+      kvs.pushFrom(found, rows?.[i] ?? i)
+      if (this.#spend()) yield
+    }
+    return { ok: true, revision, kvs, count, more }
+  }
+
+  /** The rows to choose from, filtered and in key order, and the number of all keys. */
+  *#collect(query: RangeQuery): Slices<{ found: Records; count: number }> {
+    const state = this.#state
+    const main = this.#mainOf(query)
+    const { collectMax, isFiltered } = planOf(query)
+    const found = new Records({ keysOnly: query.keysOnly === true })
+    const { from, to } = placesOf(state, query)
+    const known = main === state.revision ? state.index.liveCount(from, to) : undefined
+    const countMax = known === undefined ? (query.countMax ?? Infinity) : collectMax
+    let count = 0
+    yield* this.#walk(query, main, (at) => {
+      if (found.length < collectMax) {
+        pushAt(state, found, at)
+        if (isFiltered && !passes(found, found.length - 1, query)) found.pop()
+      }
+      return ++count < countMax
+    })
+    return { found, count: known ?? count }
+  }
+
+  /** Visits the keys that exist at `main` in order, for as long as `visit` says so. */
+  *#walk(interval: Interval, main: number, visit: (at: Location) => boolean): Slices<void> {
+    const state = this.#state
+    const { index, log } = state
+    let { from: place, to } = placesOf(state, interval)
+    while (place < to) {
+      const at = state.liveAt(log.mustLocate(index.sequenceAt(place)), main)
+      if (at >= 0 && !visit(at)) return
+      place = index.next(place)
+      if (place >= to || !this.#spend()) continue
+      // No place and no location outlives a pause; a key does.
+      const next = log.mustLocate(index.sequenceAt(place))
+      const key = log.slabOf(next).key(log.wordOf(next))
+      yield
+      ;({ from: place, to } = placesOf(state, { key, rangeEnd: interval.rangeEnd }))
+    }
+  }
+
+  /** A merge sort, because that of arrays cannot pause. Ties stay in key order, also when descending. */
+  *#sort(found: Records, query: RangeQuery): Slices<Uint32Array> {
+    const { length } = found
+    const compare = comparison(found, query.sortTarget ?? 'key')
+    let rows = new Uint32Array(length)
+    for (let i = 0; i < length; i++) {
+      rows[i] = compare === undefined ? length - 1 - i : i
+      if (this.#spend()) yield
+    }
+    if (compare === undefined) return rows
+    const sign = query.sortOrder === 'descend' ? -1 : 1
+    const isByValue = query.sortTarget === 'value'
+    const isInOrder = (a: number, b: number): boolean => {
+      if (isByValue) this.#spent += found.storedValueLength(a) / BYTES_PER_KEY
+      return sign * compare(a, b) <= 0
+    }
+    let merged = new Uint32Array(length)
+    for (let width = 1; width < length; width *= 2) {
+      yield* this.#merge({ rows, merged, width }, isInOrder)
+      ;[rows, merged] = [merged, rows]
+    }
+    return rows
+  }
+
+  /** Makes one sorted run in `merged` of every two of `width` in `rows`. */
+  *#merge(
+    { rows, merged, width }: { rows: Uint32Array; merged: Uint32Array; width: number },
+    isInOrder: (a: number, b: number) => boolean,
+  ): Slices<void> {
+    for (let start = 0; start < rows.length; start += 2 * width) {
+      const middle = Math.min(start + width, rows.length)
+      const end = Math.min(middle + width, rows.length)
+      for (let i = start, left = start, right = middle; i < end; i++) {
+        const isLeft = right === end || (left < middle && isInOrder(rows[left]!, rows[right]!))
+        merged[i] = rows[isLeft ? left++ : right++]!
+        if (this.#spend()) yield
+      }
+    }
+  }
+
+  /** Counts one key. Returns whether that ends the slice. */
+  #spend(): boolean {
+    if (++this.#spent < this.#sliceKeys) return false
+    this.#spent = 0
+    return true
+  }
+}
