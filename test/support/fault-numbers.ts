@@ -67,12 +67,14 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['X1', 'any route without credentials'],
   ['X2', 'foreign, revoked or expired certificate, plaintext'],
   ['X3', 'thousands of slow or silent connections'],
+  ['X4', 'floods of HTTP/2 frames, long answers that are not read'],
   ['X5', 'oversized input'],
   ['X6', 'hostile encodings'],
   ['X7', 'reserved names in JSON'],
   ['X8', 'paths and commands in names'],
   ['X9', 'forged requests'],
   ['X20', 'extreme numbers'],
+  ['X12', 'costly ranges and read-only transactions: other work goes on'],
   ['X13', 'keys, values and secrets in logs, metrics or errors'],
   ['X14', 'debugger or heap dump over a port'],
   ['X15', 'unlocked dependencies, install scripts'],
@@ -85,9 +87,8 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 /** What no test shows yet, in whole or in part, and what it waits for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['F36', "state altered behind a member's back", 'periodic comparison of state'],
-  ['X4', 'abuse of HTTP/2', 'users and roles'],
   ['X10', 'rights of users', 'users and roles'],
   ['X11', 'passwords', 'users and roles'],
-  ['X12', 'costly ranges', 'users and roles'],
+  ['X12', 'costly ranges in transactions that write', 'applying an entry in slices'],
   ['X15', 'signatures and provenance', 'a published release'],
 ]

@@ -10,6 +10,7 @@ import { type Room, TOO_MANY_REQUESTS } from '../grpc/server.ts'
 import { CODES, type Code, FAILURE, OK, type Status, status, tooLarge } from '../grpc/status.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { fromJson, toJson } from './json-messages.ts'
+import { JsonPieces } from './json-pieces.ts'
 import { JsonStream } from './json-stream.ts'
 import type { JsonRoute } from './json-routes.ts'
 
@@ -52,6 +53,8 @@ const HTTP_STATUS: Readonly<Record<Code, number>> = {
 /** How gRPC's metadata is named in HTTP. */
 const METADATA = 'grpc-metadata-'
 const LOCALIZED_MESSAGE = 'type.googleapis.com/google.rpc.LocalizedMessage'
+/** Of protobuf: at most a few milliseconds of work. */
+const PIECE_BYTES = 32 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Answers a request that nothing serves. */
@@ -86,6 +89,7 @@ export function serveJson(exchange: Exchange, route: JsonRoute, options: JsonCal
 
 class JsonCall implements Call {
   readonly path: string
+  readonly pieceBytes = PIECE_BYTES
   readonly #exchange: Exchange
   readonly #route: JsonRoute
   readonly #options: JsonCallOptions
@@ -93,6 +97,8 @@ class JsonCall implements Call {
   readonly #handler: CallHandler
   /** As the room was told last. */
   #heldBytes = 0
+  /** Of a long answer that has begun. */
+  #pieces: JsonPieces | undefined
   #hasMessage = false
   #hasBegun = false
   #hasEnded = false
@@ -121,8 +127,23 @@ class JsonCall implements Call {
     return this.#exchange.answer.write(`{"result":${text}}\n`)
   }
 
+  sendPiece(bytes: Uint8Array): boolean {
+    if (this.#hasEnded) return false
+    const piece = this.#pieces === undefined ? bytes.subarray(PREFIX_BYTES) : bytes
+    this.#pieces ??= new JsonPieces(this.#route.response)
+    this.#begin(200)
+    return this.#exchange.answer.write(this.#pieces.push(piece))
+  }
+
   end(ending: Status, message?: Uint8Array): void {
     if (this.#hasEnded) return
+    if (this.#pieces !== undefined) {
+      this.#letGo()
+      // The status has left: only an answer that breaks off can tell of a failure.
+      if (ending === OK) this.#exchange.answer.end(this.#pieces.end())
+      else this.#exchange.answer.destroy()
+      return
+    }
     if (ending === OK && message !== undefined && this.#route.givesMany) this.send(message)
     const last = this.#lastOf(ending, message)
     if (this.#hasEnded) return

@@ -18,11 +18,11 @@ interface Scalar {
   write(w: Writer, value: unknown): boolean
 }
 
-interface Field extends FieldSchema {
+export interface Field extends FieldSchema {
   readonly scalar: Scalar | undefined
 }
 
-interface Message {
+export interface Message {
   readonly fields: readonly Field[]
   readonly byNumber: ReadonlyMap<number, Field>
   readonly byName: ReadonlyMap<string, Field>
@@ -142,7 +142,7 @@ const KNOWN: ReadonlyMap<string, Message> = new Map(
   Object.entries(MESSAGES).map(([type, schema]) => [type, messageFrom(schema)]),
 )
 
-function messageOf(type: string): Message {
+export function messageOf(type: string): Message {
   const message = KNOWN.get(type)
   invariant(message !== undefined, 'message has no schema', { type })
   return message

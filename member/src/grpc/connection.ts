@@ -18,6 +18,8 @@ export interface Call {
   send(message: Uint8Array): boolean
   /** As `send`, for some bytes of a message whose prefix is filled in. Absent where only whole messages can be carried. */
   sendPiece?(bytes: Uint8Array): boolean
+  /** How long a piece should be, where each byte is more work than it is for gRPC. */
+  readonly pieceBytes?: number
   /** The last thing that is sent; with the message before it in one go if there is one. */
   end(status: Status, message?: Uint8Array): void
 }

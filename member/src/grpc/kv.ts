@@ -1,6 +1,7 @@
 // etcd's KV service: reads and writes of the key space, transactions and compaction.
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
 import {
   levelOf,
   type RequestBody,
@@ -21,6 +22,7 @@ import {
   type RangeResult,
   type Records,
   type Refusal,
+  type Slices,
   type TxnOpResult,
   type TxnRequest,
   type TxnResult,
@@ -42,11 +44,14 @@ import {
 import { tooManyOps } from './error-map.ts'
 import type { Writer } from '../wire/writer.ts'
 import { writeInnerHeader } from './header.ts'
-import { nested, type Part, PIECE_BYTES, rowsPart, written } from './long-answer.ts'
+import { atOnce, nested, type Part, PIECE_BYTES, rowsPart, written } from './long-answer.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from './records.ts'
 import { type UnaryCall, unary } from './unary.ts'
 
 const LENGTH_DELIMITED = 2
+/** A physical compaction looks so often whether the old versions are gone, and for so long. */
+const SWEPT_POLL_MS = 5
+const SWEPT_WAIT_MS = 60_000
 
 function field(number: number): number {
   return (number << 3) | LENGTH_DELIMITED
@@ -61,8 +66,14 @@ export const range = unary<RangeRequest>({
     else if (call.request.serializable) this.confirmed!(call, member)
     else call.read()
   },
-  confirmed(call, { stateMachine }) {
-    const result = stateMachine.store.range(toRange(call.request))
+  confirmed(call, member) {
+    const { store } = member.stateMachine
+    const query = toRange(call.request)
+    if (store.isCostlyRange(query)) {
+      call.inSlices(costlyRange(call, member))
+      return
+    }
+    const result = store.range(query)
     if (!result.ok) {
       call.turnDown(result.reason, result)
       return
@@ -70,7 +81,7 @@ export const range = unary<RangeRequest>({
     const { revision, kvs } = result
     const bytes = roomFor(kvs)
     if (bytes > PIECE_BYTES) {
-      call.answerLong(revision, rangeParts(result))
+      call.answerLong(revision, atOnce(rangeParts(result)))
       return
     }
     const w = call.begun(revision, bytes)
@@ -105,6 +116,10 @@ export const deleteRange = unary<DeleteRangeRequest>({
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'deleteRange', 'a delete was answered as something else')
+    if (roomFor(outcome.delete.prevKvs) > PIECE_BYTES) {
+      call.answerLong(outcome.delete.revision, atOnce(deleteParts(outcome.delete)))
+      return
+    }
     const w = call.begun(outcome.delete.revision)
     writeDelete(w, outcome.delete)
     call.answer(w)
@@ -131,8 +146,10 @@ export const txn = unary<TxnCall>({
     else if (call.request.isSerializable && !member.isLearner) this.confirmed!(call, member)
     else call.read()
   },
-  confirmed(call, { stateMachine }) {
-    answerTxn(call, stateMachine.store.readTxn(call.request.txn))
+  confirmed(call, member) {
+    const { store } = member.stateMachine
+    if (store.isCostlyTxn(call.request.txn)) call.inSlices(costlyTxn(call, member))
+    else answerTxn(call, store.readTxn(call.request.txn))
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'txn', 'a transaction was answered as something else')
@@ -145,11 +162,38 @@ export const compact = unary<CompactionRequest>({
   begin(call) {
     call.write({ type: 'compaction', revision: toSafe(call.request.revision) })
   },
-  applied(call, _member, outcome: ApplyOutcome) {
+  applied(call, member, outcome: ApplyOutcome) {
     invariant(outcome.type === 'compaction', 'a compaction was answered as something else')
-    call.answer(call.begun(outcome.revision))
+    if (call.request.physical) answerOnceSwept(call, member)
+    else call.answer(call.begun(outcome.revision))
   },
 })
+
+function answerOnceSwept(call: UnaryCall<CompactionRequest>, member: ServingMember): void {
+  const revision = toSafe(call.request.revision)
+  const deadlineMs = call.clock.monotonicMs() + SWEPT_WAIT_MS
+  const timer = call.timers.every(SWEPT_POLL_MS, () => {
+    // Asked anew each time: a snapshot may have replaced the store.
+    const { store } = member.stateMachine
+    const isSwept = store.sweptRevision >= revision
+    if (!isSwept && !call.isAborted && call.clock.monotonicMs() < deadlineMs) return
+    timer.cancel()
+    if (isSwept) call.answer(call.begun(store.revision))
+    else call.failed(new RaftbaseError('OUTCOME_UNKNOWN', 'old versions were not removed in time'))
+  })
+}
+
+function* costlyRange(call: UnaryCall<RangeRequest>, member: ServingMember): Slices<void> {
+  const result = yield* member.stateMachine.store.rangeInSlices(toRange(call.request))
+  if (result.ok) call.answerLong(result.revision, yield* rangeParts(result))
+  else call.turnDown(result.reason, result)
+}
+
+function* costlyTxn(call: UnaryCall<TxnCall>, member: ServingMember): Slices<void> {
+  const result = yield* member.stateMachine.store.readTxnInSlices(call.request.txn)
+  if (result.ok) call.answerLong(result.revision, yield* txnParts(result))
+  else call.turnDown(result.reason, result)
+}
 
 /** No lease exists in a cluster that has not been raised to the level of leases. */
 function refuseLease(
@@ -171,8 +215,8 @@ function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void 
     call.turnDown(result.reason, result)
     return
   }
-  if (roomForRanges(result) > PIECE_BYTES) {
-    call.answerLong(result.revision, txnParts(result))
+  if (roomForTxn(result) > PIECE_BYTES) {
+    call.answerLong(result.revision, atOnce(txnParts(result)))
     return
   }
   const w = call.begun(result.revision)
@@ -184,33 +228,50 @@ function roomFor(kvs: Records): number {
   return kvs.bytes + RECORD_OVERHEAD_BYTES * (kvs.length + 1)
 }
 
-/** Only reads can bring the same records again and again. */
-function roomForRanges({ responses }: TxnResult): number {
+function roomForTxn({ responses }: TxnResult): number {
   let bytes = 0
   for (const response of responses) {
     if (response.type === 'range') bytes += roomFor(response.range.kvs)
-    else if (response.type === 'txn') bytes += roomForRanges(response.txn)
+    else if (response.type === 'delete') bytes += roomFor(response.delete.prevKvs)
+    else if (response.type === 'put') bytes += response.put.prevKv?.value.length ?? 0
+    else bytes += roomForTxn(response.txn)
   }
   return bytes
 }
 
-function rangeParts(result: RangeResult): Part[] {
-  return [rowsPart(field(2), result.kvs), written((w) => writeCount(w, result))]
+function* rangeParts(result: RangeResult): Slices<Part[]> {
+  return [yield* rowsPart(field(2), result.kvs), written((w) => writeCount(w, result))]
 }
 
-function txnParts(result: TxnResult): Part[] {
-  const responses = result.responses.flatMap((one) => nested(field(3), responseParts(one)))
-  return [written((w) => writeTxn(w, { ...result, responses: [] })), ...responses]
+function* deleteParts({ deleted, prevKvs }: DeleteResult): Slices<Part[]> {
+  return [written((w) => writeDeleted(w, deleted)), yield* rowsPart(field(3), prevKvs)]
+}
+
+function* txnParts(result: TxnResult): Slices<Part[]> {
+  const parts = [[written((w) => writeTxn(w, { ...result, responses: [] }))]]
+  for (const one of result.responses) parts.push(nested(field(3), yield* responseParts(one)))
+  return parts.flat()
 }
 
 /** What `writeResponse` writes. */
-function responseParts(response: TxnOpResult): Part[] {
+function* responseParts(response: TxnOpResult): Slices<Part[]> {
   const tag = field(RESPONSE_FIELDS[response.type])
-  if (response.type === 'txn')
-    return nested(tag, [...nested(field(1), []), ...txnParts(response.txn)])
-  if (response.type !== 'range') return [written((w) => writeResponse(w, response))]
-  const header = written((w) => writeInnerHeader(w, response.range.revision))
-  return nested(tag, [header, ...rangeParts(response.range)])
+  switch (response.type) {
+    case 'range':
+      return nested(tag, [headerPart(response.range), ...(yield* rangeParts(response.range))])
+    case 'put':
+      return [written((w) => writeResponse(w, response))]
+    case 'delete':
+      return nested(tag, [headerPart(response.delete), ...(yield* deleteParts(response.delete))])
+    case 'txn':
+      return nested(tag, [...nested(field(1), []), ...(yield* txnParts(response.txn))])
+    default:
+      return unreachable(response)
+  }
+}
+
+function headerPart({ revision }: { readonly revision: number }): Part {
+  return written((w) => writeInnerHeader(w, revision))
 }
 
 export function writeRange(w: Writer, result: Pick<RangeResult, 'kvs' | 'more' | 'count'>): void {
@@ -234,11 +295,14 @@ function writePut(w: Writer, { prevKv }: PutResult): void {
 }
 
 function writeDelete(w: Writer, { deleted, prevKvs }: DeleteResult): void {
-  if (deleted > 0) {
-    w.byte(2 << 3)
-    w.safeInt(deleted)
-  }
+  writeDeleted(w, deleted)
   writeRows(w, field(3), prevKvs)
+}
+
+function writeDeleted(w: Writer, deleted: number): void {
+  if (deleted === 0) return
+  w.byte(2 << 3)
+  w.safeInt(deleted)
 }
 
 function writeTxn(w: Writer, { succeeded, responses }: TxnResult): void {

@@ -1,7 +1,7 @@
 // An answer of the KV service with many records: one message, encoded piece by piece as its client reads. Rows copy nothing and
 // never change, so a client that does not read holds one piece, and others are served between two (X4, X12).
 
-import type { Records } from '../mvcc/store.ts'
+import type { Records, Slices } from '../mvcc/store.ts'
 import { Writer } from '../wire/writer.ts'
 import { rowsBytes, writeTaggedRow } from './records.ts'
 
@@ -9,6 +9,7 @@ import { rowsBytes, writeTaggedRow } from './records.ts'
 export const PIECE_BYTES = 256 * 1024
 /** For the row that fills a piece; a larger one makes it grow. */
 const SPARE_BYTES = 8192
+const MEASURED_AT_ONCE = 512
 
 /** A repeated field that is not encoded yet, and its length once it is. */
 interface Rows {
@@ -19,8 +20,22 @@ interface Rows {
 
 export type Part = Uint8Array | Rows
 
-export function rowsPart(tag: number, records: Records): Part {
-  return { tag, records, length: rowsBytes(records) }
+/** In slices: every row has to be looked at for its length. */
+export function* rowsPart(tag: number, records: Records): Slices<Part> {
+  let length = 0
+  for (let from = 0; from < records.length; from += MEASURED_AT_ONCE) {
+    length += rowsBytes(records, { from, to: Math.min(from + MEASURED_AT_ONCE, records.length) })
+    yield
+  }
+  return { tag, records, length }
+}
+
+/** Without a pause. */
+export function atOnce<Result>(work: Slices<Result>): Result {
+  for (;;) {
+    const next = work.next()
+    if (next.done === true) return next.value
+  }
 }
 
 export function written(write: (w: Writer) => void): Part {
@@ -42,16 +57,20 @@ export function lengthOf(parts: readonly Part[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0)
 }
 
-export function* piecesOf(parts: readonly Part[]): Generator<Uint8Array, void> {
-  let w = new Writer(PIECE_BYTES + SPARE_BYTES)
+/** No row and no written part is cut in two. */
+export function* piecesOf(
+  parts: readonly Part[],
+  pieceBytes = PIECE_BYTES,
+): Generator<Uint8Array, void> {
+  let w = new Writer(pieceBytes + SPARE_BYTES)
   for (const part of parts) {
     const count = part instanceof Uint8Array ? 1 : part.records.length
     for (let row = 0; row < count; row++) {
       if (part instanceof Uint8Array) w.raw(part)
       else writeTaggedRow(w, part, row)
-      if (w.length < PIECE_BYTES) continue
+      if (w.length < pieceBytes) continue
       yield w.finish()
-      w = new Writer(PIECE_BYTES + SPARE_BYTES)
+      w = new Writer(pieceBytes + SPARE_BYTES)
     }
   }
   if (w.length > 0) yield w.finish()

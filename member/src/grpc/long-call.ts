@@ -2,6 +2,7 @@
 // Few, and each written as one async function; calls that are many have unary.ts.
 
 import type { TimerHandle } from '../../../lib/clock.ts'
+import type { Slices } from '../mvcc/store.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Writer } from '../wire/writer.ts'
 import type { Call, CallHandler } from './connection.ts'
@@ -34,6 +35,8 @@ export interface LongRequest<Request> {
   readonly signal: AbortSignal
   /** For each step that goes through the log. */
   readonly timeoutMs: number
+  /** As a costly read. Rejects if it is refused or the call is over. */
+  inSlices<Result>(work: Slices<Result>): Promise<Result>
   /** Begins a message with its header. */
   begun(revision: number): Writer
   /** As the first field of a message within another. */
@@ -124,6 +127,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
         member,
         signal: this.#aborter.signal,
         timeoutMs: this.#services.requestTimeoutMs,
+        inSlices: (work) => this.#services.costlyReads.resultOf(work, this.#aborter.signal),
         begun: (revision) => {
           const w = newMessage()
           header.write(w, revision)

@@ -27,16 +27,16 @@ export const rangeStream = long<RangeRequest>({
     const refusal = refusalOf(query)
     if (refusal !== undefined) throw new Ended(refusal)
     if (!request.serializable) await member.requests.confirm('linearizable', { timeoutMs })
-    const { revision: now } = member.stateMachine.store
+    const whole = await read(call, { ...query, countOnly: true })
+    const now = whole.revision
     const revision = (query.revision ?? 0) > 0 ? query.revision! : now
-    const whole = read(call, { ...query, revision, countOnly: true })
     const limit = (query.limit ?? 0) > 0 ? query.limit! : Infinity
     let left = query.countOnly === true ? 0 : Math.min(whole.count, limit)
     let rows = FIRST_ROWS
     let { key } = query
     while (left > 0) {
-      const piece = read(call, { ...query, key, revision, limit: Math.min(rows, left) })
-      const { kvs } = piece
+      const wanted = { limit: Math.min(rows, left), countMax: rows + 1 }
+      const { kvs } = await read(call, { ...query, key, revision, ...wanted })
       left -= kvs.length
       const bytes = kvs.bytes + RECORD_OVERHEAD_BYTES * kvs.length
       const w = messageOf(bytes, (message) => writeRange(message, { kvs, more: false, count: 0 }))
@@ -70,8 +70,11 @@ function refusalOf(query: RangeQuery): Status | undefined {
 }
 
 /** What was compacted away between two pieces ends the call. */
-function read({ member }: Pick<LongRequest<unknown>, 'member'>, query: RangeQuery): RangeResult {
-  const result = member.stateMachine.store.range(query)
+async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<RangeResult> {
+  const { store } = call.member.stateMachine
+  const result = store.isCostlyRange(query)
+    ? await call.inSlices(store.rangeInSlices(query))
+    : store.range(query)
   if (!result.ok) throw new Ended(refusalStatus(result.reason))
   return result
 }

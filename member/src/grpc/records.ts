@@ -39,10 +39,10 @@ export function writeTaggedRow(
   writeRow(w, records, row)
 }
 
-/** Exactly what `writeRows` writes. */
-export function rowsBytes(records: Records): number {
+/** Exactly what `writeRows` writes, for the rows in `[from, to)`. */
+export function rowsBytes(records: Records, { from = 0, to = records.length } = {}): number {
   let bytes = 0
-  for (let row = 0; row < records.length; row++) bytes += fieldBytes(rowBytes(records, row))
+  for (let row = from; row < to; row++) bytes += fieldBytes(rowBytes(records, row))
   return bytes
 }
 

@@ -6,6 +6,7 @@ import { TXN_OPS_DEFAULT } from '../limits.ts'
 import type { Admission } from '../node/admission.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler } from './connection.ts'
+import { CostlyReads } from './costly-reads.ts'
 import { Header } from './header.ts'
 import type { Status } from './status.ts'
 
@@ -43,6 +44,7 @@ export class Services {
   readonly log: Pick<Logger, 'error'>
   readonly requestTimeoutMs: number
   readonly txnOpsMax: number
+  readonly costlyReads: CostlyReads
   readonly lasting = new Set<LastingCall>()
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0
@@ -58,6 +60,7 @@ export class Services {
     this.requestTimeoutMs = options.requestTimeoutMs
     this.txnOpsMax = options.txnOpsMax ?? TXN_OPS_DEFAULT
     this.#messageBytesMax = options.messageBytesMax
+    this.costlyReads = new CostlyReads(options)
     this.#member = options.member
   }
 

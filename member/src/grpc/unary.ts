@@ -1,10 +1,11 @@
 // A call with one request and one answer, from its bytes to its end. One object does it all: it waits for its turn, for its
 // entry to be applied or for its read to be confirmed, so that a request needs no closure, timer or promise.
 
-import type { Clock } from '../../../lib/clock.ts'
+import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { NotBegun, Waiter } from '../node/admission.ts'
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from '../apply/state-machine.ts'
+import type { Slices } from '../mvcc/store.ts'
 import type { PendingProposal } from '../node/proposals.ts'
 import type { WaitingRead } from '../node/reads.ts'
 import type { ServingMember } from '../node/serving-member.ts'
@@ -20,7 +21,7 @@ import {
   type StoreRevisions,
   TOO_MANY_REQUESTS,
 } from './error-map.ts'
-import { lengthOf, type Part, piecesOf } from './long-answer.ts'
+import { lengthOf, type Part, PIECE_BYTES, piecesOf } from './long-answer.ts'
 import { PREFIX_BYTES } from './message-reader.ts'
 import { prefixed } from './on-the-wire.ts'
 import type { Method, Services } from './services.ts'
@@ -40,6 +41,8 @@ export interface UnaryMethod<Request> {
 
 /** As etcd has it: no client takes more. */
 const ANSWER_BYTES_MAX = 2 ** 31 - 1
+/** A costly read may well have a short answer, which leaves in one go. */
+const SHORT_BYTES = 16 * 1024
 const NO_DATA = new Uint8Array(0)
 const PREFIX = new Uint8Array(PREFIX_BYTES)
 
@@ -67,6 +70,7 @@ export class UnaryCall<Request>
   #isOver = false
   /** What is left of a long answer. */
   #pieces: Iterator<Uint8Array, void> | undefined
+  #isPieceDue = false
 
   /** Its client wants no answer later than it says. */
   readonly #hasOwnDeadline: boolean
@@ -104,6 +108,16 @@ export class UnaryCall<Request>
     return this.#services.txnOpsMax
   }
 
+  get timers(): Timers {
+    return this.#services.timers
+  }
+
+  /** `work` ends the call. Costly reads have a line of their own, so that they keep no other request from its place. */
+  inSlices(work: Slices<void>): void {
+    this.#services.costlyReads.add(work, this)
+    this.#givePlaceBack()
+  }
+
   /** Proposes it; `applied` of the method follows. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
@@ -134,13 +148,13 @@ export class UnaryCall<Request>
     if (length > ANSWER_BYTES_MAX) {
       const message = `grpc: trying to send message larger than max (${length} vs. ${ANSWER_BYTES_MAX})`
       this.#finish(status('resourceExhausted', message))
-    } else if (this.#call.sendPiece === undefined) {
+    } else if (this.#call.sendPiece === undefined || length <= SHORT_BYTES) {
       const w = this.begun(revision, length)
-      for (const piece of piecesOf(parts)) w.raw(piece)
+      for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) w.raw(piece)
       this.answer(w)
     } else if (this.#leave()) {
-      this.#pieces = piecesOf([prefixed(head, length), ...parts])
-      this.ready()
+      this.#pieces = piecesOf([prefixed(head, length), ...parts], this.#call.pieceBytes)
+      this.#sendPiece()
     }
   }
 
@@ -182,13 +196,10 @@ export class UnaryCall<Request>
   }
 
   ready(): void {
-    while (this.#pieces !== undefined) {
-      const next = this.#pieces.next()
-      if (next.done === true) {
-        this.#pieces = undefined
-        this.#call.end(OK)
-      } else if (!this.#call.sendPiece!(next.value)) return
-    }
+    if (this.#pieces === undefined || this.#isPieceDue) return
+    // One piece a turn: a client that reads fast would otherwise keep the event loop to itself.
+    this.#isPieceDue = true
+    this.timers.endOfTurn(() => this.#sendPiece())
   }
 
   closed(): void {
@@ -257,6 +268,28 @@ export class UnaryCall<Request>
     this.#finish({ ...known, code, message })
   }
 
+  #sendPiece(): void {
+    this.#isPieceDue = false
+    if (this.#pieces === undefined) return
+    try {
+      const next = this.#pieces.next()
+      if (next.done === true) {
+        this.#pieces = undefined
+        this.#call.end(OK)
+      } else if (this.#call.sendPiece!(next.value)) this.ready()
+    } catch (err) {
+      this.#pieces = undefined
+      this.#services.log.error({ err, method: this.#call.path }, 'call failed')
+      this.#call.end(FAILURE)
+    }
+  }
+
+  #givePlaceBack(): void {
+    if (!this.#hasPlace) return
+    this.#hasPlace = false
+    this.#services.admission.leave()
+  }
+
   #finish(ending: Status, message?: Uint8Array): void {
     if (this.#leave()) this.#call.end(ending, message)
   }
@@ -265,7 +298,7 @@ export class UnaryCall<Request>
   #leave(): boolean {
     if (this.#isOver) return false
     this.#isOver = true
-    if (this.#hasPlace) this.#services.admission.leave()
+    this.#givePlaceBack()
     return !this.isAborted
   }
 }

@@ -1,5 +1,6 @@
 // Large answers of the KV service leave as their client reads, and say what they would have said in one go.
 
+import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { range, txn, writeRange } from '../../../member/src/grpc/kv.ts'
@@ -55,7 +56,7 @@ test.each([
   { keysOnly: false, takesPieces: false },
 ])(
   'it is the same byte for byte, whatever is deleted and compacted meanwhile: %j',
-  ({ keysOnly, takesPieces }) => {
+  async ({ keysOnly, takesPieces }) => {
     const store = filled()
     const { services, member } = loneMember(store)
     const whole = newMessage()
@@ -66,17 +67,22 @@ test.each([
     store.delete(ALL)
     store.compact(store.revision)
     while (store.compactStep(1000));
-    for (let i = 0; i < 100; i++) handler.ready()
+    for (let i = 0; i < 100; i++) {
+      handler.ready()
+      await setImmediate()
+    }
     expect(seen.endings).toEqual([OK])
     expect(Buffer.concat(seen.pieces).equals(prefixed(whole.finish()))).toBe(true)
   },
 )
 
-test('a client that does not read holds one piece and no place, and nothing once it has gone (X4)', () => {
+test('a client that does not read holds one piece and no place, and nothing once it has gone (X4)', async () => {
   const { seen, handler } = ask(filled(), [range, kv.encodeRangeRequest(READ)])
   expect(seen.places).toBe(0)
+  handler.ready()
   handler.closed()
   handler.ready()
+  await setImmediate()
   expect(seen.pieces.map(({ length }) => length < 2 * PIECE_BYTES)).toEqual([true])
 })
 

@@ -1,0 +1,109 @@
+// Runs the reads that are too costly for one go (X12). A few take turns, slice by slice, and together hold the event loop for a
+// bounded time before other work goes on. The rest wait in line, and hold nothing of the key space until they begin.
+
+import type { Clock, Timers } from '../../../lib/clock.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import type { Slices } from '../mvcc/store.ts'
+
+/** Each holds a list of its rows, and versions that a compaction would remove. */
+export const RUNNING_MAX = 4
+export const WAITING_MAX = 4096
+/** A turn ends with whichever comes first. */
+const TURN_MS = 2
+const TURN_SLICES = 128
+
+export interface CostlyReader {
+  /** Its client has gone. */
+  readonly isAborted: boolean
+  /** The work was refused (OVERLOADED), was given up (TIMEOUT), or has thrown. Must not throw. */
+  failed(error: unknown): void
+}
+
+interface Read {
+  readonly work: Slices<void>
+  readonly reader: CostlyReader
+  readonly sinceMs: number
+}
+
+interface CostlyReadsOptions {
+  readonly clock: Clock
+  readonly timers: Timers
+  /** How long a read may wait in line. One that has begun goes on for as long as its client waits. */
+  readonly requestTimeoutMs: number
+}
+
+export class CostlyReads {
+  readonly #options: CostlyReadsOptions
+  readonly #running: Read[] = []
+  readonly #waiting: Read[] = []
+  #isScheduled = false
+
+  constructor(options: CostlyReadsOptions) {
+    this.#options = options
+  }
+
+  /** Runs `work` to its end, or tells `reader` why not. */
+  add(work: Slices<void>, reader: CostlyReader): void {
+    if (this.#waiting.length >= WAITING_MAX) {
+      reader.failed(new RaftbaseError('OVERLOADED', 'too many costly reads wait'))
+      return
+    }
+    this.#waiting.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
+    this.#schedule()
+  }
+
+  /** As `add`, for a caller that awaits. */
+  resultOf<Result>(work: Slices<Result>, signal: AbortSignal): Promise<Result> {
+    return new Promise((resolve, failed) => {
+      function* whole(): Slices<void> {
+        resolve(yield* work)
+      }
+      this.add(whole(), {
+        get isAborted() {
+          return signal.aborted
+        },
+        failed,
+      })
+    })
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#options.timers.endOfTurn(() => this.#turn())
+  }
+
+  #turn(): void {
+    const { clock, requestTimeoutMs } = this.#options
+    const startMs = clock.monotonicMs()
+    this.#isScheduled = false
+    for (let i = 0; i < TURN_SLICES && clock.monotonicMs() - startMs < TURN_MS; i++) {
+      const first = this.#waiting[0]
+      if (first !== undefined && this.#running.length < RUNNING_MAX) {
+        this.#running.push(this.#waiting.shift()!)
+      } else if (first !== undefined && startMs - first.sinceMs >= requestTimeoutMs) {
+        giveUp(this.#waiting.shift()!)
+      }
+      const read = this.#running.shift()
+      if (read === undefined) return
+      if (step(read)) this.#running.push(read)
+    }
+    this.#schedule()
+  }
+}
+
+/** Returns whether more is left. */
+function step(read: Read): boolean {
+  try {
+    if (!read.reader.isAborted) return read.work.next().done !== true
+    giveUp(read)
+  } catch (error) {
+    read.reader.failed(error)
+  }
+  return false
+}
+
+function giveUp({ work, reader }: Read): void {
+  work.return()
+  reader.failed(new RaftbaseError('TIMEOUT', 'a costly read was not done in time'))
+}
