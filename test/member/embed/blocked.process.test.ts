@@ -23,31 +23,18 @@ test('a leader inside a program that stands still for three seconds goes on serv
   await once(program, 'message')
   const [member] = members
   await member!.kv.put('a', '0')
-  const leader = await vi.waitUntil(
-    () =>
-      member!.state!.members.find(
-        ({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0,
-      ),
-    { timeout: 20_000 },
-  )
-  if (leader.name !== first!.name) {
+  // A hand-over is refused while the program's member has not caught up, and may fail on a busy machine.
+  const mustLead = async (): Promise<void> => {
+    const leader = member!.state!.members.find(({ status }) => status === 'leader')
+    if (leader?.name === first!.name) return
+    const [apiUrl] = leader?.apiUrls ?? []
+    if (apiUrl === undefined) throw new Error('no leader has told its address')
     const body = JSON.stringify({ target: first!.name })
-    const headers = { 'content-type': 'application/json' }
-    const moved = await fetch(`${leader.apiUrls[0]}/cluster/leader`, {
-      method: 'POST',
-      headers,
-      body,
-    })
-    if (!moved.ok) throw new Error(await moved.text())
+    const moved = await fetch(`${apiUrl}/cluster/leader`, { method: 'POST', body })
+    throw new Error(`the program does not lead yet: ${await moved.text()}`)
   }
-  // Whoever has handed over may know of the new term before this member has told its program.
-  await vi.waitUntil(
-    () =>
-      member!.state!.members.some(
-        ({ name, status }) => name === first!.name && status === 'leader',
-      ),
-    { timeout: 20_000 },
-  )
+  await vi.waitFor(mustLead, { timeout: 30_000, interval: 200 })
+  await member!.kv.put('a', '0')
   const { term } = member!.state!.status
   const awake = once(program, 'message')
   program.send(BLOCKED_MS)
