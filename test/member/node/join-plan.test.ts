@@ -132,14 +132,14 @@ describe('is refused', () => {
       join([cluster()], { name: 'n2' }),
       `AWAITING_REPLACEMENT: member ${FOUNDERS[1]!.id} has already been bootstrapped: ` +
         'the data directory is blank, but the cluster knows n2 as a member; it has to be replaced ' +
-        'under a new id',
+        'under a new id, unless its data is elsewhere: check -data-dir',
     ],
     [
       'when it has started before: it has lost its disk',
       join([cluster({ members: [...FOUNDERS, { ...NEW, hasStarted: true }] })]),
       `AWAITING_REPLACEMENT: member ${NEW.id} has already been bootstrapped: ` +
         'the data directory is blank, but the cluster knows n4 as a member; it has to be replaced ' +
-        'under a new id',
+        'under a new id, unless its data is elsewhere: check -data-dir',
     ],
   ])('%s', (_when, plan, said) => {
     expect(refusal(plan)).toBe(said)
