@@ -13,6 +13,7 @@ import type { GrpcServer } from '../grpc/server.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
 import { type JsonGatewayOptions, serveAsJson } from './json-gateway.ts'
+import { routeOf } from './json-routes.ts'
 import { splitProtocols, splitTls } from './protocols.ts'
 
 /** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
@@ -166,15 +167,16 @@ function serveHttp1(
     response.setHeader(name, value)
   }
   if (!mayBeJson(method, options)) return false
+  const target = { method, ...parseTarget(url) }
   let isWhole = false
   const begin: Exchange['begin'] = (status, fields) => {
-    // An answer in one piece has to be read; what is sent bit by bit waits for its reader without taking memory.
-    isWhole = fields['content-length'] !== undefined
+    // A single answer has to be read, however long it is; a stream waits for its reader without taking memory.
+    isWhole = fields['content-length'] !== undefined || routeOf(target)?.givesMany === false
     if (isWhole) socket.setTimeout(IDLE_TIMEOUT_MS)
     response.writeHead(status, fields)
   }
   const exchange = { headers, body: request, answer: response, begin }
-  if (!serveAsJson({ method, ...parseTarget(url) }, exchange, options)) return false
+  if (!serveAsJson(target, exchange, options)) return false
   // A watch may have nothing to say for hours, and a lock be held as long.
   if (!isWhole) socket.setTimeout(0)
   socket.setKeepAlive(true, KEEP_ALIVE_MS)

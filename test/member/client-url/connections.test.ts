@@ -131,6 +131,19 @@ test('a watch as JSON stops for a client that does not read, and has the metadat
   expect(call!.send(new Uint8Array(5))).toBe(true)
 })
 
+test('a client that does not read a long answer has as long as for a short one', async () => {
+  const { server, port } = await serve((call) => ({
+    ...NOBODY(call),
+    message: () => void call.sendPiece!(new Uint8Array(5)),
+  }))
+  let socket: Socket | undefined
+  server.on('request', (request) => (socket = request.socket))
+  const client = new RawClient(port)
+  client.send('POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}')
+  await client.untilReceived(/200 OK/)
+  expect(socket!.timeout).toBe(60_000)
+})
+
 test('a list of names takes them however they are written, and invited pages are told apart by caches', async () => {
   const pages = new Pages({
     ...PAGES,
