@@ -119,7 +119,7 @@ export interface AdmissionLimits {
   readonly readMsMax: number
 }
 
-/** What node/admission.ts holds the requests of clients to. A read that takes half an election timeout is too slow. */
+/** What node/requests/admission.ts holds the requests of clients to. A read that takes half an election timeout is too slow. */
 export function admissionLimits(electionMs: number): AdmissionLimits {
   return {
     runningMin: RUNNING_REQUESTS_MIN,

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { loadMemberConfig } from '../../member/src/config.ts'
 import { identityOf } from '../../member/src/node/identity.ts'
-import { planStart } from '../../member/src/node/start-plan.ts'
+import { planStart } from '../../member/src/node/start/start-plan.ts'
 import { LAUNCHER } from './cli/support.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'raftbase-start-'))

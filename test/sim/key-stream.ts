@@ -1,8 +1,8 @@
-// A client of the REST API that watches keys with a prefix; below HTTP, where the changes come from (node/keys.ts).
+// A client of the REST API that watches keys with a prefix; below HTTP, where the changes come from (node/requests/keys.ts).
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/node/key-node.ts'
-import { Keys } from '../../member/src/node/keys.ts'
+import { Keys } from '../../member/src/node/requests/keys.ts'
 import { type ToldEvent, Watched } from './checkers/watched.ts'
 import type { SimMember } from './member.ts'
 import type { SimProcess } from './process.ts'

@@ -2,7 +2,7 @@
 
 import type { Mutant } from './mutant.ts'
 
-const LEASES = 'member/src/node/leases.ts'
+const LEASES = 'member/src/node/requests/leases.ts'
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {

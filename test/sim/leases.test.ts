@@ -1,7 +1,7 @@
 // Leases under single faults, told as stories; random ones are in sim.test.ts.
 
 import { expect, test } from 'vitest'
-import type { WaitingLease } from '../../member/src/node/leases.ts'
+import type { WaitingLease } from '../../member/src/node/requests/leases.ts'
 import { Scenario } from './scenario.ts'
 
 class Question implements WaitingLease {

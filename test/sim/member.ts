@@ -5,17 +5,17 @@ import type { InitialMember } from '../../lib/identity.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../lib/prng.ts'
 import { type Identity, memberIdOf } from '../../member/src/node/identity.ts'
-import type { FoundCluster } from '../../member/src/node/join-plan.ts'
+import type { FoundCluster } from '../../member/src/node/start/join-plan.ts'
 import { Member } from '../../member/src/node/member.ts'
 import type { DataDirectoryStatus } from '../../member/src/node/member-node.ts'
-import { MembershipSource } from '../../member/src/node/membership-source.ts'
-import type { Contacts } from '../../member/src/node/contacts.ts'
-import type { KnownBy } from '../../member/src/node/founding.ts'
+import { MembershipSource } from '../../member/src/node/start/membership-source.ts'
+import type { Contacts } from '../../member/src/node/start/contacts.ts'
+import type { KnownBy } from '../../member/src/node/start/founding.ts'
 import {
   type OpenMemberOptions,
   type StartObserver,
   Starter,
-} from '../../member/src/node/starter.ts'
+} from '../../member/src/node/start/starter.ts'
 import type { NodeSettings } from '../../member/src/node/settings.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import type { Judgement } from '../../member/src/transport/handshake.ts'

@@ -3,7 +3,7 @@
 // good as what it does; anything but an honest answer is a failure.
 
 import { RaftbaseError } from '../../lib/errors.ts'
-import type { MembershipCall, MembershipChange } from '../../member/src/node/membership.ts'
+import type { MembershipCall, MembershipChange } from '../../member/src/node/cluster/membership.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { CheckFailure } from './checkers/checker.ts'
 import { membersOf } from './checkers/one-cluster.ts'

@@ -57,7 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'forgotten-vote',
     what: 'a restart forgets whom the member voted for',
-    file: `${NODE}/replayed-tail.ts`,
+    file: `${NODE}/start/replayed-tail.ts`,
     from: 'vote: term === stored.term ? stored.vote : undefined,',
     to: 'vote: undefined,',
     caughtBy: ['election safety'],
@@ -68,7 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'forgotten-term',
     what: 'a restart begins at the term of the last applied entry',
-    file: `${NODE}/replayed-tail.ts`,
+    file: `${NODE}/start/replayed-tail.ts`,
     from: 'const term = Math.max(stored.term, appliedTerm)',
     to: 'const { count, lastIndex } = this.#entries; const term = Math.max(count > 0 ? this.#entries.at(lastIndex).term : 0, appliedTerm)',
     caughtBy: ['monotone', 'election safety'],
@@ -138,7 +138,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'compacts-alone',
     what: 'a leader compacts its own state and tells nobody',
-    file: `${NODE}/auto-compactor.ts`,
+    file: `${NODE}/cluster/auto-compactor.ts`,
     from: 'await this.#propose(revision)',
     to: 'void this.#propose; (this.#options.stateMachine().store as unknown as { compact(revision: number): void }).compact(revision)',
     caughtBy: ['state-machine safety'],
@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'read-name-reused',
     what: 'the name of a read is used again while an earlier one of that name may still be answered',
-    file: `${NODE}/reads.ts`,
+    file: `${NODE}/requests/reads.ts`,
     from: 'const context = `${this.#origin}.${++this.#round}`',
     to: 'const context = `${this.#origin}.${++this.#round % 2}`',
     caughtBy: ['answers', 'linearizability'],
@@ -199,7 +199,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'carried-twice',
     what: 'a leader takes a carried request each time it arrives',
-    file: `${NODE}/forward-filter.ts`,
+    file: `${NODE}/requests/forward-filter.ts`,
     from: "return window.accepted[sequence % WINDOW] === 1 ? 'seen' : 'new'",
     to: "return 'new'",
     caughtBy: ['acknowledged'],
@@ -209,7 +209,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'dishonest-timeout',
     what: 'a deadline is answered with "certainly not done"',
-    file: `${NODE}/proposals.ts`,
+    file: `${NODE}/requests/proposals.ts`,
     from: "proposal.sentTerm === undefined\n          ? new RaftbaseError('TIMEOUT'",
     to: "proposal.deadlineMs >= 0\n          ? new RaftbaseError('TIMEOUT'",
     caughtBy: ['acknowledged'],
@@ -218,7 +218,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-deadline',
     what: 'deadlines of writes are not looked at',
-    file: `${NODE}/proposals.ts`,
+    file: `${NODE}/requests/proposals.ts`,
     from: 'if (proposal.deadlineMs > nowMs) continue',
     to: 'if (proposal.deadlineMs > 0 || nowMs > 0) continue',
     caughtBy: ['answers'],
@@ -268,7 +268,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'nobody-asked',
     what: 'a founder with a blank disk takes part without asking the others (promise 6)',
-    file: `${NODE}/founder-gate.ts`,
+    file: `${NODE}/start/founder-gate.ts`,
     from: 'return askFounder !== undefined && !directory.isInitialized',
     to: 'return askFounder === undefined && !directory.isInitialized',
     caughtBy: ['one cluster'],
@@ -279,7 +279,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'id-used-again',
     what: 'a member is added under the id of one that was removed (promise 6)',
-    file: `${NODE}/membership.ts`,
+    file: `${NODE}/cluster/membership.ts`,
     from: 'if (removed.has(change.id)) {',
     to: 'if (removed.has(change.id) && change.name === change.id) {',
     caughtBy: ['one cluster', 'InvariantViolation'],
@@ -322,7 +322,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'update-taken-back',
     what: 'a member that runs tells again where it was before it was updated ',
-    file: `${NODE}/publisher.ts`,
+    file: `${NODE}/cluster/publisher.ts`,
     from: 'this.#werePeerUrlsRecorded ||= areSame',
     to: 'this.#werePeerUrlsRecorded = areSame',
     caughtBy: ['peer URLs'],
@@ -333,7 +333,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'quota-of-the-start',
     what: 'a quota that is lowered while a member runs is not looked at',
-    file: `${NODE}/requests.ts`,
+    file: `${NODE}/requests/requests.ts`,
     from: 'quotaBytes: settings.quotaBytes,\n      request,',
     to: 'quotaBytes: Number.POSITIVE_INFINITY,\n      request,',
     caughtBy: ['limits'],
@@ -344,7 +344,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'limit-of-the-start',
     what: 'a limit of requests that is lowered while a member runs is not looked at',
-    file: `${NODE}/request-size.ts`,
+    file: `${NODE}/requests/request-size.ts`,
     from: 'if (bytes > requestBytesMax + requestOverheadBytes)',
     to: 'if (bytes > 65_536 + requestOverheadBytes)',
     caughtBy: ['limits'],
@@ -398,7 +398,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'window-not-cleared',
     what: 'the ring of requests that were carried keeps what it saw one round before',
-    file: `${NODE}/forward-filter.ts`,
+    file: `${NODE}/requests/forward-filter.ts`,
     from: '      if (gap >= WINDOW) window.accepted.fill(0)\n      else for (let s = window.highest + 1; s < sequence; s++) window.accepted[s % WINDOW] = 0\n',
     to: '      void gap\n',
     caughtBy: ['overtaking'],
@@ -409,7 +409,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'released-what-is-applied',
     what: 'the log is released up to what is applied, and not up to the snapshot',
-    file: `${NODE}/snapshotter.ts`,
+    file: `${NODE}/snapshots/snapshotter.ts`,
     from: 'await this.#options.releaseLog(this.#index)',
     to: 'await this.#options.releaseLog(this.#options.stateMachine().appliedIndex)',
     caughtBy: ['RaftbaseError', 'acknowledged', 'InvariantViolation'],
@@ -430,7 +430,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'room-kept',
     what: 'requests that were answered still count among those that wait',
-    file: `${NODE}/proposals.ts`,
+    file: `${NODE}/requests/proposals.ts`,
     from: '    this.#bytes -= proposal.data.length\n',
     to: '',
     caughtBy: ['liveness'],

@@ -2,7 +2,7 @@
 // (docs/testing.md, F54, promise 6): two clusters from then on, in one time, neither of which listens to the other.
 
 import { expect, test, vi } from 'vitest'
-import { restoreDirectory } from '../../member/src/node/restore.ts'
+import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../support/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
 import { foundersOf, TOKEN } from './cluster.ts'

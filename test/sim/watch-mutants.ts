@@ -32,7 +32,13 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     file: 'member/src/mvcc/history.ts',
     from: ' && main !== last) {',
     to: ') {',
-    also: [{ file: 'member/src/node/watching.ts', from: 'recordsMax: 500', to: 'recordsMax: 3' }],
+    also: [
+      {
+        file: 'member/src/node/requests/watching.ts',
+        from: 'recordsMax: 500',
+        to: 'recordsMax: 3',
+      },
+    ],
     caughtBy: ['watched'],
     seedsMax: 20,
     with: { watches: true, overlaps: true },

@@ -4,7 +4,7 @@ import { StateMachine } from '../../member/src/apply/state-machine.ts'
 import { encodeRequest } from '../../member/src/apply/request.ts'
 import { sealSnapshot } from '../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream } from '../../member/src/wal/snapshot-file.ts'
-import { foundersOf } from '../../member/src/node/recovery.ts'
+import { foundersOf } from '../../member/src/node/start/recovery.ts'
 import type { MemoryFileSystem } from './memory-file-system.ts'
 
 export const SOURCE_CLUSTER = '00000000000000c1'

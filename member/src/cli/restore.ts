@@ -2,7 +2,7 @@
 
 import type { InitialMember } from '../../../lib/identity.ts'
 import { resolve } from 'node:path'
-import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/restore.ts'
+import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
 import { parsePeerUrl, parsePeerListenUrl } from '../address.ts'
 import { roomOf } from '../disk-space.ts'
 import {

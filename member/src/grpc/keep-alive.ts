@@ -2,7 +2,7 @@
 // exist is answered with no time left, which clients take as its loss.
 
 import type { Remaining } from '../lease/lessor.ts'
-import type { WaitingLease } from '../node/leases.ts'
+import type { WaitingLease } from '../node/requests/leases.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { decodeLeaseKeepAliveRequest } from '../wire/lease.gen.ts'
 import type { Call, CallHandler } from './connection.ts'

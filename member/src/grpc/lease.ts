@@ -5,7 +5,7 @@ import { invariant } from '../../../lib/assert.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { fromLease, LEASE_LEVEL, toLease } from '../apply/request.ts'
 import type { Remaining } from '../lease/lessor.ts'
-import type { WaitingLease } from '../node/leases.ts'
+import type { WaitingLease } from '../node/requests/leases.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
   decodeLeaseGrantRequest,

@@ -3,7 +3,7 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { TXN_OPS_DEFAULT } from '../limits.ts'
-import type { Admission } from '../node/admission.ts'
+import type { Admission } from '../node/requests/admission.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler } from './connection.ts'
 import { CostlyReads } from './costly-reads.ts'

@@ -2,12 +2,12 @@
 // entry to be applied or for its read to be confirmed, so that a request needs no closure, timer or promise.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { NotBegun, Waiter } from '../node/admission.ts'
+import type { NotBegun, Waiter } from '../node/requests/admission.ts'
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from '../apply/state-machine.ts'
 import type { Slices } from '../mvcc/store.ts'
-import type { PendingProposal } from '../node/proposals.ts'
-import type { WaitingRead } from '../node/reads.ts'
+import type { PendingProposal } from '../node/requests/proposals.ts'
+import type { WaitingRead } from '../node/requests/reads.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { Writer } from '../wire/writer.ts'
 import type { Call, CallHandler } from './connection.ts'

@@ -6,10 +6,10 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { admissionLimits } from '../limits.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import { STORAGE_FORMAT_VERSION } from '../wal/metadata.ts'
-import { Admission } from './admission.ts'
+import { Admission } from './requests/admission.ts'
 import type { Identity } from './identity.ts'
 import type { KeyNode } from './key-node.ts'
-import { Keys } from './keys.ts'
+import { Keys } from './requests/keys.ts'
 import type { Member } from './member.ts'
 import type {
   ConfigFileStatus,

@@ -4,7 +4,7 @@
 import type { TlsStatus } from '../../../lib/tls/holder.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 
-export type { AutoCompaction } from './compaction-schedule.ts'
+export type { AutoCompaction } from './cluster/compaction-schedule.ts'
 
 export type MemberPhase =
   /** Before the data directory is known to be this member's. */
@@ -302,7 +302,7 @@ export interface MemberRequests {
   /** Hands leadership to `target` (or the most caught-up voter) and waits until it is confirmed. Leader only: NOT_LEADER. */
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
   /**
-   * Leader only, safe to repeat: what is so already is answered as done. Rejects as node/membership.ts says, with
+   * Leader only, safe to repeat: what is so already is answered as done. Rejects as node/cluster/membership.ts says, with
    * MEMBERSHIP_CONFLICT if the newest change is not `expectedEpoch`.
    */
   changeMembership(

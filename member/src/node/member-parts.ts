@@ -2,18 +2,18 @@
 
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
-import { Contacts } from './contacts.ts'
-import type { Driver } from './driver.ts'
-import { FirstLevel } from './first-level.ts'
-import { FounderGate } from './founder-gate.ts'
+import { Contacts } from './start/contacts.ts'
+import type { Driver } from './loop/driver.ts'
+import { FirstLevel } from './cluster/first-level.ts'
+import { FounderGate } from './start/founder-gate.ts'
 import type { CallOptions } from './member-node.ts'
 import type { MemberOptions } from './member-options.ts'
-import { record, type Recovered } from './recovery.ts'
-import { Proposals } from './proposals.ts'
-import { Publisher } from './publisher.ts'
-import { Reads } from './reads.ts'
-import { Snapshotter } from './snapshotter.ts'
-import type { Ticker } from './ticker.ts'
+import { record, type Recovered } from './start/recovery.ts'
+import { Proposals } from './requests/proposals.ts'
+import { Publisher } from './cluster/publisher.ts'
+import { Reads } from './requests/reads.ts'
+import { Snapshotter } from './snapshots/snapshotter.ts'
+import type { Ticker } from './loop/ticker.ts'
 
 export interface Queues {
   /** What waits for its entry. */

@@ -5,14 +5,14 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyOutcome, StateMachine } from '../apply/state-machine.ts'
 import type { HardState, MemberId, SoftState, Term } from '../raft/types.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
-import { Applier } from './applier.ts'
-import { AutoCompactor } from './auto-compactor.ts'
+import { Applier } from './loop/applier.ts'
+import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { Breather } from './breather.ts'
-import { Driver } from './driver.ts'
-import { Exporter } from './exporter.ts'
-import type { Contacts } from './contacts.ts'
-import { type FounderGate, mustAskFounders } from './founder-gate.ts'
-import type { FirstLevel } from './first-level.ts'
+import { Driver } from './loop/driver.ts'
+import { Exporter } from './snapshots/exporter.ts'
+import type { Contacts } from './start/contacts.ts'
+import { type FounderGate, mustAskFounders } from './start/founder-gate.ts'
+import type { FirstLevel } from './cluster/first-level.ts'
 import type { Identity } from './identity.ts'
 import type {
   CallOptions,
@@ -32,7 +32,7 @@ import type {
   PutResult,
   SnapshotExport,
 } from './member-node.ts'
-import { handOver } from './hand-over.ts'
+import { handOver } from './cluster/hand-over.ts'
 import type { MemberOptions } from './member-options.ts'
 import {
   commonLevel,
@@ -42,9 +42,9 @@ import {
   finalizeResult,
   getResult,
   putResult,
-} from './outcomes.ts'
-import { LeaderWatch } from './leader-watch.ts'
-import { Leases } from './leases.ts'
+} from './requests/outcomes.ts'
+import { LeaderWatch } from './cluster/leader-watch.ts'
+import { Leases } from './requests/leases.ts'
 import {
   createFirstLevel,
   createGate,
@@ -53,16 +53,16 @@ import {
   createSnapshotter,
   type Queues,
 } from './member-parts.ts'
-import { Membership, type MembershipCall } from './membership.ts'
-import type { Publisher } from './publisher.ts'
-import { type Recovered, recover, restoreState } from './recovery.ts'
-import { Requests } from './requests.ts'
+import { Membership, type MembershipCall } from './cluster/membership.ts'
+import type { Publisher } from './cluster/publisher.ts'
+import { type Recovered, recover, restoreState } from './start/recovery.ts'
+import { Requests } from './requests/requests.ts'
 import type { ServingMember } from './serving-member.ts'
-import type { Snapshotter } from './snapshotter.ts'
+import type { Snapshotter } from './snapshots/snapshotter.ts'
 import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
-import { Ticker } from './ticker.ts'
-import { transferLeader } from './transfer.ts'
-import { Watching } from './watching.ts'
+import { Ticker } from './loop/ticker.ts'
+import { transferLeader } from './cluster/transfer.ts'
+import { Watching } from './requests/watching.ts'
 
 export class Member implements MemberRequests, MemberView, ServingMember {
   readonly #options: MemberOptions

@@ -2,14 +2,14 @@
 
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
-import type { Exporter } from './exporter.ts'
-import type { FirstLevel } from './first-level.ts'
-import type { Leases } from './leases.ts'
+import type { Exporter } from './snapshots/exporter.ts'
+import type { FirstLevel } from './cluster/first-level.ts'
+import type { Leases } from './requests/leases.ts'
 import type { MemberRequests, NodeStatus } from './member-node.ts'
-import type { Requests } from './requests.ts'
-import type { Watching } from './watching.ts'
+import type { Requests } from './requests/requests.ts'
+import type { Watching } from './requests/watching.ts'
 
-export type { SizedExport } from './exporter.ts'
+export type { SizedExport } from './snapshots/exporter.ts'
 
 export interface ServingMember {
   readonly clusterId: string

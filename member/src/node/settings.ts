@@ -2,7 +2,7 @@
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { RaftConfig } from '../raft/config.ts'
-import { type AutoCompaction, KEEP_EVERYTHING } from './compaction-schedule.ts'
+import { type AutoCompaction, KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
 
 /** Ticks in a heartbeat interval: fine enough for early elections, coarse enough to be idle. */
 const TICKS_PER_HEARTBEAT = 10

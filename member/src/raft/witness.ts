@@ -1,5 +1,5 @@
 // What this member has seen of the disks of others: a vote or an acknowledgement is on its sender's disk before it leaves. If
-// a disk ever holds less, it was exchanged or put back to an earlier state. In memory only: node/lives.ts keeps it over restarts.
+// a disk ever holds less, it was exchanged or put back to an earlier state. In memory only: node/start/lives.ts keeps it over restarts.
 
 import type { PeerMessage } from './message.ts'
 import type { Tracker } from './tracker.ts'

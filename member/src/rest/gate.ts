@@ -1,12 +1,12 @@
 // Where requests wait for their turn when there is too much to do, or are refused: after the headers, before the framework
 // and before the body. What is refused here is answered from prepared bytes, at a fifth of the price of a request that is
-// carried out. Whose turn it is decides node/admission.ts. A body that is slow to arrive keeps no place from others.
+// carried out. Whose turn it is decides node/requests/admission.ts. A body that is slow to arrive keeps no place from others.
 
 import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
-import type { Admission, NotBegun, Waiter } from '../node/admission.ts'
+import type { Admission, NotBegun, Waiter } from '../node/requests/admission.ts'
 import { problemAnswer } from './errors.ts'
 import type { RequestLedger, RequestScope } from './ledger.ts'
 import type { RestLimits } from './limits.ts'

@@ -16,7 +16,7 @@ export interface RestLimits {
   readonly headerBytesMax: number
   /** Bodies that are being received or carried out, all requests together. */
   readonly bodyBytesInFlightMax: number
-  /** Requests being received, waiting or carried out; beyond, what is admitted (node/admission.ts) is refused at once. */
+  /** Requests being received, waiting or carried out; beyond, what is admitted (node/requests/admission.ts) is refused at once. */
   readonly requestsInFlightMax: number
   /** Requests of one connection that are not answered yet; one that pipelines more is answered no further, and closed. */
   readonly pipelinedMax: number

@@ -3,7 +3,7 @@
 
 /** What somebody has seen of a member. Each part is on that member's disk before anybody can see it. */
 export interface Evidence {
-  /** The life of its data directory (node/lives.ts); left out where it has never told. */
+  /** The life of its data directory (node/start/lives.ts); left out where it has never told. */
   readonly life?: string
   /** The highest term in which it has said anything that binds it; 0: none. */
   readonly term: number

@@ -8,7 +8,7 @@ import { METHODS } from '../../../member/src/grpc/methods.ts'
 import { Services } from '../../../member/src/grpc/services.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import type { Admission } from '../../../member/src/node/admission.ts'
+import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { NodeStatus } from '../../../member/src/node/member-node.ts'
 import { decodeMemberListResponse } from '../../../member/src/wire/cluster.gen.ts'
 import {

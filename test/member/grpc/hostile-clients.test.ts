@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { GrpcServer, type PingTimes } from '../../../member/src/grpc/server.ts'
 import { packPlain } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import type { Admission } from '../../../member/src/node/admission.ts'
+import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import {
   ACK,
   CONTINUATION,

@@ -6,7 +6,7 @@ import { keepAlive } from '../../../member/src/grpc/keep-alive.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import type { WaitingLease } from '../../../member/src/node/leases.ts'
+import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,

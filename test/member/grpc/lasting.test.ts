@@ -10,7 +10,7 @@ import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { METHODS } from '../../../member/src/grpc/methods.ts'
 import { OK, status, type Status } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import type { WaitingLease } from '../../../member/src/node/leases.ts'
+import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
 import { encodeLeaderRequest } from '../../../member/src/wire/election.gen.ts'
 import {
   decodeLeaseKeepAliveResponse,

@@ -2,9 +2,9 @@
 
 import { Services } from '../../../member/src/grpc/services.ts'
 import type { Store } from '../../../member/src/mvcc/store.ts'
-import type { Admission } from '../../../member/src/node/admission.ts'
+import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
-import { Watching } from '../../../member/src/node/watching.ts'
+import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 interface LoneMember {

@@ -12,7 +12,7 @@ import { type Status, status } from '../../../member/src/grpc/status.ts'
 import { timeoutOf } from '../../../member/src/grpc/timeout.ts'
 import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import type { Admission } from '../../../member/src/node/admission.ts'
+import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import { problemAnswer } from '../../../member/src/rest/errors.ts'
 import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/wire/watch.gen.ts'
 import {

@@ -6,7 +6,7 @@ import type { Call } from '../../../member/src/grpc/connection.ts'
 import { Services } from '../../../member/src/grpc/services.ts'
 import { OK, type Status } from '../../../member/src/grpc/status.ts'
 import { unary, type UnaryCall, type UnaryMethod } from '../../../member/src/grpc/unary.ts'
-import { Admission } from '../../../member/src/node/admission.ts'
+import { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { AdmissionLimits } from '../../../member/src/limits.ts'
-import { Admission, type NotBegun } from '../../../member/src/node/admission.ts'
+import { Admission, type NotBegun } from '../../../member/src/node/requests/admission.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const LIMITS: AdmissionLimits = {

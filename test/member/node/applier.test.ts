@@ -4,9 +4,9 @@
 import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { Applier } from '../../../member/src/node/applier.ts'
-import { Proposals } from '../../../member/src/node/proposals.ts'
-import { Reads } from '../../../member/src/node/reads.ts'
+import { Applier } from '../../../member/src/node/loop/applier.ts'
+import { Proposals } from '../../../member/src/node/requests/proposals.ts'
+import { Reads } from '../../../member/src/node/requests/reads.ts'
 import type { Entry, MemberId } from '../../../member/src/raft/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

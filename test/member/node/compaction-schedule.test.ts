@@ -5,7 +5,7 @@ import {
   type AutoCompaction,
   CompactionSchedule,
   lookAgainMs,
-} from '../../../member/src/node/compaction-schedule.ts'
+} from '../../../member/src/node/cluster/compaction-schedule.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

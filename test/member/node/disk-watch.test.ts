@@ -2,9 +2,9 @@
 // nobody else (docs/testing.md, F27, F33).
 
 import { expect, test } from 'vitest'
-import { DiskWatch } from '../../../member/src/node/disk-watch.ts'
-import type { Persister } from '../../../member/src/node/persister.ts'
-import { bestSuccessor } from '../../../member/src/node/successor.ts'
+import { DiskWatch } from '../../../member/src/node/loop/disk-watch.ts'
+import type { Persister } from '../../../member/src/node/loop/persister.ts'
+import { bestSuccessor } from '../../../member/src/node/cluster/successor.ts'
 import type { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { PeerProgress } from '../../../member/src/raft/ready.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'

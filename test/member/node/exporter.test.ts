@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { SnapshotExport } from '../../../member/src/node/member-node.ts'
-import { SnapshotBuilder } from '../../../member/src/node/restore.ts'
+import { SnapshotBuilder } from '../../../member/src/node/snapshots/restore.ts'
 import { PortableSnapshotDecoder } from '../../../member/src/wal/portable-snapshot.ts'
 import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
 

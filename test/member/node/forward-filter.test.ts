@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { ForwardFilter } from '../../../member/src/node/forward-filter.ts'
+import { ForwardFilter } from '../../../member/src/node/requests/forward-filter.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 
 const PEER = '0000000000000002' as MemberId

@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
-import { judgeFounding, type KnownBy } from '../../../member/src/node/founding.ts'
+import { judgeFounding, type KnownBy } from '../../../member/src/node/start/founding.ts'
 import { eventually } from '../../support/process-cluster.ts'
 import { idOf, MemberGroup, type Running } from './member-group.ts'
 

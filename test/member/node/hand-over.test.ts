@@ -3,8 +3,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { handOver } from '../../../member/src/node/hand-over.ts'
-import { LeaderWatch } from '../../../member/src/node/leader-watch.ts'
+import { handOver } from '../../../member/src/node/cluster/hand-over.ts'
+import { LeaderWatch } from '../../../member/src/node/cluster/leader-watch.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
-import { Exporter } from '../../../member/src/node/exporter.ts'
+import { Exporter } from '../../../member/src/node/snapshots/exporter.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 /** More than is hashed at once. */

@@ -3,8 +3,12 @@
 
 import { describe, expect, test } from 'vitest'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
-import { type FoundCluster, type JoinPlan, planJoin } from '../../../member/src/node/join-plan.ts'
-import type { ConfiguredStart } from '../../../member/src/node/start-plan.ts'
+import {
+  type FoundCluster,
+  type JoinPlan,
+  planJoin,
+} from '../../../member/src/node/start/join-plan.ts'
+import type { ConfiguredStart } from '../../../member/src/node/start/start-plan.ts'
 
 const TOKEN = 'demo'
 const CLUSTER_ID = 'c'.repeat(16)

@@ -5,9 +5,9 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { KeyChange, KeyWatch } from '../../../member/src/node/key-node.ts'
-import { Keys } from '../../../member/src/node/keys.ts'
+import { Keys } from '../../../member/src/node/requests/keys.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
-import { Watching } from '../../../member/src/node/watching.ts'
+import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 function scene() {

@@ -3,9 +3,9 @@
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../lib/logger.ts'
-import type { DataDirectory } from '../../../member/src/node/data-directory.ts'
-import { Lives } from '../../../member/src/node/lives.ts'
-import { record } from '../../../member/src/node/recovery.ts'
+import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
+import { Lives } from '../../../member/src/node/start/lives.ts'
+import { record } from '../../../member/src/node/start/recovery.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { MemoryFileSystem } from '../../support/memory-file-system.ts'
 

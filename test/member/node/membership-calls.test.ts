@@ -3,7 +3,10 @@
 
 import { expect, test } from 'vitest'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
-import type { MembershipChange, MembershipResult } from '../../../member/src/node/membership.ts'
+import type {
+  MembershipChange,
+  MembershipResult,
+} from '../../../member/src/node/cluster/membership.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { HEARTBEAT_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../lib/logger.ts'
 import { clusterIdOf } from '../../../lib/identity.ts'
-import { MembershipSource } from '../../../member/src/node/membership-source.ts'
+import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const PEER_URL = 'http://n1:2380'

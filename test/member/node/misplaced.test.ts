@@ -1,7 +1,7 @@
 // The search for a member's data next to a blank directory ends, however much else is there.
 
 import { expect, test } from 'vitest'
-import { refuseMisplaced } from '../../../member/src/node/misplaced.ts'
+import { refuseMisplaced } from '../../../member/src/node/start/misplaced.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { MemoryFileSystem } from '../../support/memory-file-system.ts'
 

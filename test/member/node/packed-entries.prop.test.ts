@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { PackedEntries } from '../../../member/src/node/packed-entries.ts'
+import { PackedEntries } from '../../../member/src/node/start/packed-entries.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'
 import { memberId } from '../raft/cluster.ts'
 
@@ -90,7 +90,8 @@ test('any number of entries passes through a few blocks of memory', () => {
   expect([...memories].reduce((sum, memory) => sum + memory.byteLength, 0)).toBeLessThan(2_000_000)
 })
 
-const PACKED_ENTRIES = new URL('../../../member/src/node/packed-entries.ts', import.meta.url).href
+const PACKED_ENTRIES = new URL('../../../member/src/node/start/packed-entries.ts', import.meta.url)
+  .href
 
 test('entries that are forgotten hold on to no memory, before their rows are reclaimed too', () => {
   // Two entries share a block here, and the rows of a thousand are not worth a reclaim yet.

@@ -9,7 +9,7 @@ import {
   type LogWriter,
   merge,
   Persister,
-} from '../../../member/src/node/persister.ts'
+} from '../../../member/src/node/loop/persister.ts'
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
 import type { Ready } from '../../../member/src/raft/ready.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { encodeRequest } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { ReplayedTail } from '../../../member/src/node/replayed-tail.ts'
+import { ReplayedTail } from '../../../member/src/node/start/replayed-tail.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'
 import { hardState, LogModel, MEMBER, snapshotAt } from '../../support/log-harness.ts'
 

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
-import { Proposals } from '../../../member/src/node/proposals.ts'
-import { RequestCarrier } from '../../../member/src/node/request-carrier.ts'
+import { Proposals } from '../../../member/src/node/requests/proposals.ts'
+import { RequestCarrier } from '../../../member/src/node/requests/request-carrier.ts'
 import type { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { Forward, NodeMessage } from '../../../member/src/transport/transport.ts'

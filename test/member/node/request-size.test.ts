@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { MemberRecord } from '../../../member/src/apply/request.ts'
 import { REQUEST_BYTES_MAX } from '../../../member/src/limits.ts'
-import { whyTooLarge } from '../../../member/src/node/request-size.ts'
+import { whyTooLarge } from '../../../member/src/node/requests/request-size.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 
 const SETTINGS = { requestBytesMax: REQUEST_BYTES_MAX, requestOverheadBytes: 1024 }

@@ -4,13 +4,13 @@
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
-import { openDataDirectory } from '../../../member/src/node/data-directory.ts'
+import { openDataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import {
   loadSnapshot,
   restoreDirectory,
   type RestoredMember,
   type RestoreOptions,
-} from '../../../member/src/node/restore.ts'
+} from '../../../member/src/node/snapshots/restore.ts'
 import { sealSnapshot } from '../../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream } from '../../../member/src/wal/snapshot-file.ts'
 import { isChange, MemoryFileSystem } from '../../support/memory-file-system.ts'

@@ -10,7 +10,7 @@ import {
   type FoundDirectory,
   planStart,
   type StartPlan,
-} from '../../../member/src/node/start-plan.ts'
+} from '../../../member/src/node/start/start-plan.ts'
 
 const TOKEN = 't'
 const FOUNDERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))

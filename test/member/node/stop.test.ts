@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
-import type { WaitingLease } from '../../../member/src/node/leases.ts'
+import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
 import {
   ELECTION_MS,
   type Host,

@@ -1,7 +1,7 @@
 // Ticks of the core follow the time that has passed, however irregularly anybody looks (docs/testing.md, F6, F7).
 
 import { expect, test } from 'vitest'
-import { Ticker } from '../../../member/src/node/ticker.ts'
+import { Ticker } from '../../../member/src/node/loop/ticker.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TICK_MS = 10

@@ -114,7 +114,7 @@ export class SimRaft {
     }
   }
 
-  /** As member/src/node/membership.ts answers. `running` are the ids that the leader hears. */
+  /** As member/src/node/cluster/membership.ts answers. `running` are the ids that the leader hears. */
   change(
     request: ChangeRequest,
     options: { readonly asked: string; readonly epoch: number; readonly running: readonly Disk[] },

@@ -115,15 +115,15 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     root: 'member/src/node/',
     facade: [
-      'driver.ts',
+      'loop/driver.ts',
       'member-node.ts',
       'key-node.ts',
-      'admission.ts',
-      'restore.ts',
+      'requests/admission.ts',
+      'snapshots/restore.ts',
       'serving-member.ts',
-      'leases.ts',
-      'proposals.ts',
-      'reads.ts',
+      'requests/leases.ts',
+      'requests/proposals.ts',
+      'requests/reads.ts',
     ],
     imports: [
       LIB,

@@ -1,0 +1,90 @@
+// A new cluster begins at the newest feature level, as soon as each of its members has said that it understands it; one that
+// older members have taken part in waits for `raftbase finalize`, so that it can go back.
+
+import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
+
+/** After an attempt that failed. */
+const RETRY_MS = 1000
+/** How long a request waits for a level that is about to come: members start together as a rule. */
+const WAIT_MS = 3000
+
+interface FirstLevelOptions {
+  readonly settings: { readonly raisesNewCluster: boolean }
+  readonly stateMachine: () => StateMachine
+  readonly isLeader: () => boolean
+  readonly raise: (level: number) => Promise<unknown>
+  readonly timers: Timers
+  readonly log: Logger
+}
+
+export class FirstLevel {
+  readonly #options: FirstLevelOptions
+  #isRaising = false
+  #isStopped = false
+  #retry: TimerHandle | undefined
+  #waiting: (() => void)[] = []
+  #patience: TimerHandle | undefined
+
+  constructor(options: FirstLevelOptions) {
+    this.#options = options
+  }
+
+  /** A member told its level, the cluster's was raised, or another leads. */
+  changed(): void {
+    if (!this.#isComing) {
+      this.#letGo()
+      return
+    }
+    const { isLeader, stateMachine } = this.#options
+    const { commonLevel, knownLevel } = stateMachine()
+    if (isLeader() && commonLevel >= knownLevel && !this.#isRaising) void this.#raise(knownLevel)
+  }
+
+  /** Calls back once the level has come, or will not come soon. */
+  wait(callback: () => void): void {
+    if (!this.#isComing) {
+      callback()
+      return
+    }
+    this.#waiting.push(callback)
+    this.#patience ??= this.#options.timers.after(WAIT_MS, () => this.#letGo())
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#retry?.cancel()
+    this.#letGo()
+  }
+
+  get #isComing(): boolean {
+    const { settings, stateMachine } = this.#options
+    const { isNew, level, knownLevel } = stateMachine()
+    return settings.raisesNewCluster && isNew && level < knownLevel && !this.#isStopped
+  }
+
+  #letGo(): void {
+    this.#patience?.cancel()
+    this.#patience = undefined
+    const waiting = this.#waiting
+    this.#waiting = []
+    for (const callback of waiting) callback()
+  }
+
+  async #raise(level: number): Promise<void> {
+    const { raise, log, timers } = this.#options
+    this.#isRaising = true
+    try {
+      await raise(level)
+      log.info({ featureLevel: level }, 'the new cluster begins at the newest feature level')
+    } catch (err) {
+      log.debug(
+        { err, featureLevel: level },
+        'the new cluster is not at the newest feature level yet',
+      )
+      if (this.#isComing) this.#retry = timers.after(RETRY_MS, () => this.changed())
+    }
+    this.#isRaising = false
+  }
+}

@@ -1,0 +1,18 @@
+// What only the leader does is refused elsewhere: with who leads, or, where nobody does, with what that takes.
+
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { Driver } from '../loop/driver.ts'
+
+/** Throws NOT_LEADER (details: leader) or NO_LEADER. */
+export function mustLead({ id, driver }: { readonly id: MemberId; readonly driver: Driver }): void {
+  const { leader } = driver
+  if (leader === id && driver.raft.role === 'leader') return
+  if (leader === undefined) {
+    throw new RaftbaseError(
+      'NO_LEADER',
+      'there is no leader: a majority of the voters has to answer',
+    )
+  }
+  throw new RaftbaseError('NOT_LEADER', 'this member does not lead', { details: { leader } })
+}

@@ -1,0 +1,195 @@
+// Lists, conditional writes and watches of the REST API, made of what the member has for clients of etcd: ranges,
+// transactions and watchers.
+
+import { invariant } from '../../../../lib/assert.ts'
+import { compareBytes, prefixEnd } from '../../../../lib/bytes.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { RequestBody } from '../../apply/request.ts'
+import type { Compare, KeyValue, Told, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
+import {
+  conditionFailed,
+  type KeyCondition,
+  type KeyListener,
+  type KeyNode,
+  type KeyWatch,
+  type ListRequest,
+  type ListResult,
+} from '../key-node.ts'
+import type { CallOptions, DeleteResult, PutResult } from '../member-node.ts'
+import { rangeResult, txnResult } from './outcomes.ts'
+import type { ServingMember } from '../serving-member.ts'
+
+/** Keys and values of one list. */
+const LIST_BYTES_MAX = 4 * 1024 * 1024
+const FIRST_KEY = new Uint8Array(1)
+
+export class Keys implements KeyNode {
+  readonly #member: () => ServingMember
+  readonly #watches = new Set<OneWatch>()
+
+  /** `member` throws NOT_READY while there is none. */
+  constructor(member: () => ServingMember) {
+    this.#member = member
+  }
+
+  async list(request: ListRequest, options: CallOptions): Promise<ListResult> {
+    const { prefix, after, limit, revision, consistency } = request
+    const member = this.#member()
+    await member.requests.confirm(consistency, options)
+    const { store } = member.stateMachine
+    const first = firstOf(prefix)
+    const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
+    const at = revision === undefined ? {} : { revision, countMax: limit + 1 }
+    const result = rangeResult(store.range({ key, rangeEnd: prefixEnd(prefix), limit, ...at }))
+    const kvs: KeyValue[] = []
+    let bytes = 0
+    for (let row = 0; row < result.kvs.length; row++) {
+      const kv = result.kvs.at(row)
+      bytes += kv.key.length + kv.value.length
+      if (bytes > LIST_BYTES_MAX && kvs.length > 0) break
+      kvs.push(kv)
+    }
+    return { revision: result.revision, kvs, more: result.more || kvs.length < result.kvs.length }
+  }
+
+  async putIf(
+    {
+      key,
+      value,
+      condition,
+    }: {
+      readonly key: Uint8Array
+      readonly value: Uint8Array
+      readonly condition: KeyCondition
+    },
+    options: CallOptions,
+  ): Promise<PutResult> {
+    const done = await this.#writeIf(condition, { type: 'put', put: { key, value } }, options)
+    invariant(done.type === 'put', 'a put was answered as something else', { type: done.type })
+    const { revision, version, createRevision } = done.put
+    return { revision, version, createRevision }
+  }
+
+  async deleteIf(
+    { key, condition }: { readonly key: Uint8Array; readonly condition: KeyCondition },
+    options: CallOptions,
+  ): Promise<DeleteResult> {
+    const done = await this.#writeIf(condition, { type: 'delete', delete: { key } }, options)
+    invariant(done.type === 'delete', 'a delete was answered as something else', {
+      type: done.type,
+    })
+    const { revision, deleted } = done.delete
+    return { revision, deleted }
+  }
+
+  watch(
+    { prefix, since }: { readonly prefix: Uint8Array; readonly since?: number },
+    listener: KeyListener,
+  ): KeyWatch {
+    const member = this.#member()
+    const { revision, compactRevision } = member.stateMachine.store
+    if (since !== undefined && since < compactRevision) {
+      const details = { revision, compactRevision }
+      throw new RaftbaseError('REVISION_COMPACTED', 'the revision has been compacted', { details })
+    }
+    const onOver = (): void => void this.#watches.delete(watch)
+    const watch = new OneWatch({ member, listener, since: since ?? revision, onOver })
+    this.#watches.add(watch)
+    watch.begin(prefix)
+    return watch
+  }
+
+  /** The member takes part no more. */
+  close(): void {
+    for (const watch of this.#watches) watch.end()
+  }
+
+  async #writeIf(condition: KeyCondition, op: KeyWrite, options: CallOptions) {
+    const { key } = op.type === 'put' ? op.put : op.delete
+    const compares = [{ key, ...guardOf(condition) }]
+    const request: RequestBody = { type: 'txn', compares, success: [op], failure: [] }
+    const txn = await this.#member().requests.propose(request, options, txnResult)
+    if (!txn.succeeded) throw conditionFailed(txn.revision)
+    return txn.responses[0]!
+  }
+}
+
+type KeyWrite = Extract<TxnOp, { type: 'put' | 'delete' }>
+
+function guardOf(condition: KeyCondition): Omit<Extract<Compare, { number?: number }>, 'key'> {
+  switch (condition.type) {
+    case 'absent':
+      return { target: 'version', result: 'equal', number: 0 }
+    case 'present':
+      return { target: 'version', result: 'greater', number: 0 }
+    default:
+      return { target: 'mod', result: 'equal', number: condition.modRevision }
+  }
+}
+
+class OneWatch implements WatchOwner, KeyWatch {
+  readonly #member: ServingMember
+  readonly #listener: KeyListener
+  readonly #onOver: () => void
+  readonly since: number
+  #watcher: Watcher | undefined
+  isReady = true
+
+  constructor(options: {
+    readonly member: ServingMember
+    readonly listener: KeyListener
+    readonly since: number
+    readonly onOver: () => void
+  }) {
+    this.#member = options.member
+    this.#listener = options.listener
+    this.#onOver = options.onOver
+    this.since = options.since
+  }
+
+  begin(prefix: Uint8Array): void {
+    const startRevision = this.since + 1
+    const range = { key: firstOf(prefix), rangeEnd: prefixEnd(prefix), startRevision }
+    this.#watcher = this.#member.watching.watch(range, this)
+  }
+
+  tell({ records, rows }: Told): void {
+    const changes = rows.map((row) => ({
+      key: records.key(row),
+      modRevision: records.modRevision(row),
+      kv: records.isTombstone(row) ? undefined : records.at(row),
+    }))
+    this.isReady = this.#listener.changed(changes)
+  }
+
+  compacted(compactRevision: number): void {
+    this.#onOver()
+    this.#listener.compacted(compactRevision)
+  }
+
+  resume(): void {
+    this.isReady = true
+    if (this.#watcher !== undefined) this.#member.watching.resume(this.#watcher)
+  }
+
+  close(): void {
+    this.#onOver()
+    if (this.#watcher !== undefined) this.#member.watching.cancel(this.#watcher)
+  }
+
+  end(): void {
+    this.close()
+    this.#listener.ended()
+  }
+}
+
+/** No key is empty. */
+function firstOf(prefix: Uint8Array): Uint8Array {
+  return prefix.length === 0 ? FIRST_KEY : prefix
+}
+
+function behind(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1)
+  next.set(key)
+  return next
+}

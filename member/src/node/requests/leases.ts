@@ -1,0 +1,296 @@
+// Leases as a running member serves them. Only the leader knows how long one lasts, and says so once a majority has confirmed
+// that it still leads; the others carry their questions to it. What has run out is revoked through the log, in the term of the
+// leader that saw it: one that was deposed meanwhile revokes nothing. A question may be asked twice without harm, so one that
+// gets no answer is asked again until its deadline.
+
+import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import { encodeRequest } from '../../apply/request.ts'
+import type { ApplyOutcome, ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import { Lessor, type Remaining } from '../../lease/lessor.ts'
+import type { MemberId, Term } from '../../raft/types.ts'
+import type { LeaseAsk, LeaseTold, Transport } from '../../transport/transport.ts'
+import type { Driver } from '../loop/driver.ts'
+import type { Proposals } from './proposals.ts'
+import type { Reads } from './reads.ts'
+import type { NodeSettings } from '../settings.ts'
+
+/** How often the leader looks for leases that have run out, and everybody for questions without an answer. */
+const LOOK_MS = 500
+/** Leases revoked after one look. */
+const REVOKED_MAX = 500
+/** Questions that wait, and those in one message. */
+const QUESTIONS_MAX = 200_000
+const MESSAGE_QUESTIONS_MAX = 10_000
+
+/** Each life of a member begins to count at a random multiple of this, so that hardly ever two use the same numbers. */
+const QUESTIONS_OF_LIFE = 2 ** 20
+
+/** One object a question: a front end brings its own, and this table fills in the fields. */
+export interface WaitingLease {
+  readonly lease: string
+  /** Whether its time shall begin anew. */
+  readonly renews: boolean
+  number: number
+  deadlineMs: number
+  /** When it was sent to a leader last; undefined while it waits to be. */
+  askedAtMs: number | undefined
+  /** What is left of it; undefined for one that does not exist. Must not throw. This or `failed` is called, once. */
+  told(remaining: Remaining | undefined): void
+  failed(error: unknown): void
+}
+
+interface LeasesOptions {
+  readonly id: MemberId
+  readonly origin: string
+  readonly driver: Driver
+  readonly transport: Transport
+  readonly proposals: Proposals<ApplyResult>
+  readonly reads: Reads
+  readonly stateMachine: () => StateMachine
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly log: Logger
+  readonly settings: Pick<NodeSettings, 'raft' | 'tickMs' | 'publishTimeoutMs'>
+}
+
+export class Leases {
+  readonly #options: LeasesOptions
+  readonly #waiting = new Map<number, WaitingLease>()
+  #unasked: WaitingLease[] = []
+  /** Of the last question. An answer to an earlier life of this member has a number that this one never gave. */
+  #number: number
+  #isAsking = false
+  #lessor: Lessor | undefined
+  #lessorTerm: Term = 0
+  #timer: TimerHandle | undefined
+  #isRevoking = false
+  #closed: RaftbaseError | undefined
+
+  constructor(options: LeasesOptions) {
+    this.#options = options
+    this.#number = Number.parseInt(options.origin.slice(0, 8), 16) * QUESTIONS_OF_LIFE
+  }
+
+  /** The shortest time, in whole seconds, that a lease is granted for: clients must be able to outlive an election. */
+  get ttlSecondsMin(): number {
+    return Math.ceil((1.5 * this.#electionMs) / 1000)
+  }
+
+  /** Every lease here, the one that ends first in front as far as this member can tell. */
+  list(): string[] {
+    const { leases } = this.#options.stateMachine()
+    const lessor = this.#current()
+    const nowMs = this.#options.clock.monotonicMs()
+    const rank = (id: string, ttlSeconds: number): number =>
+      lessor?.remaining(id, nowMs)?.remainingMs ?? ttlSeconds * 1000
+    return Array.from(leases, ([id, ttlSeconds]) => ({ id, rank: rank(id, ttlSeconds) }))
+      .toSorted((a, b) => a.rank - b.rank)
+      .map(({ id }) => id)
+  }
+
+  /** Asks the leader, wherever it is. */
+  enter(question: WaitingLease, timeoutMs: number): void {
+    if (this.#closed !== undefined) {
+      question.failed(this.#closed)
+      return
+    }
+    if (this.#waiting.size >= QUESTIONS_MAX) {
+      const details = { waiting: this.#waiting.size }
+      question.failed(
+        new RaftbaseError('OVERLOADED', 'too many questions about leases wait', { details }),
+      )
+      return
+    }
+    question.number = ++this.#number
+    question.deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
+    question.askedAtMs = undefined
+    this.#waiting.set(question.number, question)
+    this.#unasked.push(question)
+    this.#askSoon()
+    this.wake()
+  }
+
+  /** The client has gone. */
+  abandon(question: WaitingLease): void {
+    this.#waiting.delete(question.number)
+  }
+
+  /** There may be leases to look after from now on. */
+  wake(): void {
+    if (this.#timer !== undefined || this.#closed !== undefined) return
+    if (this.#waiting.size === 0 && this.#options.stateMachine().leases.size === 0) return
+    this.#timer = this.#options.timers.after(LOOK_MS, () => {
+      this.#timer = undefined
+      this.#look()
+      this.wake()
+    })
+  }
+
+  /** An entry about a lease was applied. */
+  applied(outcome: ApplyOutcome): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (outcome.type === 'leaseGrant') this.#lessor?.granted(outcome, nowMs)
+    if (outcome.type === 'leaseRevoke') this.#lessor?.revoked(outcome.id)
+    this.wake()
+  }
+
+  close(error: RaftbaseError): void {
+    this.#closed = error
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#unasked = []
+    for (const question of this.#waiting.values()) question.failed(error)
+    this.#waiting.clear()
+  }
+
+  /** A member asks this one, which may lead. */
+  onAsk(from: MemberId, { questions }: LeaseAsk): void {
+    this.#answer(questions, (answers) => {
+      this.#options.transport.sendToNode(from, { type: 'LeaseTold', answers })
+    })
+  }
+
+  onTold({ answers }: LeaseTold): void {
+    for (const { number, remainingMs, grantedSeconds } of answers) {
+      const question = this.#waiting.get(number)
+      if (question === undefined) continue
+      this.#waiting.delete(number)
+      question.told(grantedSeconds === 0 ? undefined : { remainingMs, grantedSeconds })
+    }
+  }
+
+  get #electionMs(): number {
+    const { raft, tickMs } = this.#options.settings
+    return raft.electionTicks * tickMs
+  }
+
+  #askSoon(): void {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    this.#options.timers.endOfTurn(() => {
+      this.#isAsking = false
+      this.#ask()
+    })
+  }
+
+  #ask(): void {
+    const { id, driver, transport, clock } = this.#options
+    const { leader } = driver
+    if (leader === undefined || this.#closed !== undefined) return
+    while (this.#unasked.length > 0) {
+      const questions = this.#unasked.slice(0, MESSAGE_QUESTIONS_MAX)
+      if (leader === id)
+        this.#answer(questions, (answers) => this.onTold({ type: 'LeaseTold', answers }))
+      else if (!transport.sendToNode(leader, { type: 'LeaseAsk', questions: questions.map(plain) }))
+        return
+      const askedAtMs = clock.monotonicMs()
+      for (const question of questions) question.askedAtMs = askedAtMs
+      this.#unasked = this.#unasked.slice(questions.length)
+    }
+  }
+
+  /** Only while this member certainly leads; else, and for a lease whose end is under way, nobody is told anything. */
+  #answer(questions: LeaseAsk['questions'], tell: (answers: LeaseTold['answers']) => void): void {
+    const { reads, driver, clock, settings } = this.#options
+    const confirmed = (): void => {
+      const lessor = this.#current()
+      if (lessor === undefined || this.#closed !== undefined) return
+      const nowMs = clock.monotonicMs()
+      const answers: LeaseTold['answers'][number][] = []
+      for (const { number, lease, renews } of questions) {
+        if (renews) lessor.renew(lease, nowMs)
+        const remaining = lessor.remaining(lease, nowMs)
+        if (remaining === undefined) answers.push({ number, remainingMs: 0, grantedSeconds: 0 })
+        else if (remaining.remainingMs > 0) answers.push({ number, ...remaining })
+      }
+      if (answers.length > 0) tell(answers)
+    }
+    const failed = (error: unknown): void => {
+      this.#options.log.debug(
+        { err: error },
+        'leadership not confirmed, leases are asked for again',
+      )
+    }
+    reads.enter({ deadlineMs: 0, settled: false, confirmed, failed }, settings.publishTimeoutMs)
+    driver.wake()
+  }
+
+  #look(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    const unasked: WaitingLease[] = []
+    for (const question of this.#waiting.values()) {
+      if (question.deadlineMs <= nowMs) {
+        this.#waiting.delete(question.number)
+        question.failed(new RaftbaseError('TIMEOUT', 'no leader told about the lease in time'))
+      } else if (
+        question.askedAtMs === undefined ||
+        nowMs - question.askedAtMs > this.#electionMs
+      ) {
+        unasked.push(question)
+      }
+    }
+    this.#unasked = unasked
+    this.#ask()
+    if (!this.#isRevoking) void this.#revokeExpired()
+  }
+
+  /** The leases as the leader of this term counts them; undefined elsewhere, and before it has applied an entry of its own. */
+  #current(): Lessor | undefined {
+    const { driver, stateMachine, clock } = this.#options
+    const { term, role } = driver.raft.status()
+    const { appliedTerm, leases } = stateMachine()
+    if (role !== 'leader' || appliedTerm !== term) {
+      this.#lessor = undefined
+      return undefined
+    }
+    if (this.#lessor === undefined || this.#lessorTerm !== term) {
+      const clockMs = clock.monotonicMs()
+      this.#lessor = new Lessor(leases, { clockMs, graceMs: this.#electionMs })
+      this.#lessorTerm = term
+    }
+    return this.#lessor
+  }
+
+  async #revokeExpired(): Promise<void> {
+    const { reads, driver, clock, settings, log } = this.#options
+    const lessor = this.#current()
+    const expired = lessor?.takeExpired(clock.monotonicMs(), REVOKED_MAX) ?? []
+    if (lessor === undefined || expired.length === 0) return
+    this.#isRevoking = true
+    let ended: string[] = []
+    try {
+      const confirmed = reads.wait(settings.publishTimeoutMs)
+      driver.wake()
+      await confirmed
+      if (this.#current() === lessor) ended = await this.#revoke(expired)
+    } catch (err) {
+      log.debug({ err }, 'leadership not confirmed, no lease is revoked')
+    }
+    const done = new Set(ended)
+    for (const id of expired) if (!done.has(id)) lessor.endFailed(id)
+    this.#isRevoking = false
+  }
+
+  /** Proposes the end of each, and returns those that have ended. */
+  async #revoke(ids: readonly string[]): Promise<string[]> {
+    const { origin, driver, proposals, settings } = this.#options
+    const outcomes = ids.map(async (id) => {
+      const proposed = proposals.addOnce(
+        { timeoutMs: settings.publishTimeoutMs, read: () => id },
+        (sequence) => {
+          const request = { type: 'leaseRevoke', id } as const
+          return driver.proposeHere(encodeRequest({ origin, sequence, request }))
+        },
+      )
+      // Whether it was in time is seen at the next look, when the lease is there or not.
+      return 'answer' in proposed ? proposed.answer.catch(() => undefined) : undefined
+    })
+    return (await Promise.all(outcomes)).filter((id) => id !== undefined)
+  }
+}
+
+function plain({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {
+  return { number, lease, renews }
+}

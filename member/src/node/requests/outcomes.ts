@@ -1,0 +1,183 @@
+// What became of a request, in the words of the front ends.
+
+import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
+import { invariant, unreachable } from '../../../../lib/assert.ts'
+import type {
+  ApplyOutcome,
+  ApplyRefusal,
+  ApplyResult,
+  StateMachine,
+} from '../../apply/state-machine.ts'
+import type { RangeResult, Refusal, TxnResult } from '../../mvcc/store.ts'
+import type { ForwardRefused } from '../../transport/transport.ts'
+import type {
+  CompactionResult,
+  DeleteResult,
+  FinalizeResult,
+  GetResult,
+  PutResult,
+} from '../member-node.ts'
+
+const REFUSALS = {
+  keyNotProvided: ['INVALID_ARGUMENT', 'the key is missing'],
+  invalidSortOption: ['INVALID_ARGUMENT', 'the sort option is not known'],
+  valueProvided: ['INVALID_ARGUMENT', 'a value is given, and the one that is there is to be kept'],
+  leaseProvided: ['INVALID_ARGUMENT', 'a lease is given, and the one that is there is to be kept'],
+  keyNotFound: ['INVALID_ARGUMENT', 'there is no such key whose value or lease could be kept'],
+  tooManyOps: ['INVALID_ARGUMENT', 'the transaction has too many operations'],
+  duplicateKey: ['INVALID_ARGUMENT', 'the transaction writes one key twice'],
+  compacted: ['REVISION_COMPACTED', 'the revision has been compacted'],
+  future: ['REVISION_FUTURE', 'the store has not reached the revision yet'],
+  leaseNotFound: ['INVALID_ARGUMENT', 'there is no such lease'],
+  noSpace: [
+    'NO_SPACE',
+    'the store has no room for the write: delete keys that are not needed, or raise -quota-backend-bytes',
+  ],
+  tooLarge: ['REQUEST_TOO_LARGE', 'a key or a value is larger than any store can hold'],
+  unsupported: [
+    'INTERNAL',
+    'the request needs a feature level that the cluster has not been raised to',
+  ],
+  levelTooHigh: ['LEVEL_UNSUPPORTED', 'a member does not understand the level'],
+  epochDiffers: ['MEMBERSHIP_CONFLICT', 'the membership is another one by now'],
+  memberNotFound: ['MEMBER_REMOVED', 'the member does not belong to the cluster'],
+  leaseExists: ['INVALID_ARGUMENT', 'there is a lease with this id'],
+  tooManyLeases: ['OVERLOADED', 'the cluster has as many leases as it can hold'],
+} as const satisfies Record<ApplyRefusal, readonly [ErrorCode, string]>
+
+export function putResult({ outcome }: ApplyResult): PutResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'put', 'a put was answered as something else', { type: outcome.type })
+  const { revision, version, createRevision } = outcome.put
+  return { revision, version, createRevision }
+}
+
+export function txnResult({ outcome }: ApplyResult): TxnResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'txn', 'a transaction was answered as something else', {
+    type: outcome.type,
+  })
+  return outcome.txn
+}
+
+export function deleteResult({ outcome }: ApplyResult): DeleteResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'deleteRange', 'a delete was answered as something else', {
+    type: outcome.type,
+  })
+  const { revision, deleted } = outcome.delete
+  return { revision, deleted }
+}
+
+export function compactionResult({ outcome }: ApplyResult): CompactionResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'compaction', 'a compaction was answered as something else', {
+    type: outcome.type,
+  })
+  return { revision: outcome.revision }
+}
+
+/** The highest that all members understand. One that waits to be added does not know who they are. */
+export function commonLevel({ members, commonLevel: level }: StateMachine): number {
+  if (members.size > 0) return level
+  throw new RaftbaseError('NOT_READY', 'this member has not heard yet who belongs to the cluster')
+}
+
+/** Says who is in the way: `stateMachine` is as the request has left it. */
+export function finalizeResult(
+  { outcome }: ApplyResult,
+  { membershipEpoch: epoch, members }: StateMachine,
+  level: number,
+): FinalizeResult {
+  if (outcome.type === 'refused' && outcome.reason === 'levelTooHigh') {
+    const old = [...members.values()].filter((member) => member.level < level)
+    throw new RaftbaseError('LEVEL_UNSUPPORTED', 'a member does not understand the level', {
+      details: { level, epoch, members: old.map(({ id, name }) => (name === '' ? id : name)) },
+    })
+  }
+  if (outcome.type === 'refused' && outcome.reason === 'epochDiffers') {
+    const details = { epoch }
+    throw new RaftbaseError('MEMBERSHIP_CONFLICT', 'the membership is another one by now', {
+      details,
+    })
+  }
+  return { level: finalizedLevel({ outcome }), epoch }
+}
+
+/** Throws for whatever keeps the level from being raised. */
+export function finalizedLevel({ outcome }: Pick<ApplyResult, 'outcome'>): number {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'finalize', 'a finalize was answered as something else', {
+    type: outcome.type,
+  })
+  return outcome.level
+}
+
+/** Reads one key from the state as it is. Throws INVALID_ARGUMENT, REVISION_COMPACTED or REVISION_FUTURE. */
+export function getResult(
+  stateMachine: StateMachine,
+  request: { readonly key: Uint8Array; readonly revision?: number },
+): GetResult {
+  const { kvs: records, ...result } = rangeResult(stateMachine.store.range(request))
+  return { revision: result.revision, kv: records.length === 0 ? undefined : records.at(0) }
+}
+
+/** Throws INVALID_ARGUMENT, REVISION_COMPACTED or REVISION_FUTURE. */
+export function rangeResult(result: RangeResult | Refusal): RangeResult {
+  if (!result.ok) throw refused(result.reason, result)
+  return result
+}
+
+function mustBeDone(
+  outcome: ApplyOutcome,
+): asserts outcome is Exclude<ApplyOutcome, { type: 'refused' }> {
+  if (outcome.type === 'refused') throw refused(outcome.reason, outcome)
+}
+
+function refused(
+  reason: ApplyRefusal,
+  { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
+): RaftbaseError {
+  const [code, message] = REFUSALS[reason]
+  return new RaftbaseError(code, message, {
+    details: { reason, revision, compactRevision },
+  })
+}
+
+/** Certainly not done; compacting makes room. */
+export function historyFull({
+  revision,
+  compactRevision,
+}: Pick<StateMachine['store'], 'revision' | 'compactRevision'>): RaftbaseError {
+  return new RaftbaseError(
+    'NO_SPACE',
+    `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), or raise -quota-backend-bytes`,
+    { details: { reason: 'history', revision, compactRevision } },
+  )
+}
+
+export function overloaded(): RaftbaseError {
+  return new RaftbaseError('OVERLOADED', 'the leader has too many uncommitted entries')
+}
+
+export function noSpace(): RaftbaseError {
+  return new RaftbaseError(
+    'NO_SPACE',
+    "no space on the leader's disk: free some there, or enlarge the volume; writes then go on by themselves",
+  )
+}
+
+/** What a request that was carried ends with; undefined when it waits for the next chance. */
+export function refusalOf(reason: ForwardRefused['reason']): RaftbaseError | undefined {
+  switch (reason) {
+    case 'overloaded':
+      return overloaded()
+    case 'noSpace':
+      return noSpace()
+    case 'notLeader':
+    case 'transferring':
+      return undefined
+    default:
+      return unreachable(reason)
+  }
+}

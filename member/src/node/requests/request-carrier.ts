@@ -1,0 +1,136 @@
+// Carries the requests of this process to the leader, wherever it is, and those of other members into the core while this one
+// leads. A request is proposed at most once in a term, however often it arrives.
+
+import type { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Clock } from '../../../../lib/clock.ts'
+import type { ApplyResult } from '../../apply/state-machine.ts'
+import type { RawNode } from '../../raft/raw-node.ts'
+import type { MemberId, Term } from '../../raft/types.ts'
+import type { Forward, ForwardRefused, Transport } from '../../transport/transport.ts'
+import type { DiskWatch } from '../loop/disk-watch.ts'
+import { ForwardFilter } from './forward-filter.ts'
+import { noSpace, overloaded, refusalOf } from './outcomes.ts'
+import type { PendingProposal, Proposals } from './proposals.ts'
+
+interface RequestCarrierOptions {
+  readonly id: MemberId
+  /** This process, in every message that it sends. */
+  readonly origin: string
+  readonly raft: Pick<RawNode, 'status' | 'propose'>
+  readonly disk: Pick<DiskWatch, 'mayPropose'>
+  readonly transport: Pick<Transport, 'sendToNode'>
+  readonly proposals: Proposals<ApplyResult>
+  readonly clock: Clock
+  /** Bytes of requests proposed or carried in one go. */
+  readonly batchBytesMax: number
+}
+
+export class RequestCarrier {
+  readonly #options: RequestCarrierOptions
+  readonly #filter = new ForwardFilter()
+
+  constructor(options: RequestCarrierOptions) {
+    this.#options = options
+  }
+
+  /** What waits goes into the core's log here, or to the leader in messages. */
+  propose(leader: MemberId): void {
+    const { proposals, batchBytesMax, id, raft } = this.#options
+    while (proposals.hasUnsent) {
+      const { term } = raft.status()
+      const batch = proposals.takeUnsent(term, batchBytesMax)
+      if (batch.length === 0) return
+      const took = leader === id ? this.#proposeHere(batch) : this.#carry(leader, term, batch)
+      if (!took) return
+    }
+  }
+
+  /** Returns whether the core took the batch or it was refused for good. */
+  #proposeHere(batch: readonly PendingProposal<ApplyResult>[]): boolean {
+    const { proposals, clock } = this.#options
+    const mayPropose = this.#options.disk.mayPropose(clock.monotonicMs())
+    if (mayPropose === 'no') return this.#refuseHere(batch, noSpace())
+    if (mayPropose === 'yes') {
+      const result = this.#options.raft.propose(batch.map((proposal) => proposal.data))
+      if (result.accepted) {
+        proposals.sent(result.term, batch)
+        return true
+      }
+      if (result.reason === 'overloaded') return this.#refuseHere(batch, overloaded())
+    }
+    proposals.putBack(batch)
+    return false
+  }
+
+  #refuseHere(batch: readonly PendingProposal<ApplyResult>[], error: RaftbaseError): boolean {
+    const { proposals } = this.#options
+    const { term } = this.#options.raft.status()
+    const sequences = batch.filter((p) => p.sentTerm === undefined).map((p) => p.sequence)
+    proposals.sent(term, batch)
+    proposals.refused(term, sequences, error)
+    return true
+  }
+
+  #carry(leader: MemberId, term: Term, batch: readonly PendingProposal<ApplyResult>[]): boolean {
+    const { transport, proposals, origin } = this.#options
+    const requests = batch.map(({ sequence, data }) => ({ sequence, data }))
+    const sent = transport.sendToNode(leader, { type: 'Forward', term, origin, requests })
+    if (sent) proposals.sent(term, batch)
+    else proposals.putBack(batch)
+    return sent
+  }
+
+  /** Another member carries requests to this one, which may lead. */
+  onForward(from: MemberId, forward: Forward): void {
+    const { term, role } = this.#options.raft.status()
+    if (role !== 'leader' || term !== forward.term) {
+      const sequences = forward.requests.map((request) => request.sequence)
+      return this.#refuse({ from, forward, sequences, reason: 'notLeader' })
+    }
+    const fresh = forward.requests.filter(
+      (request) => this.#filter.check(term, from, forward.origin, request.sequence) === 'new',
+    )
+    if (fresh.length === 0) return
+    const reason = this.#proposeCarried(fresh)
+    // A request that was refused for good must not be taken from a copy that arrives later.
+    if (reason === undefined || reason === 'overloaded' || reason === 'noSpace') {
+      for (const request of fresh) this.#filter.accept(term, from, forward.origin, request.sequence)
+    }
+    if (reason === undefined) return
+    const sequences = fresh.map((request) => request.sequence)
+    this.#refuse({ from, forward, sequences, reason })
+  }
+
+  /** Returns why the requests were not proposed; undefined when they were. */
+  #proposeCarried(requests: Forward['requests']): ForwardRefused['reason'] | undefined {
+    const mayPropose = this.#options.disk.mayPropose(this.#options.clock.monotonicMs())
+    if (mayPropose !== 'yes') return mayPropose === 'no' ? 'noSpace' : 'transferring'
+    const result = this.#options.raft.propose(requests.map((request) => request.data))
+    if (result.accepted) return undefined
+    const { reason } = result
+    return reason === 'overloaded' || reason === 'transferring' ? reason : 'notLeader'
+  }
+
+  #refuse(options: {
+    from: MemberId
+    forward: Forward
+    sequences: readonly number[]
+    reason: ForwardRefused['reason']
+  }): void {
+    const { from, forward, sequences, reason } = options
+    const { term, origin } = forward
+    // If it cannot be sent the requests wait for their deadline or for the next term.
+    this.#options.transport.sendToNode(from, {
+      type: 'ForwardRefused',
+      term,
+      origin,
+      sequences,
+      reason,
+    })
+  }
+
+  onRefused(message: ForwardRefused): void {
+    if (message.origin !== this.#options.origin) return
+    this.#options.proposals.refused(message.term, message.sequences, refusalOf(message.reason))
+  }
+}

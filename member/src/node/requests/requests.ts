@@ -1,0 +1,99 @@
+// How a request of a client enters a member: writes are encoded, judged by size and room and handed to the table that waits
+// for their entry; reads wait until the state here has everything they must see. Front ends that serve many requests bring
+// the object that waits, so that a request needs no promise, closure or timer; the others get a promise.
+
+import type { RaftbaseError } from '../../../../lib/errors.ts'
+import { requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
+import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import type { CallOptions, Consistency } from '../member-node.ts'
+import { historyFull } from './outcomes.ts'
+import type { PendingProposal, Proposals } from './proposals.ts'
+import type { Reads, WaitingRead } from './reads.ts'
+import { whyTooLarge } from './request-size.ts'
+import type { NodeSettings } from '../settings.ts'
+import { isFullOfHistory } from '../status.ts'
+
+interface RequestsOptions {
+  readonly proposals: Proposals<ApplyResult>
+  readonly reads: Reads
+  readonly stateMachine: () => StateMachine
+  /** This process, in every entry that it proposes. */
+  readonly origin: string
+  readonly settings: NodeSettings
+  /** There is something new to propose or to ask. */
+  readonly wake: () => void
+}
+
+export class Requests {
+  readonly #options: RequestsOptions
+  readonly #encoder = new RequestEncoder()
+
+  constructor(options: RequestsOptions) {
+    this.#options = options
+  }
+
+  /** Not async, nor are its callers: the promise of `Proposals` is the only one of a request. */
+  propose<Answer>(
+    request: RequestBody,
+    options: CallOptions,
+    read: (result: ApplyResult) => Answer,
+  ): Promise<Answer> {
+    const { proposals, wake } = this.#options
+    const data = this.#encode(request)
+    if (!(data instanceof Uint8Array)) return Promise.reject(data)
+    const { timeoutMs, signal } = options
+    const outcome = proposals.add({ data, timeoutMs, signal, read })
+    wake()
+    return outcome
+  }
+
+  /** As `propose`, for a caller that brings the object which waits. */
+  enterWrite(request: RequestBody, waiting: PendingProposal<ApplyResult>, timeoutMs: number): void {
+    const { proposals, wake } = this.#options
+    const data = this.#encode(request)
+    if (!(data instanceof Uint8Array)) {
+      waiting.settled = true
+      waiting.failed(data)
+      return
+    }
+    proposals.enter(waiting, data, timeoutMs)
+    wake()
+  }
+
+  /** Resolves once the state here has everything that a read of this consistency must see. */
+  async confirm(consistency: Consistency, { timeoutMs }: CallOptions): Promise<void> {
+    if (consistency === 'serializable') return
+    const { reads, wake } = this.#options
+    const confirmed = reads.wait(timeoutMs)
+    wake()
+    await confirmed
+  }
+
+  /** As `confirm` of a linearizable read, for a caller that brings the object which waits. */
+  enterRead(waiting: WaitingRead, timeoutMs: number): void {
+    const { reads, wake } = this.#options
+    reads.enter(waiting, timeoutMs)
+    wake()
+  }
+
+  /** The client has gone: what was not sent yet is dropped. */
+  abandon(waiting: PendingProposal<ApplyResult>): void {
+    this.#options.proposals.abandon(waiting)
+  }
+
+  /** The bytes of its entry, or why there will be none. */
+  #encode(request: RequestBody): Uint8Array | RaftbaseError {
+    const { proposals, origin, settings } = this.#options
+    const stateMachine = this.#options.stateMachine()
+    if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
+      return historyFull(stateMachine.store)
+    }
+    const data = this.#encoder.encode({
+      origin,
+      sequence: proposals.nextSequence(),
+      quotaBytes: settings.quotaBytes,
+      request,
+    })
+    return whyTooLarge(data.length, settings, stateMachine.members) ?? data
+  }
+}

@@ -1,0 +1,125 @@
+// Hands the whole state out to a client, as a snapshot file in pieces. It does not stop writes: the state is captured in an
+// instant and read piece by piece, as fast as the client takes it, and half as fast while requests wait. A capture holds
+// memory that writes replace meanwhile, so there are few at a time, and each ends with the member. The hash of the key space
+// reads as much, and is made at the same pace.
+
+import type { Clock, Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { SNAPSHOT_EXPORTS_MAX } from '../../limits.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
+import type { HashResult, Refusal } from '../../mvcc/store.ts'
+import { bytesBeforeDigest, sealSnapshot } from '../../wal/portable-snapshot.ts'
+import { encodeSnapshotStream, SNAPSHOT_FORMAT_VERSION } from '../../wal/snapshot-file.ts'
+import type { CallOptions, SnapshotExport } from '../member-node.ts'
+import { paced } from '../paced.ts'
+
+/** Records that are hashed before anybody looks at the time: fewer if they are large. */
+const HASHED_AT_ONCE = 2000
+
+interface ExporterOptions {
+  readonly clusterId: string
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly stateMachine: () => StateMachine
+  /** Whether requests wait for their outcome. */
+  readonly isBusy: () => boolean
+}
+
+export interface SizedExport extends SnapshotExport {
+  /** Reads the whole state to count them. */
+  bytesBeforeDigest(): Promise<number>
+}
+
+export class Exporter {
+  readonly #options: ExporterOptions
+  readonly #abort = new AbortController()
+  #count = 0
+
+  constructor(options: ExporterOptions) {
+    this.#options = options
+  }
+
+  /** The state as it is now; to be released. Throws OVERLOADED or SHUTTING_DOWN. */
+  open(): SizedExport {
+    this.#enter()
+    const { clusterId, stateMachine } = this.#options
+    const { store, members } = stateMachine()
+    const capture = stateMachine().capture()
+    const { meta } = capture
+    const pace = { ...this.#options, signal: this.#abort.signal }
+    let isReleased = false
+    return {
+      clusterId,
+      formatVersion: SNAPSHOT_FORMAT_VERSION,
+      index: meta.index,
+      term: meta.term,
+      revision: store.revision,
+      memberCount: members.size,
+      chunks: () =>
+        sealSnapshot(encodeSnapshotStream({ clusterId, meta }, paced(capture.chunks(), pace))),
+      bytesBeforeDigest: () =>
+        bytesBeforeDigest({ clusterId, meta }, paced(capture.chunks(), pace)),
+      release: () => {
+        if (isReleased) return
+        isReleased = true
+        this.#count--
+        capture.release()
+      },
+    }
+  }
+
+  /**
+   * The hash of the key space at `revision`, 0 for the latest: equal on all members. Rejects with OVERLOADED, SHUTTING_DOWN or
+   * TIMEOUT.
+   */
+  async hash(
+    revision: number,
+    { timeoutMs }: Pick<CallOptions, 'timeoutMs'>,
+  ): Promise<HashResult | Refusal> {
+    this.#enter()
+    const { clock } = this.#options
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const pace = { ...this.#options, signal: this.#abort.signal }
+    try {
+      for await (const result of paced(this.#hashing(revision), pace)) {
+        if (result !== undefined) return result
+        if (clock.monotonicMs() >= deadlineMs) break
+      }
+      throw new RaftbaseError('TIMEOUT', 'the key space could not be hashed in time')
+    } finally {
+      this.#count--
+    }
+  }
+
+  *#hashing(asked: number): Generator<HashResult | Refusal | undefined, never, undefined> {
+    const { stateMachine } = this.#options
+    let { store } = stateMachine()
+    const revision = asked <= 0 ? store.revision : asked
+    let hashing = store.hashing(revision)
+    for (;;) {
+      if (store !== stateMachine().store) {
+        // A snapshot of the leader has taken its place.
+        ;({ store } = stateMachine())
+        hashing = store.hashing(revision)
+      }
+      yield hashing.step(HASHED_AT_ONCE)
+    }
+  }
+
+  #enter(): void {
+    if (this.#abort.signal.aborted) {
+      throw new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
+    }
+    if (this.#count >= SNAPSHOT_EXPORTS_MAX) {
+      throw new RaftbaseError('OVERLOADED', 'too many clients read the whole state', {
+        details: { reason: `${SNAPSHOT_EXPORTS_MAX} at a time` },
+      })
+    }
+    this.#count++
+  }
+
+  /** Whoever still reads a snapshot gets an error instead of the rest. */
+  stop(): void {
+    this.#abort.abort(new RaftbaseError('SHUTTING_DOWN', 'the member is stopping'))
+  }
+}

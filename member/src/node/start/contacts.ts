@@ -1,0 +1,135 @@
+// What members tell each other about their disks whenever a connection opens, before anything passes on it. This member learns
+// there that its own disk is not the one that a peer knows, at whatever moment that peer comes; and deals with no disk that took
+// the place of one it knows.
+
+import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { clusterIdOf } from '../../../../lib/identity.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import type { RawNode, Seen } from '../../raft/raw-node.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { Evidence, PeerIdentity, Transport } from '../../transport/transport.ts'
+import type { DataDirectory } from './data-directory.ts'
+import { olderThanAcknowledged } from './forgotten.ts'
+import { type Lives, seenInAll } from './lives.ts'
+
+/** Between two looks at whether the disks of others have shown more: as much of it may be forgotten in a crash. */
+const RECALL_MS = 2000
+
+interface ContactsOptions {
+  readonly lives: Lives
+  readonly raft: RawNode
+  readonly transport: Transport
+  readonly timers: Timers
+  readonly log: Logger
+  readonly directory: DataDirectory
+  /** Whether anybody ever wrote a key here. */
+  readonly hasKeys: () => boolean
+  /** That member knows this one from another disk. */
+  readonly onForgotten: (knownBy: string) => void
+  /** The own disk holds less than it once did, or than it should. */
+  readonly onFailure: (error: RaftbaseError) => void
+}
+
+export class Contacts {
+  readonly #options: ContactsOptions
+  readonly #heard = new Set<MemberId>()
+  /** Whose other disk the log has told of. */
+  readonly #refused = new Set<MemberId>()
+  #timer: TimerHandle | undefined
+
+  constructor(options: ContactsOptions) {
+    this.#options = options
+  }
+
+  start(): void {
+    const { lives, timers } = this.#options
+    this.#timer = timers.every(RECALL_MS, () => {
+      lives.recall([...this.#heard].map((member) => [member, this.#seenOf(member)]))
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Of the own data directory. */
+  get life(): string | undefined {
+    return this.#options.lives.own
+  }
+
+  /** That member's core says something: it has its identity on its disk, and its life. */
+  hear(member: MemberId): void {
+    if (this.#heard.has(member)) return
+    const { lives, transport } = this.#options
+    this.#heard.add(member)
+    lives.meet(member, transport.peerStatus(member).life)
+  }
+
+  hasHeard(member: MemberId): boolean {
+    return this.#options.lives.of(member) !== undefined
+  }
+
+  /** What that member is told; undefined: nothing is known of its disk. */
+  evidenceOf(member: MemberId): Evidence | undefined {
+    const life = this.#options.lives.of(member) ?? ''
+    const seen = this.#seenOf(member)
+    if (life !== '') return { life, ...seen }
+    return seen.term > 0 ? seen : undefined
+  }
+
+  #seenOf(member: MemberId): Seen {
+    const { lives, raft } = this.#options
+    return seenInAll(lives.seenOf(member), raft.seenOf(member))
+  }
+
+  /** Whether anything may pass on a new connection to this member. */
+  admits({ memberId, name, life, evidence }: PeerIdentity): boolean {
+    const { lives, log } = this.#options
+    if (evidence !== undefined && !this.#stands(evidence, name)) return false
+    const known = lives.of(memberId)
+    // One of 0.1.0 tells its life once it has been upgraded.
+    if (known === '') this.#heard.delete(memberId)
+    if (known === undefined || known === '' || life === undefined || known === life) return true
+    if (!this.#refused.has(memberId)) {
+      const fields = { peer: memberId, peerName: name }
+      log.warn(fields, 'peer has another disk than before: it has to be replaced under a new id')
+    }
+    this.#refused.add(memberId)
+    return false
+  }
+
+  /**
+   * One of the two was restored from a snapshot. If it is not this member, and it has nothing yet, it must not serve an empty store
+   * in the place of what was restored.
+   */
+  meetOtherOrigin({ memberId, name }: PeerIdentity): void {
+    const { directory, hasKeys, log, onFailure } = this.#options
+    const { clusterId, token, initialCluster } = directory.identity
+    const isRestored = clusterId !== clusterIdOf(token, initialCluster)
+    if (isRestored || hasKeys()) {
+      const fields = { peer: memberId, peerName: name, isRestored }
+      log.warn(fields, 'of this member and a peer only one was restored from a snapshot')
+      return
+    }
+    const message = `${name} was restored from a snapshot, and this member was not: delete its data directory and restore it from the same file before it starts`
+    const details = { directory: directory.path }
+    onFailure(new RaftbaseError('CLUSTER_MISMATCH', message, { details }))
+  }
+
+  /** Whether the own disk is the one that was seen, and holds what was seen on it. */
+  #stands(evidence: Evidence, knownBy: string): boolean {
+    const { lives, raft, onForgotten, onFailure } = this.#options
+    const { life, term, index } = evidence
+    const own = raft.status()
+    const isAnother = life !== undefined && lives.own !== undefined && life !== lives.own
+    if (isAnother || (own.term === 0 && term > 0)) {
+      onForgotten(knownBy)
+      return false
+    }
+    if (raft.holds(evidence)) return true
+    const { lastIndex, term: ownTerm } = own
+    onFailure(olderThanAcknowledged({ knownBy, acknowledged: index, lastIndex, term, ownTerm }))
+    return false
+  }
+}

@@ -1,0 +1,65 @@
+// PURE: whose a data directory is, when the settings do not say the same as what is recorded in it. Nobody may start as another
+// member than the data is of; but a list of members grows old, and addresses change.
+
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { splitInitialCluster } from '../../../../lib/membership-file.ts'
+import type { Identity } from '../identity.ts'
+
+export type Fact = 'name' | 'token' | 'initialCluster' | 'clusterId'
+
+export function differencesOf(there: Identity, here: Identity, facts: readonly Fact[]): string[] {
+  return facts
+    .filter((fact) => there[fact] !== here[fact])
+    .map((fact) => `${fact}: ${there[fact]} there, ${here[fact]} here`)
+}
+
+/** DATA_DIR_FOREIGN with every fact that differs, as a user would recognize it; undefined when none does. */
+export function foreignDirectory(options: {
+  readonly there: Identity
+  readonly here: Identity
+  readonly path: string
+  readonly isNewCluster: boolean
+}): RaftbaseError | undefined {
+  const { there, here, path, isNewCluster } = options
+  // A member that joined has not recorded who the founders were.
+  const facts: readonly Fact[] =
+    isNewCluster && there.initialCluster !== ''
+      ? ['name', 'token', 'initialCluster']
+      : ['name', 'token']
+  const differences = differencesOf(there, here, facts)
+  if (differences.length === 0) return undefined
+  const message = `data directory belongs to another ${whose(differences)}: ${cureOf(there, here)}`
+  const details = { directory: path, differences }
+  return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
+}
+
+/** By another name it is of another member: where no list of members is given, the list differs with the name. */
+export function whose(differences: readonly string[]): 'member' | 'cluster' {
+  const differs = (fact: Fact): boolean => differences.some((one) => one.startsWith(`${fact}:`))
+  return differs('name') && !differs('token') && !differs('clusterId') ? 'member' : 'cluster'
+}
+
+/** What to type, of the first thing that differs: with it the others may be right. */
+function cureOf(there: Identity, here: Identity): string {
+  if (there.name !== here.name) {
+    return `it is of ${there.name}: start it with -name ${there.name}, or give ${here.name} a -data-dir of its own`
+  }
+  if (there.token !== here.token) {
+    return `start it with -initial-cluster-token ${there.token}, or give this member a -data-dir of its own`
+  }
+  return 'if it is the right one, start it with -initial-cluster-state existing, and it goes by its data'
+}
+
+/**
+ * Whether the data is of this member beyond doubt although -initial-cluster is not what its cluster was made of: somebody is reached
+ * where he was (the list is that of today's members), or nobody but the member itself is named (it has moved).
+ */
+export function isOwnData(there: Identity, here: Identity): boolean {
+  if (there.name !== here.name || there.token !== here.token) return false
+  const before = splitInitialCluster(there.initialCluster)
+  const today = splitInitialCluster(here.initialCluster)
+  const isAlone = [...before, ...today].every(({ name }) => name === here.name)
+  return (
+    isAlone || today.some((one) => before.some((o) => o.name === one.name && o.url === one.url))
+  )
+}

@@ -1,0 +1,42 @@
+// What is said of a member whose disk has forgotten what the member promised: the cause, and the cure.
+
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Identity } from '../identity.ts'
+import type { DataDirectoryStatus } from '../member-node.ts'
+
+/** The data directory under a member that its peers know from another one. */
+export type ForgetfulDirectory = 'blank' | 'restored' | 'another'
+
+const WHAT: Readonly<Record<ForgetfulDirectory, string>> = {
+  blank: 'is blank',
+  restored: 'begins with a restored snapshot',
+  another: 'is not the one it had',
+}
+
+/** What a member that was told about itself by a peer says of its directory. */
+export function awaitingReplacement(
+  { name, memberId }: Pick<Identity, 'name' | 'memberId'>,
+  peer?: string,
+  directory: ForgetfulDirectory = 'blank',
+): DataDirectoryStatus {
+  const who = peer === undefined ? 'the cluster knows' : `${peer} knows`
+  return {
+    state: 'AwaitingReplacement',
+    code: 'AWAITING_REPLACEMENT',
+    detail: `member ${memberId} has already been bootstrapped: the data directory ${WHAT[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id, unless its data is elsewhere: check -data-dir`,
+  }
+}
+
+/** The directory is the member's own, as it was some time ago. */
+export function olderThanAcknowledged(details: {
+  readonly acknowledged: number
+  readonly lastIndex: number
+  /** Who has seen it acknowledge that. */
+  readonly knownBy?: string
+  readonly term?: number
+  readonly ownTerm?: number
+}): RaftbaseError {
+  const message =
+    'the data directory holds less than this member has acknowledged: an earlier copy was put back, or the disk lost what was flushed; the member has to be replaced under a new id'
+  return new RaftbaseError('WAL_CORRUPT', message, { details })
+}

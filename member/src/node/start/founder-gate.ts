@@ -1,0 +1,212 @@
+// Between the transport and the core. A founder with a blank disk asks the others whether they know it, whenever one can be
+// reached; until enough of them have said that they do not, its core hears nothing and its time stands still: it neither votes,
+// acknowledges nor campaigns. What happened meanwhile comes then, so that a new cluster has a leader as soon as it has a majority.
+//
+// Invariant: a founder has its identity on its disk before its core says a first word, and asks only while it has none there. So
+// whoever has heard that core, and is asked by a blank disk, knows the member from another disk. That all may have heard it, the
+// first word goes to everybody, and to each one that comes later.
+
+import type { TimerHandle } from '../../../../lib/clock.ts'
+import type { MsgVote, PeerMessage } from '../../raft/message.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { NodeMessage, TransportHandler } from '../../transport/transport.ts'
+import { type Founder, judgeFounding, type KnownBy, othersOf } from './founding.ts'
+import type { MemberOptions } from '../member-options.ts'
+import type { Ticker } from '../loop/ticker.ts'
+
+/** Between two questions to one that has not answered, or whose answer was not enough. */
+const ASK_AGAIN_MS = 500
+/** A new cluster is made faster: only who waits longer says so. */
+const TELL_AFTER_MS = 3000
+
+interface FounderGateOptions {
+  readonly member: MemberOptions
+  /** Which is behind the gate. */
+  readonly core: TransportHandler
+  readonly ticker: Ticker
+  /** Whose core says anything is heard here first. */
+  readonly hear: (member: MemberId) => void
+  /** Puts the identity on the disk. */
+  readonly record: () => Promise<void>
+  readonly onFailure: (error: unknown) => void
+}
+
+/** Not if it has its identity on its disk, joins a cluster, or makes one alone. */
+export function mustAskFounders(options: MemberOptions): boolean {
+  const { directory, initialMembers, askFounder } = options
+  return askFounder !== undefined && !directory.isInitialized && initialMembers.length > 1
+}
+
+export class FounderGate implements TransportHandler {
+  readonly #options: FounderGateOptions
+  readonly #others: readonly Founder[]
+  /** Closed for good: when the member stops, or when it turns out to be known from another disk. */
+  #state: 'asking' | 'recording' | 'open' | 'closed'
+  #isUnused = false
+  readonly #answers = new Map<MemberId, KnownBy>()
+  /** Who is being asked, and whether to ask again right after that. */
+  readonly #asked = new Map<MemberId, boolean>()
+  #timers: readonly TimerHandle[] = []
+  #recording: Promise<void> | undefined
+  /** The last question for a vote of each founder that this one may not answer yet. */
+  readonly #early = new Map<MemberId, MsgVote>()
+
+  constructor(options: FounderGateOptions) {
+    this.#options = options
+    const { member, ticker } = options
+    const asks = mustAskFounders(member)
+    this.#others = asks ? othersOf(member.directory.identity, member.initialMembers) : []
+    this.#state = asks ? 'asking' : 'open'
+    if (asks) ticker.hold(member.settings.raft.electionTicks)
+  }
+
+  start(): void {
+    if (this.#state !== 'asking') return
+    const { timers } = this.#options.member
+    this.#askAll()
+    this.#timers = [
+      timers.every(ASK_AGAIN_MS, () => this.#askAll()),
+      timers.after(TELL_AFTER_MS, () => this.#tell()),
+    ]
+  }
+
+  /** Resolves once it writes nothing any more. */
+  async stop(): Promise<void> {
+    if (this.#state === 'asking') this.#close()
+    await this.#recording
+  }
+
+  /** Whether the member turned out to be known from another disk before it had used this one. */
+  get isUnused(): boolean {
+    return this.#isUnused
+  }
+
+  /** That member knows this one from another disk: its core says nothing more. */
+  forget(knownBy: string): void {
+    if (this.#state === 'closed') return
+    this.#isUnused = this.#state === 'asking'
+    this.#close()
+    this.#options.member.onForgotten?.(knownBy)
+  }
+
+  /** The own disk holds less than it once did: its core says nothing more. */
+  fail(error: unknown): void {
+    if (this.#state === 'closed') return
+    this.#close()
+    this.#options.onFailure(error)
+  }
+
+  #close(): void {
+    this.#state = 'closed'
+    for (const timer of this.#timers) timer.cancel()
+    this.#options.ticker.hold(0)
+  }
+
+  // TransportHandler
+
+  onMessage(message: PeerMessage): void {
+    this.#options.hear(message.from)
+    if (this.#state === 'open') this.#options.core.onMessage(message)
+    else this.#keep(message)
+  }
+
+  #keep(message: PeerMessage): void {
+    if (message.type !== 'MsgVote' && message.type !== 'MsgPreVote') return
+    if (this.#others.some(({ id }) => id === message.from)) this.#early.set(message.from, message)
+  }
+
+  onNodeMessage(from: MemberId, message: NodeMessage): void {
+    this.#options.core.onNodeMessage(from, message)
+  }
+
+  onPeerUp(peer: MemberId): void {
+    if (this.#state === 'asking') this.#met(peer)
+    if (this.#state === 'open') this.#greet([peer])
+    this.#options.core.onPeerUp(peer)
+  }
+
+  onPeerReconnected(peer: MemberId): void {
+    this.#options.core.onPeerReconnected(peer)
+  }
+
+  onPeerDown(peer: MemberId): void {
+    this.#options.core.onPeerDown(peer)
+  }
+
+  onSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#options.core.onSnapshot(from, chunks)
+  }
+
+  /** In this form the core that hears it makes nothing of it, and one of 0.1.0 neither. */
+  #greet(peers: readonly MemberId[]): void {
+    const { transport, directory } = this.#options.member
+    const from = directory.identity.memberId
+    transport.send(peers.map((to) => ({ type: 'MsgTermNotice', from, to, term: 0 })))
+  }
+
+  // Questions
+
+  /** It can be reached now: two that wait for each other find out at once. */
+  #met(id: MemberId): void {
+    const founder = this.#others.find((other) => other.id === id)
+    if (founder === undefined) return
+    if (this.#asked.has(id)) this.#asked.set(id, true)
+    else void this.#ask(founder)
+  }
+
+  #askAll(): void {
+    for (const founder of this.#others) if (!this.#asked.has(founder.id)) void this.#ask(founder)
+  }
+
+  async #ask(founder: Founder): Promise<void> {
+    const { askFounder, directory } = this.#options.member
+    const { id } = founder
+    this.#asked.set(id, false)
+    const answer = await askFounder!(founder)
+    const asksAgain = this.#asked.get(id) === true
+    this.#asked.delete(id)
+    if (this.#state !== 'asking') return
+    // At the address of one founder another may answer: nobody counts twice.
+    if (answer?.memberId === id && answer.clusterId === directory.identity.clusterId) {
+      this.#answers.set(id, answer)
+      this.#judge()
+    } else if (asksAgain) await this.#ask(founder)
+  }
+
+  #judge(): void {
+    const verdict = judgeFounding(this.#others.length + 1, [...this.#answers.values()])
+    if (verdict.type === 'forgot') return this.forget(verdict.knownBy)
+    if (verdict.type === 'waits') return
+    for (const timer of this.#timers) timer.cancel()
+    this.#state = 'recording'
+    this.#recording = this.#open().catch(this.#options.onFailure)
+  }
+
+  async #open(): Promise<void> {
+    const { record, ticker, core } = this.#options
+    await record()
+    if (this.#state !== 'recording') return
+    this.#state = 'open'
+    this.#greet(this.#others.map(({ id }) => id))
+    ticker.release()
+    for (const message of this.#early.values()) core.onMessage(message)
+    this.#early.clear()
+  }
+
+  #tell(): void {
+    const { log, directory } = this.#options.member
+    const state = directory.isRestored ? 'begins with a restored snapshot' : 'is blank'
+    const answers = [...this.#answers.values()]
+    const verdict = judgeFounding(this.#others.length + 1, answers)
+    const needed = verdict.type === 'waits' ? verdict.needed : 0
+    const missing = this.#others.filter(({ id }) => !this.#answers.has(id))
+    log.warn(
+      { answered: namesOf(answers), missing: namesOf(missing), needed },
+      `the data directory ${state}: waiting for the other founders to say whether they know this member`,
+    )
+  }
+}
+
+function namesOf(members: readonly { readonly name: string }[]): string[] {
+  return members.map(({ name }) => name)
+}

@@ -1,0 +1,158 @@
+// Tells disks apart that one member had after another. A data directory gets a random name when a member first uses it, its life,
+// which the member states at each contact; with whose disk this member has dealt, and what it has seen of it, is kept beside its log.
+// A member that comes back with another life has lost the disk on which it voted and acknowledged.
+//
+// Invariant: a life is on its own disk before anybody else records it. It is recorded by the members that hear the core which has it.
+
+import { hasCode } from '../../../../lib/errors.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import type { Seen } from '../../raft/raw-node.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { FileSystem } from '../../wal/file-system.ts'
+import { readLives, type StoredLives, writeLives } from '../../wal/metadata.ts'
+
+/** Far more than a cluster has members, those that were replaced included. */
+const LIVES_MAX = 1000
+
+const NOTHING: Seen = { term: 0, index: 0 }
+
+export class Lives {
+  readonly #fs: FileSystem
+  readonly #directory: string
+  readonly #met: Map<MemberId, string>
+  readonly #seen: Map<MemberId, Seen>
+  readonly #log: Logger
+  /** The log has been told that nothing can be written at present. */
+  #isTold = false
+  #own: string | undefined
+  #isStored: boolean
+  #writing: Promise<void> = Promise.resolve()
+  /** A write that has not begun: it takes what comes until then. */
+  #next: Promise<void> | undefined
+
+  /**
+   * `fresh`: the life of a directory that has none yet. Rejects with DISK_FAILED. What is damaged here is left out: neither this
+   * member nor others are told apart by it any more.
+   */
+  static async open(options: {
+    readonly fs: FileSystem
+    readonly directory: string
+    readonly fresh: string
+    readonly log: Logger
+  }): Promise<Lives> {
+    const { fs, directory, fresh } = options
+    const stored = await readLives(fs, directory)
+    return new Lives(
+      { ...options, isStored: stored !== undefined },
+      stored ?? { life: fresh, met: {}, seen: {} },
+    )
+  }
+
+  private constructor(
+    options: {
+      readonly fs: FileSystem
+      readonly directory: string
+      readonly isStored: boolean
+      readonly log: Logger
+    },
+    { life, met, seen }: StoredLives,
+  ) {
+    this.#fs = options.fs
+    this.#directory = options.directory
+    this.#log = options.log
+    this.#own = life
+    this.#isStored = options.isStored
+    this.#met = new Map(Object.entries(met) as [MemberId, string][])
+    this.#seen = new Map(Object.entries(seen) as [MemberId, Seen][])
+  }
+
+  get isStored(): boolean {
+    return this.#isStored
+  }
+
+  /** Of this directory; undefined where nobody can tell it from another one. */
+  get own(): string | undefined {
+    return this.#own
+  }
+
+  /** With which life that member was first heard; empty: with none, as those of 0.1.0; undefined: not heard. */
+  of(member: MemberId): string | undefined {
+    return this.#met.get(member)
+  }
+
+  /** That member's core was heard. Durable a moment later; in a blank directory, once it is used. */
+  meet(member: MemberId, life = ''): void {
+    const known = this.#met.get(member)
+    if (known === life || (known ?? '') !== '' || this.#met.size >= LIVES_MAX) return
+    this.#met.set(member, life)
+    this.#storeSoon()
+  }
+
+  /** What this directory recalls of that member's disk. */
+  seenOf(member: MemberId): Seen {
+    return this.#seen.get(member) ?? NOTHING
+  }
+
+  /** Takes down what is more than before of those whose life it has. Durable a moment later. */
+  recall(all: Iterable<readonly [MemberId, Seen]>): void {
+    let isMore = false
+    for (const [member, { term, index }] of all) {
+      const before = this.seenOf(member)
+      if (!this.#met.has(member) || (term <= before.term && index <= before.index)) continue
+      this.#seen.set(member, seenInAll(before, { term, index }))
+      isMore = true
+    }
+    if (isMore) this.#storeSoon()
+  }
+
+  /**
+   * A member of 0.1.0 that has no room for its life goes on without one, until its next start: nobody may be told what is not on the
+   * disk. Durable otherwise. Rejects with DISK_FAILED.
+   */
+  async storeIfRoom(): Promise<void> {
+    try {
+      await this.store()
+    } catch (error) {
+      if (!hasCode(error, 'NO_SPACE')) throw error
+      this.#own = undefined
+    }
+  }
+
+  /** Durable when it resolves. Rejects with NO_SPACE or DISK_FAILED. */
+  store(): Promise<void> {
+    this.#next ??= this.settled().then(() => {
+      this.#next = undefined
+      return this.#write()
+    })
+    this.#writing = this.#next
+    return this.#next
+  }
+
+  /** Resolves once nothing is being written. */
+  async settled(): Promise<void> {
+    // The caller was told that it failed.
+    await this.#writing.catch(() => undefined)
+  }
+
+  /** What cannot be stored is with what comes next: nothing that this member promises depends on it. */
+  #storeSoon(): void {
+    if (!this.#isStored) return
+    void this.store().catch((err: unknown) => {
+      if (!this.#isTold)
+        this.#log.warn({ err }, 'what was seen of the disks of peers is not stored')
+      this.#isTold = true
+    })
+  }
+
+  async #write(): Promise<void> {
+    const [met, seen] = [Object.fromEntries(this.#met), Object.fromEntries(this.#seen)]
+    await writeLives(this.#fs, this.#directory, { life: this.#own, met, seen })
+    this.#isStored = true
+    this.#isTold = false
+  }
+}
+
+/** Each part of what was seen stays true for as long as that disk is the same. */
+export function seenInAll(a: Seen, b: Seen): Seen {
+  return { term: Math.max(a.term, b.term), index: Math.max(a.index, b.index) }
+}

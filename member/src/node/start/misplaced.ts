@@ -1,0 +1,55 @@
+// Data of a member one directory above or below the blank one that it was started with: a volume was mounted elsewhere, or a
+// path has a part too many. Started there, the member would make an empty cluster, and nobody would hear where the keys are.
+
+import { dirname, join } from 'node:path'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { FileSystem } from '../../wal/file-system.ts'
+import { METADATA_FILE, readMetadata, RESTORED_FILE } from '../../wal/metadata.ts'
+import type { Identity } from '../identity.ts'
+
+/** Somebody's home directory is no place to search. */
+const ENTRIES_MAX = 100
+
+/**
+ * Rejects with DATA_DIR_UNUSABLE where `path` has no data and a directory next to it has that of this very member. Nothing is
+ * locked or changed.
+ */
+export async function refuseMisplaced(
+  fs: FileSystem,
+  path: string,
+  identity: Pick<Identity, 'clusterId' | 'memberId' | 'name'>,
+): Promise<void> {
+  const names = await entriesOf(fs, path)
+  if (names.includes(METADATA_FILE) || names.includes(RESTORED_FILE)) return
+  const below = names.slice(0, ENTRIES_MAX).map((name) => join(path, name))
+  for (const directory of [dirname(path), ...below]) {
+    if (!(await isOf(fs, directory, identity))) continue
+    const { name } = identity
+    const message = `data directory is blank, and the data of ${name} is in ${directory}: start it with -data-dir ${directory}, or move that elsewhere to begin anew`
+    throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: path } })
+  }
+}
+
+/** None where it cannot be read: opening it says why. */
+async function entriesOf(fs: FileSystem, path: string): Promise<readonly string[]> {
+  try {
+    return await fs.readDirectory(path)
+  } catch {
+    return []
+  }
+}
+
+async function isOf(
+  fs: FileSystem,
+  directory: string,
+  { clusterId, memberId }: Pick<Identity, 'clusterId' | 'memberId'>,
+): Promise<boolean> {
+  try {
+    const found =
+      (await readMetadata(fs, directory)) ?? (await readMetadata(fs, directory, RESTORED_FILE))
+    return found?.clusterId === clusterId && found.memberId === memberId
+  } catch {
+    // A file, or a directory of somebody else: not what is looked for.
+    return false
+  }
+}
