@@ -206,7 +206,9 @@ export class Listener {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
-    if (this.#closed || socket.destroyed) {
+    // No member sends a body with its upgrade. While one is unfinished, Node.js 26 hands over a wrapper of the socket, whose errors
+    // nobody would hear.
+    if (this.#closed || socket.destroyed || socket !== request.socket) {
       socket.destroy()
       return
     }
