@@ -33,9 +33,11 @@ test('the thread of a member', async () => {
     encoding: 'utf8',
     env: { ...process.env, NODE_OPTIONS: preload },
   })
+  const asked = ['-p', 'net.getDefaultAutoSelectFamilyAttemptTimeout().toString()']
+  const untouched = spawnSync(process.execPath, asked, { encoding: 'utf8' })
   expect(stderr.trim().split('\n').toSorted()).toEqual([
     `member ${ADDRESS_TIMEOUT_MS}`,
-    'program 250',
+    `program ${untouched.stdout.trim()}`,
   ])
 })
 
