@@ -84,8 +84,8 @@ build: $(INSTALLED) ## compile to dist/
 	@tsc -p tsconfig.build.json
 
 .PHONY: test
-test: $(INSTALLED) $(OTHER_NODE) ## every test that needs no container engine and no cluster
-	@vitest run
+test: $(INSTALLED) $(OTHER_NODE) ## every test that needs no container engine and no cluster; TESTS="NAME ..." for some
+	@vitest run $(TESTS)
 
 .PHONY: test-unit
 test-unit: $(INSTALLED) $(OTHER_NODE) ## the tests that start no process of their own, but for the long search of crash points

@@ -18,7 +18,10 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 25
+    timeout-minutes: 35
+    strategy:
+      matrix:
+        node: [24, 26]
     steps:
       # With its history: members of released versions run beside the new ones.
       - uses: actions/checkout@v5
@@ -37,9 +40,8 @@ jobs:
           go run sigs.k8s.io/controller-runtime/tools/setup-envtest@release-0.22 use 1.34.x --print path --bin-dir "$RUNNER_TEMP/envtest" >assets
           echo "KUBEBUILDER_ASSETS=$(cat assets)" >>"$GITHUB_ENV"
           rm assets
-      - run: make test
-      - run: make test-package
-      - run: make test-unit NODE=26
+      - run: make test NODE=${{ matrix.node }}
+      - run: make test-package NODE=${{ matrix.node }}
 
   containers:
     runs-on: ubuntu-24.04
