@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
+import { freeze } from '../support/freeze.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { onEachCluster, type ServerProcess } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
@@ -70,7 +71,7 @@ onEachCluster(FLAGS, (running) => {
     const lost = await watching(running.client(away), 'lost/')
     const startRevision = BigInt(revision + filling.length + 2)
     const kept = await watching(running.client(away), 'kept/', { startRevision })
-    away.child!.kill('SIGSTOP')
+    await freeze(away.child!.pid!)
     await write(client, filling, bytes)
     const compacted = await write(running.client(leader), ['lost/a'], 1)
     await client.compact(compacted)

@@ -1,6 +1,7 @@
 // Leases while their leader changes, stands still or is gone: never shorter than granted, and revoked by nobody who was deposed.
 
 import { expect, test } from 'vitest'
+import { freeze } from '../support/freeze.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { onEachCluster } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, Refused, text } from './support/etcd-client.ts'
@@ -69,7 +70,7 @@ onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     const { leader, followers } = await running.settled()
     const client = running.client(followers[0]!)
     const ID = await leasedKey(client)
-    leader.child!.kill('SIGSTOP')
+    await freeze(leader.child!.pid!)
     await running.cluster.agreedLeader({ among: followers })
     await keepFor(client, ID, 2 * TTL_SECONDS * 1000)
     leader.child!.kill('SIGCONT')

@@ -1,6 +1,7 @@
 // What a member answers alone, what it needs a majority for, and what is left when all of them start again.
 
 import { describe, expect, test, vi } from 'vitest'
+import { freeze } from '../support/freeze.ts'
 import type { RangeResponse } from '../../member/src/wire/kv.gen.ts'
 import { eventually, type MemberProcess } from '../support/process-cluster.ts'
 import { onEachCluster, type ServerProcess } from './support/clusters.ts'
@@ -25,7 +26,7 @@ async function whileFrozen(
   members: readonly ServerProcess[],
   act: () => Promise<void>,
 ): Promise<void> {
-  for (const { child } of members) child?.kill('SIGSTOP')
+  for (const { child } of members) await freeze(child!.pid!)
   try {
     await act()
   } finally {
