@@ -93,6 +93,14 @@ export class MessageReader {
   }
 }
 
+/** The message, if `chunk` is exactly one that can be read. Most requests come so, and need no reader. */
+export function loneMessage(chunk: Uint8Array, messageBytesMax: number): Uint8Array | undefined {
+  const isWhole = chunk.length >= PREFIX_BYTES && chunk.length === PREFIX_BYTES + lengthOf(chunk)
+  return isWhole && judge(chunk, messageBytesMax) === undefined
+    ? chunk.subarray(PREFIX_BYTES)
+    : undefined
+}
+
 const NOTHING = Buffer.alloc(0)
 
 function judge(head: Uint8Array, messageBytesMax: number): Unreadable | undefined {

@@ -12,7 +12,7 @@ import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
-import { MessageReader } from './message-reader.ts'
+import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
 import { CODES, FAILURE, OK, type Status, status } from './status.ts'
 
@@ -218,7 +218,7 @@ class Http2Call implements Call {
   readonly #stream: ServerHttp2Stream
   readonly #headers: IncomingHttpHeaders
   readonly #options: CallOptions
-  readonly #reader: MessageReader
+  #reader: MessageReader | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   readonly #handler: CallHandler
@@ -234,7 +234,6 @@ class Http2Call implements Call {
     this.#meter = options.meters?.get(this.path)
     this.#startedMs = this.#meter?.started(this) ?? 0
     options.calls.add(this)
-    this.#reader = new MessageReader(this, options.limits.room)
     this.#handler = options.accept(this)
   }
 
@@ -262,7 +261,7 @@ class Http2Call implements Call {
     if (this.#hasEnded) return
     this.#hasEnded = true
     this.#meter?.ended(ending.code, this.#startedMs)
-    this.#reader.close()
+    this.#reader?.close()
     const stream = this.#stream
     if (stream.destroyed || stream.closed) return
     if (message !== undefined) this.#meter?.sent(message.length)
@@ -285,6 +284,13 @@ class Http2Call implements Call {
     this.#meter?.received(chunk.length)
     const { limits } = this.#options
     try {
+      const lone =
+        this.#reader === undefined ? loneMessage(chunk, limits.messageBytesMax) : undefined
+      if (lone !== undefined) {
+        this.message(lone)
+        return
+      }
+      this.#reader ??= new MessageReader(this, limits.room)
       const unreadable = this.#reader.push(chunk, limits.messageBytesMax)
       if (unreadable !== undefined) this.end(refusal(unreadable, limits.messageBytesMax))
     } catch (err) {
@@ -319,7 +325,7 @@ class Http2Call implements Call {
   closed(): void {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
-    this.#reader.close()
+    this.#reader?.close()
     this.#options.calls.delete(this)
     try {
       this.#handler.closed()
@@ -335,7 +341,7 @@ class Http2Call implements Call {
   }
 
   endIfLate(): void {
-    const isWaiting = this.#reader.pendingBytes > 0 || this.#handler.needsMessage
+    const isWaiting = (this.#reader?.pendingBytes ?? 0) > 0 || this.#handler.needsMessage
     if (isWaiting && this.#isLate) this.end(LATE)
     this.#isLate = isWaiting
   }

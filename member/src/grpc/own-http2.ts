@@ -6,7 +6,7 @@ import { ServerConnection } from '../http2/connection.ts'
 import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
 import type { Http2Stream, StreamUser } from '../http2/stream.ts'
 import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
-import { MessageReader } from './message-reader.ts'
+import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
 import { CODES, FAILURE, OK, type Status, status } from './status.ts'
 
@@ -144,7 +144,7 @@ class OwnCall implements Call, StreamUser {
   readonly #connection: OwnConnection
   readonly #stream: Http2Stream
   readonly #fields: readonly Field[]
-  readonly #reader: MessageReader
+  #reader: MessageReader | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   #handler: CallHandler | undefined
@@ -158,7 +158,6 @@ class OwnCall implements Call, StreamUser {
     this.#fields = fields
     this.#meter = connection.meters?.get(this.path)
     this.#startedMs = this.#meter?.started(this) ?? 0
-    this.#reader = new MessageReader(this, connection.limits.room)
   }
 
   serve(accept: Accept): void {
@@ -196,7 +195,7 @@ class OwnCall implements Call, StreamUser {
     if (message !== undefined) this.send(message)
     this.#hasEnded = true
     this.#meter?.ended(ending.code, this.#startedMs)
-    this.#reader.close()
+    this.#reader?.close()
     const stream = this.#stream
     // Headers that are not sent are none that the client could remember.
     if (stream.isClosed) return
@@ -212,6 +211,12 @@ class OwnCall implements Call, StreamUser {
     this.#meter?.received(bytes.length)
     const { messageBytesMax } = this.#connection.limits
     try {
+      const lone = this.#reader === undefined ? loneMessage(bytes, messageBytesMax) : undefined
+      if (lone !== undefined) {
+        this.message(lone)
+        return
+      }
+      this.#reader ??= new MessageReader(this, this.#connection.limits.room)
       const unreadable = this.#reader.push(bytes, messageBytesMax)
       if (unreadable !== undefined) this.end(refusal(unreadable, messageBytesMax))
     } catch (err) {
@@ -246,7 +251,7 @@ class OwnCall implements Call, StreamUser {
   closed(): void {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
-    this.#reader.close()
+    this.#reader?.close()
     this.#connection.forget(this)
     try {
       this.#handler?.closed()
@@ -262,7 +267,7 @@ class OwnCall implements Call, StreamUser {
   }
 
   endIfLate(): void {
-    const isWaiting = this.#reader.pendingBytes > 0 || this.#handler?.needsMessage === true
+    const isWaiting = (this.#reader?.pendingBytes ?? 0) > 0 || this.#handler?.needsMessage === true
     if (isWaiting && this.#isLate) this.end(LATE)
     this.#isLate = isWaiting
   }
