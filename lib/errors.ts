@@ -22,6 +22,7 @@ export const ERROR_CODES = [
   'OUTCOME_UNKNOWN',
   'SHUTTING_DOWN',
   'NO_SPACE',
+  'CLUSTER_CORRUPT',
   // Start and configuration
   'CONFIG_INVALID',
   'ADDRESS_IN_USE',

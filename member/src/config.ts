@@ -89,6 +89,7 @@ export interface MemberConfig {
   readonly listenClientHttp: readonly ListenAddress[]
   /** Whether etcd's services are served as JSON too. */
   readonly hasGateway: boolean
+  readonly hasStickyAlarms: boolean
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
@@ -222,6 +223,7 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
     dataDir,
     listenClient: client.listen,
     listenClientHttp: reader.read('listen-client-http-urls', [], listOf(parseClientListenUrl)),
+    hasStickyAlarms: reader.read('sticky-alarms', false, parseBoolean),
     hasGateway: reader.read('enable-grpc-gateway', true, parseBoolean),
     listenPeer: peer.listen,
     advertiseClientUrls: client.advertise,

@@ -341,6 +341,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     get snapshotLogBytes() {
       return now().snapshotLogBytes
     },
+    hasStickyAlarms: config.hasStickyAlarms,
     get quotaBytes() {
       return now().quotaBackendBytes ?? Number.POSITIVE_INFINITY
     },

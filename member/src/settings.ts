@@ -216,6 +216,14 @@ export const MEMBER_SETTINGS = [
     isDynamic: true,
   },
   {
+    name: 'sticky-alarms',
+    aliases: [],
+    isBoolean: true,
+    help: 'keep NOSPACE until it is disarmed',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
     name: 'auto-compaction-mode',
     aliases: [],
     help: 'what -auto-compaction-retention counts: time, or revisions',

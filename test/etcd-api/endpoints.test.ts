@@ -179,7 +179,10 @@ onEachServer(
       if (served.isEtcd) return
       // It says what is so, and stays as long.
       const { DEACTIVATE: action } = AlarmRequestAlarmAction
-      expect(await refusalOf(alarms(served.client, { action }))).toMatch(/ends by itself once/)
+      const [own] = await alarms(served.client)
+      expect(await refusalOf(alarms(served.client, { action, ...own }))).toMatch(
+        /ends by itself once/,
+      )
     })
   },
   [`-cors=${PAGE}`, '-host-whitelist=127.0.0.1,listed.example', '-quota-backend-bytes=1048576'],

@@ -2,6 +2,7 @@
 // leases, watches, or sends odd requests. Each has a stream of random numbers of its own.
 
 import { SeededPrng } from '../../lib/prng.ts'
+import { Alarms } from './alarms.ts'
 import { Applications } from './applications.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
 import type { SimCluster } from './cluster.ts'
@@ -74,6 +75,8 @@ export class Clients {
       ...(leases ? [leaseHolders] : []),
       ...(watches ? [this.watchers] : []),
       ...(isOdd ? [oddRequests] : []),
+      // Alarms need the feature level of leases.
+      ...(isOdd && leases ? [new Alarms(cluster, stream(2 ** 46 + 2 ** 44))] : []),
     ]
   }
 

@@ -327,6 +327,7 @@ export class SimCluster implements View {
     this.#heard.set(member, stateMachine)
     for (const checker of this.#checkers) checker.onState?.(stateMachine)
     const apply = stateMachine.applyNormal.bind(stateMachine)
+    // In one go, however costly: the checkers compare what every member has read.
     stateMachine.applyNormal = (index, term, data) => {
       const result = apply(index, term, data)
       try {

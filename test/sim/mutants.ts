@@ -2,6 +2,7 @@
 // it. Nothing of this is in the product: the product's files stay as they are, and a change that is no longer found in
 // them fails the test that uses it.
 
+import { ALARM_MUTANTS } from './alarm-mutants.ts'
 import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
@@ -451,6 +452,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...KEY_SPACE_MUTANTS,
   ...LEASE_MUTANTS,
+  ...ALARM_MUTANTS,
   ...WATCH_MUTANTS,
   ...LOST_DISK_MUTANTS,
 ]

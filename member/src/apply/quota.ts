@@ -40,6 +40,10 @@ export class Quota {
     return true
   }
 
+  forgetRefusals(): void {
+    this.#missedBytes = 0
+  }
+
   /** Whether writes are refused: the quota is used up, or there is still no room for one that was refused. */
   isFull(quotaBytes: number): boolean {
     return this.usedBytes + this.#missedBytes >= quotaBytes

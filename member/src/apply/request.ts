@@ -7,7 +7,9 @@ import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteRequest, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
 import * as wire from '../wire/request.gen.ts'
+import { isMalformed } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
+import { type AlarmChange, fromAlarmChange, toAlarmChange } from './alarms.ts'
 import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
 
 export { fromLease, toDelete, toLease, toPut, toRange, toSafe, toTxn } from './kv-convert.ts'
@@ -22,6 +24,8 @@ export const FEATURE_LEVEL = 1
 
 /** What leases need, and puts that hang on one. */
 export const LEASE_LEVEL = 1
+
+export const ALARM_LEVEL = 1
 
 /** How a program says that it is older than the feature level of its cluster: etcd's words for it. */
 export const INVALID_DOWNGRADE =
@@ -67,6 +71,7 @@ export type RequestBody =
   | ({ readonly type: 'finalize' } & FinalizeRequest)
   | ({ readonly type: 'leaseGrant' } & LeaseGrant)
   | ({ readonly type: 'leaseRevoke' } & LeaseRevoke)
+  | ({ readonly type: 'alarm' } & AlarmChange)
 
 interface ReplicatedRequest {
   /** The process that waits for the result: 16 hex digits. */
@@ -165,6 +170,8 @@ export function levelOf(body: RequestBody): number {
     case 'leaseGrant':
     case 'leaseRevoke':
       return LEASE_LEVEL
+    case 'alarm':
+      return ALARM_LEVEL
     default:
       return 0
   }
@@ -194,6 +201,28 @@ export function decodeRequest(bytes: Uint8Array): DecodedRequest {
     quotaBytes: quotaBytes === 0 ? DEFAULT_QUOTA_BYTES : quotaBytes,
     level,
     request: op === undefined ? undefined : fromWire(op),
+  }
+}
+
+const ORIGIN_TAG = (1 << 3) | 1
+const TXN_TAG = (7 << 3) | 2
+
+/** The transaction in an entry's data, if there is one. Other requests are told by their first bytes, and not decoded. */
+export function txnIn(data: Uint8Array): TxnRequest | undefined {
+  let at = data[0] === ORIGIN_TAG ? 9 : 0
+  // Only numbers stand between the origin and the operation.
+  while (at < data.length && (data[at]! & 7) === 0) {
+    at++
+    while (data[at]! >= 0x80) at++
+    at++
+  }
+  if (data[at] !== TXN_TAG) return undefined
+  try {
+    const { request } = decodeRequest(data)
+    return request?.type === 'txn' ? request : undefined
+  } catch (error) {
+    if (isMalformed(error)) return undefined
+    throw error
   }
 }
 
@@ -269,6 +298,8 @@ function toWire(body: RequestBody): wire.Request['op'] {
       return { type: 'leaseGrant', value: body }
     case 'leaseRevoke':
       return { type: 'leaseRevoke', value: body }
+    case 'alarm':
+      return { type: 'alarm', value: fromAlarmChange(body) }
     default:
       return { type: 'memberAttributes', value: body }
   }
@@ -295,6 +326,8 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody {
       return { type: 'leaseGrant', ...op.value }
     case 'leaseRevoke':
       return { type: 'leaseRevoke', ...op.value }
+    case 'alarm':
+      return { type: 'alarm', ...toAlarmChange(op.value) }
     default:
       return { type: 'memberAttributes', ...toMemberRecord(op.value) }
   }

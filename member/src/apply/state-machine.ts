@@ -6,17 +6,11 @@
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import {
-  type DeleteResult,
-  type PutResult,
-  type Refusal,
-  type RefusalReason,
-  Store,
-  type TxnResult,
-  validateTxn,
-} from '../mvcc/store.ts'
+import { type Refusal, type SlicedTxn, Store, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
+import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
+import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { Quota } from './quota.ts'
 import {
   type ConfChangeContext,
@@ -32,55 +26,12 @@ import {
   requestCost,
 } from './request.ts'
 import { hasTooLarge, isTooLarge } from './sizes.ts'
-import { StateReader } from './state-restorer.ts'
 import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.ts'
 
+export type { RaisedAlarm } from './alarms.ts'
+export type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
-
-export type ApplyRefusal =
-  | RefusalReason
-  /** Over the quota the request carries; nothing changed. */
-  | 'noSpace'
-  /** A key or value longer than any store can hold. */
-  | 'tooLarge'
-  /** No request that this cluster has been raised to. */
-  | 'unsupported'
-  /** A member does not understand the feature level. */
-  | 'levelTooHigh'
-  /** The membership is another one by now. */
-  | 'epochDiffers'
-  | 'memberNotFound'
-  | 'leaseExists'
-  | 'tooManyLeases'
-
-export type ApplyOutcome =
-  | { readonly type: 'put'; readonly put: PutResult }
-  | { readonly type: 'deleteRange'; readonly delete: DeleteResult }
-  | { readonly type: 'txn'; readonly txn: TxnResult }
-  /** The store's revision, which a compaction leaves alone. */
-  | { readonly type: 'compaction'; readonly revision: number }
-  | { readonly type: 'memberAttributes' }
-  /** The feature level afterwards. */
-  | { readonly type: 'finalize'; readonly level: number }
-  | { readonly type: 'confChange'; readonly confState: ConfState }
-  | ({ readonly type: 'leaseGrant'; readonly revision: number } & LeaseGrant)
-  /** With the revision after all of its keys are gone. */
-  | { readonly type: 'leaseRevoke'; readonly id: string; readonly revision: number }
-  /** Nothing changed. The store's revisions at the time. */
-  | {
-      readonly type: 'refused'
-      readonly reason: ApplyRefusal
-      readonly revision: number
-      readonly compactRevision: number
-    }
-
-export interface ApplyResult {
-  /** Who waits for it, if still there. */
-  readonly origin: string
-  readonly sequence: number
-  readonly outcome: ApplyOutcome
-}
 
 interface StateMachineOptions {
   readonly members: readonly MemberRecord[]
@@ -100,6 +51,7 @@ interface RestoredPosition {
   readonly removed: readonly MemberId[]
   readonly level: number
   readonly leases: readonly LeaseGrant[]
+  readonly alarms?: readonly RaisedAlarm[]
 }
 
 /** What every snapshot carries in its header. */
@@ -108,6 +60,7 @@ const LEASES_MAX = 1_000_000
 export class StateMachine {
   readonly #store: Store
   readonly #quota: Quota
+  readonly #alarms: Alarms
   readonly #members = new Map<MemberId, MemberRecord>()
   /** By id: the seconds that each was granted for. In the order of their grants, which is the same on all members. */
   readonly #leases: Map<string, number>
@@ -129,6 +82,7 @@ export class StateMachine {
     this.#store = restored?.store ?? new Store()
     this.#leases = new Map(restored?.leases.map(({ id, ttlSeconds }) => [id, ttlSeconds]))
     this.#quota = new Quota(this.#store, this.#leases)
+    this.#alarms = new Alarms(restored?.alarms)
     this.#appliedIndex = restored?.index ?? 0
     this.#appliedTerm = restored?.term ?? 0
     this.#membershipEpoch = restored?.membershipEpoch ?? 0
@@ -169,6 +123,10 @@ export class StateMachine {
   /** The seconds that each lease was granted for, by its id. Who lets them run out is the leader's business. */
   get leases(): ReadonlyMap<string, number> {
     return this.#leases
+  }
+
+  get alarms(): Pick<Alarms, 'all' | 'has'> {
+    return this.#alarms
   }
 
   /** What counts against the quota. */
@@ -215,8 +173,14 @@ export class StateMachine {
   /**
    * Applies the next entry; undefined for one without data, a new leader's first. Throws PROTOCOL_MISMATCH for a request
    * that the others may have applied and this version does not know: this member must not go on (it was downgraded).
+   * `sliced` is for a transaction whose guards were judged ahead.
    */
-  applyNormal(index: number, term: number, data: Uint8Array): ApplyResult | undefined {
+  applyNormal(
+    index: number,
+    term: number,
+    data: Uint8Array,
+    sliced?: SlicedTxn,
+  ): ApplyResult | undefined {
     this.#advance(index, term)
     if (data.length === 0) return undefined
     let decoded: DecodedRequest
@@ -234,7 +198,8 @@ export class StateMachine {
       return { origin, sequence, outcome: this.#refused('unsupported') }
     }
     const refusal = this.#refuse(request, decoded.quotaBytes)
-    const outcome = refusal === undefined ? this.#execute(request, level) : this.#refused(refusal)
+    const outcome =
+      refusal === undefined ? this.#execute(request, level, sliced) : this.#refused(refusal)
     return { origin, sequence, outcome }
   }
 
@@ -281,7 +246,7 @@ export class StateMachine {
 
   /**
    * The state with which a new cluster of these members begins: the same key space at the same position, its membership as
-   * made, nobody removed. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
+   * made, nobody removed, no alarm raised. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
    * INVALID_ARGUMENT if the revision cannot be raised by so much.
    */
   refound(options: {
@@ -318,6 +283,7 @@ export class StateMachine {
       removed,
       level: this.#level,
       leases,
+      alarms: this.#alarms.all,
     }
   }
 
@@ -333,7 +299,10 @@ export class StateMachine {
 
   /** Why `request` is refused before anything is looked up in the store, if it is. */
   #refuse(request: RequestBody, quotaBytes: number): ApplyRefusal | undefined {
-    if (!this.#quota.takes(requestCost(request), quotaBytes)) return 'noSpace'
+    const costBytes = requestCost(request)
+    const alarmed = this.#alarms.refusalOf(request.type, costBytes)
+    if (alarmed !== undefined) return alarmed
+    if (!this.#quota.takes(costBytes, quotaBytes)) return 'noSpace'
     if (request.type !== 'put' && request.type !== 'txn') return undefined
     if (request.type === 'put') return isTooLarge(request) ? 'tooLarge' : undefined
     if (hasTooLarge(request)) return 'tooLarge'
@@ -341,7 +310,7 @@ export class StateMachine {
     return validateTxn(request, { opsMax: Number.MAX_SAFE_INTEGER })
   }
 
-  #execute(request: RequestBody, level: number): ApplyOutcome {
+  #execute(request: RequestBody, level: number, sliced: SlicedTxn | undefined): ApplyOutcome {
     const store = this.#store
     switch (request.type) {
       case 'put': {
@@ -358,7 +327,7 @@ export class StateMachine {
       }
       case 'txn': {
         const leaseExists = (lease: string): boolean => this.#leases.has(lease)
-        const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists } : {})
+        const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists, sliced } : { sliced })
         return txn.ok ? { type: 'txn', txn } : this.#refusedBy(txn)
       }
       case 'compaction': {
@@ -370,6 +339,8 @@ export class StateMachine {
         return this.#setAttributes(request)
       case 'finalize':
         return this.#finalize(request)
+      case 'alarm':
+        return this.#changeAlarm(request)
       case 'leaseGrant':
         return this.#grantLease(request)
       case 'leaseRevoke': {
@@ -380,6 +351,17 @@ export class StateMachine {
       default:
         return unreachable(request)
     }
+  }
+
+  #changeAlarm({ action, memberId, alarm }: AlarmChange): ApplyOutcome {
+    const one = { memberId, alarm }
+    if (action === 'end') {
+      this.#quota.forgetRefusals()
+      return { type: 'alarm', alarms: this.#alarms.end(one) ? [one] : [] }
+    }
+    const isRaised = this.#alarms.raise(one)
+    if (action === 'refuseWrite') return this.#refused('spaceAlarm')
+    return isRaised ? { type: 'alarm', alarms: [one] } : this.#refused('tooManyAlarms')
   }
 
   #grantLease({ id, ttlSeconds }: LeaseGrant): ApplyOutcome {
@@ -445,29 +427,6 @@ export class StateMachine {
       this.#removed.delete(id)
       if (!this.#members.has(id)) this.#members.set(id, blankRecord(id))
     }
-  }
-}
-
-/** Builds a state machine from the stream of a snapshot. */
-export class StateMachineRestorer {
-  readonly #reader = new StateReader()
-  readonly #knownLevel: number
-
-  constructor(knownLevel = FEATURE_LEVEL) {
-    this.#knownLevel = knownLevel
-  }
-
-  /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
-  addChunk(bytes: Uint8Array): void {
-    this.#reader.addChunk(bytes)
-  }
-
-  /** Once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
-  finish(): StateMachine {
-    const { meta, members, ...rest } = this.#reader.finish()
-    const { index, term, confState } = meta
-    const restored = { ...rest, index, term }
-    return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
   }
 }
 

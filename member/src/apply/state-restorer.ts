@@ -7,7 +7,9 @@ import type { Store } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { type StateHeader as WireHeader, decodeStateHeader } from '../wire/state.gen.ts'
-import { toMemberRecord } from './request.ts'
+import { toAlarm } from './alarms.ts'
+import { FEATURE_LEVEL, toMemberRecord } from './request.ts'
+import { StateMachine } from './state-machine.ts'
 import { HEADER_LENGTH_BYTES, STATE_FORMAT, type StateHeader } from './state-snapshot.ts'
 
 /** Above what any membership and all leases need: a longer header is damage, and is not collected. */
@@ -18,7 +20,30 @@ interface RestoredState extends StateHeader {
   readonly store: Store
 }
 
-export class StateReader {
+/** Builds a state machine from the stream of a snapshot. */
+export class StateMachineRestorer {
+  readonly #reader = new StateReader()
+  readonly #knownLevel: number
+
+  constructor(knownLevel = FEATURE_LEVEL) {
+    this.#knownLevel = knownLevel
+  }
+
+  /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
+  addChunk(bytes: Uint8Array): void {
+    this.#reader.addChunk(bytes)
+  }
+
+  /** Once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
+  finish(): StateMachine {
+    const { meta, members, ...rest } = this.#reader.finish()
+    const { index, term, confState } = meta
+    const restored = { ...rest, index, term }
+    return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
+  }
+}
+
+class StateReader {
   readonly #store = new StoreRestorer()
   /** Bytes of the header seen so far, its length in front. */
   #pending = new Uint8Array(0)
@@ -52,7 +77,7 @@ export class StateReader {
 }
 
 function readHeader(bytes: Uint8Array): StateHeader {
-  const { format, meta, members, membershipEpoch, removed, level, leases } = decode(bytes)
+  const { format, meta, members, membershipEpoch, removed, level, leases, alarms } = decode(bytes)
   if (format > STATE_FORMAT) {
     throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {
       details: { formatVersion: format, formatVersionMax: STATE_FORMAT },
@@ -67,6 +92,7 @@ function readHeader(bytes: Uint8Array): StateHeader {
     removed: removed as readonly MemberId[],
     level,
     leases,
+    alarms: alarms.map(toAlarm),
   }
 }
 

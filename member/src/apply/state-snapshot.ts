@@ -8,6 +8,7 @@ import type { LeaseGrant } from '../lease/lessor.ts'
 import type { StoreSnapshot } from '../mvcc/store.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
 import { encodeStateHeader } from '../wire/state.gen.ts'
+import { fromAlarm, type RaisedAlarm } from './alarms.ts'
 import type { MemberRecord } from './request.ts'
 
 /** Of everything in the stream but the key space, which names its own. */
@@ -25,6 +26,7 @@ export interface StateHeader {
   readonly level: number
   /** In the order in which they were granted. */
   readonly leases: readonly LeaseGrant[]
+  readonly alarms: readonly RaisedAlarm[]
 }
 
 export class StateSnapshot {
@@ -46,7 +48,7 @@ export class StateSnapshot {
 
   /** The stream in pieces of bounded size, made when asked for; writes go on meanwhile. Each belongs to the caller. */
   *chunks(): Generator<Uint8Array, void, undefined> {
-    const header = encodeStateHeader({ format: STATE_FORMAT, ...this.#header })
+    const header = encoded(this.#header)
     const first = new Uint8Array(HEADER_LENGTH_BYTES + header.length)
     new DataView(first.buffer).setUint32(0, header.length, true)
     first.set(header, HEADER_LENGTH_BYTES)
@@ -63,8 +65,16 @@ export class StateSnapshot {
 /** FNV-1a over the header, begun with the hash of the key space. */
 export function hashOfHeader(header: StateHeader, storeHash: number): number {
   let hash = storeHash | 0
-  for (const byte of encodeStateHeader({ format: STATE_FORMAT, ...header })) {
+  for (const byte of encoded(header)) {
     hash = Math.imul(hash ^ byte, 0x0100_0193)
   }
   return hash >>> 0
+}
+
+function encoded(header: StateHeader): Uint8Array {
+  return encodeStateHeader({
+    format: STATE_FORMAT,
+    ...header,
+    alarms: header.alarms.map(fromAlarm),
+  })
 }

@@ -24,6 +24,7 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
     'required revision is a future revision',
     ['REVISION_FUTURE', 'the store has not reached the revision yet'],
   ],
+  ['corrupt cluster', ['CLUSTER_CORRUPT', 'the alarm CORRUPT is raised: no write is taken']],
   ['requested lease not found', ['NOT_FOUND', 'there is no such lease, or not any more']],
   [
     'rpc not supported for learner',

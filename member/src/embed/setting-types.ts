@@ -51,6 +51,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'grpc-keepalive-timeout': 'text',
   'grpc-keepalive-min-time': 'text',
   'listen-client-http-urls': 'texts',
+  'sticky-alarms': 'flag',
   'enable-grpc-gateway': 'flag',
   'client-http2': ['node', 'own'],
   'log-level': LOG_LEVELS,

@@ -116,6 +116,8 @@ export interface MemberSettings {
    * localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH. Default: none.
    */
   readonly listenClientHttpUrls?: string | readonly string[] | undefined
+  /** Keep NOSPACE until it is disarmed. Default: false. */
+  readonly stickyAlarms?: boolean | undefined
   /** Serve JSON under /v3. Default: true. */
   readonly enableGrpcGateway?: boolean | undefined
   /**

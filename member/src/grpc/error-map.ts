@@ -23,6 +23,7 @@ const TIMEOUT = status('unavailable', 'etcdserver: request timed out')
 export const TOO_MANY_REQUESTS = status('resourceExhausted', 'etcdserver: too many requests')
 const TOO_LARGE = status('invalidArgument', 'etcdserver: request is too large')
 const NO_SPACE = status('resourceExhausted', 'etcdserver: mvcc: database space exceeded')
+const CORRUPT = status('dataLoss', 'etcdserver: corrupt cluster')
 export const TTL_TOO_LARGE = status('outOfRange', 'etcdserver: too large lease TTL')
 export const LEASES_NEED_LEVEL = status(
   'failedPrecondition',
@@ -52,6 +53,12 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
   memberNotFound: status('notFound', 'etcdserver: member not found'),
   leaseExists: status('failedPrecondition', 'etcdserver: lease already exists'),
   tooManyLeases: TOO_MANY_REQUESTS,
+  corrupt: CORRUPT,
+  spaceAlarm: {
+    ...NO_SPACE,
+    hint: 'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
+  },
+  tooManyAlarms: TOO_MANY_REQUESTS,
 }
 
 /** With the limit of the member that was asked. */
@@ -71,6 +78,7 @@ const FAILURES: Partial<Record<ErrorCode, Status>> = {
   OVERLOADED: TOO_MANY_REQUESTS,
   REQUEST_TOO_LARGE: TOO_LARGE,
   NO_SPACE,
+  CLUSTER_CORRUPT: CORRUPT,
   LEVEL_UNSUPPORTED: NOT_CAPABLE,
 }
 

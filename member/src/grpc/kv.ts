@@ -1,7 +1,6 @@
 // etcd's KV service: reads and writes of the key space, transactions and compaction.
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
 import {
   levelOf,
   type RequestBody,
@@ -46,12 +45,10 @@ import type { Writer } from '../wire/writer.ts'
 import { writeInnerHeader } from './header.ts'
 import { atOnce, nested, type Part, PIECE_BYTES, rowsPart, written } from './long-answer.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from './records.ts'
+import { onceSwept } from './swept.ts'
 import { type UnaryCall, unary } from './unary.ts'
 
 const LENGTH_DELIMITED = 2
-/** A physical compaction looks so often whether the old versions are gone, and for so long. */
-const SWEPT_POLL_MS = 5
-const SWEPT_WAIT_MS = 60_000
 
 function field(number: number): number {
   return (number << 3) | LENGTH_DELIMITED
@@ -164,24 +161,11 @@ export const compact = unary<CompactionRequest>({
   },
   applied(call, member, outcome: ApplyOutcome) {
     invariant(outcome.type === 'compaction', 'a compaction was answered as something else')
-    if (call.request.physical) answerOnceSwept(call, member)
+    const answer = (): void => call.answer(call.begun(member.stateMachine.store.revision))
+    if (call.request.physical) onceSwept(call, member, toSafe(call.request.revision), answer)
     else call.answer(call.begun(outcome.revision))
   },
 })
-
-function answerOnceSwept(call: UnaryCall<CompactionRequest>, member: ServingMember): void {
-  const revision = toSafe(call.request.revision)
-  const deadlineMs = call.clock.monotonicMs() + SWEPT_WAIT_MS
-  const timer = call.timers.every(SWEPT_POLL_MS, () => {
-    // Asked anew each time: a snapshot may have replaced the store.
-    const { store } = member.stateMachine
-    const isSwept = store.sweptRevision >= revision
-    if (!isSwept && !call.isAborted && call.clock.monotonicMs() < deadlineMs) return
-    timer.cancel()
-    if (isSwept) call.answer(call.begun(store.revision))
-    else call.failed(new RaftbaseError('OUTCOME_UNKNOWN', 'old versions were not removed in time'))
-  })
-}
 
 function* costlyRange(call: UnaryCall<RangeRequest>, member: ServingMember): Slices<void> {
   const result = yield* member.stateMachine.store.rangeInSlices(toRange(call.request))

@@ -4,10 +4,6 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { NodeStatus } from '../node/member-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
-  AlarmRequestAlarmAction as AlarmAction,
-  type AlarmRequest,
-  AlarmType,
-  decodeAlarmRequest,
   decodeDefragmentRequest,
   decodeMoveLeaderRequest,
   decodeStatusRequest,
@@ -15,12 +11,13 @@ import {
   type MoveLeaderRequest,
   type StatusRequest,
   type StatusResponse,
-  writeAlarmResponse,
   writeStatusResponse,
 } from '../wire/maintenance.gen.ts'
+import { alarmsOf } from './alarm.ts'
 import { idNumber } from './cluster.ts'
 import { NO_LEADER, NOT_FOR_LEARNERS } from './error-map.ts'
 import { type Status, status } from './status.ts'
+import { onceSwept } from './swept.ts'
 import { newMessage, type UnaryCall, unary } from './unary.ts'
 
 /** The etcd whose clients are served: they look here for what they may ask. */
@@ -31,10 +28,6 @@ const BAD_TRANSFEREE = status('failedPrecondition', 'etcdserver: bad leader tran
 const SILENT_TRANSFEREE = status(
   'failedPrecondition',
   `${BAD_TRANSFEREE.message}: that member does not answer`,
-)
-const ALARM_IS_STATE = status(
-  'failedPrecondition',
-  'etcdserver: not capable: an alarm cannot be set or ended by hand; NOSPACE ends by itself once there is room',
 )
 
 /** Why leadership has stayed, or gone elsewhere. */
@@ -62,8 +55,7 @@ export function databaseBytes({ stateBytes, quotaUsedBytes }: NodeStatus): numbe
 
 function statusOf(member: ServingMember): StatusResponse {
   const status = member.status()
-  const { leader, alarms, quotaUsedBytes } = status
-  const id = idNumber(member.memberId)
+  const { leader, quotaUsedBytes } = status
   return {
     header: undefined,
     version: ETCD_VERSION,
@@ -74,7 +66,9 @@ function statusOf(member: ServingMember): StatusResponse {
     raftAppliedIndex: status.applied,
     errors: [
       ...(leader === undefined ? [NO_LEADER.message] : []),
-      ...alarms.map((alarm) => `memberID:${id} alarm:${alarm} `),
+      ...alarmsOf(member).map(
+        ({ memberId, alarm }) => `memberID:${idNumber(memberId)} alarm:${alarm} `,
+      ),
     ],
     dbSizeInUse: quotaUsedBytes,
     isLearner: status.role === 'learner',
@@ -111,40 +105,12 @@ async function transfer(call: UnaryCall<MoveLeaderRequest>, member: ServingMembe
   }
 }
 
-/** Of the member that is asked: each knows its own disk. */
-export const alarm = unary<AlarmRequest>({
-  decode: decodeAlarmRequest,
-  begin(call, member) {
-    if (member.isLearner) {
-      call.end(NOT_FOR_LEARNERS)
-      return
-    }
-    const { action, alarm: asked } = call.request
-    const memberID = idNumber(member.memberId)
-    const raised = member
-      .status()
-      .alarms.map((name) => ({ memberID, alarm: AlarmType[name] }))
-      .filter((one) => asked === AlarmType.NONE || asked === one.alarm)
-    const isRaising = action === AlarmAction.ACTIVATE && asked !== AlarmType.NONE
-    const isEnding = action === AlarmAction.DEACTIVATE && raised.length > 0
-    if (isRaising || isEnding) {
-      call.end(ALARM_IS_STATE)
-      return
-    }
-    const w = call.begun(member.stateMachine.store.revision)
-    writeAlarmResponse(w, {
-      header: undefined,
-      alarms: action === AlarmAction.GET ? raised : [],
-    })
-    call.answer(w)
-  },
-})
-
-/** Compactions give memory back by themselves: there is nothing left to do. */
+/** A compaction gives memory back by itself: this waits until it has. */
 export const defragment = unary<DefragmentRequest>({
   decode: decodeDefragmentRequest,
   begin(call, member) {
+    const { compactRevision } = member.stateMachine.store
     if (member.isLearner) call.end(NOT_FOR_LEARNERS)
-    else call.answer(newMessage())
+    else onceSwept(call, member, compactRevision, () => call.answer(newMessage()))
   },
 })

@@ -1,5 +1,6 @@
 // Which method serves which path, and what to do instead where none does.
 
+import { alarm } from './alarm.ts'
 import { memberList } from './cluster.ts'
 import { downgrade } from './downgrade.ts'
 import { campaign, leader, observe, proclaim, resign } from './election.ts'
@@ -9,7 +10,7 @@ import { keepAlive } from './keep-alive.ts'
 import { compact, deleteRange, put, range, txn } from './kv.ts'
 import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from './lease.ts'
 import { lock, unlock } from './lock.ts'
-import { alarm, defragment, memberStatus, moveLeader } from './maintenance.ts'
+import { defragment, memberStatus, moveLeader } from './maintenance.ts'
 import { rangeStream } from './range-stream.ts'
 import { snapshot } from './snapshot.ts'
 import { watch } from './watch.ts'

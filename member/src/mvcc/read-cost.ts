@@ -25,15 +25,22 @@ export function rangeCost(state: State, query: RangeQuery): number {
   return rows + sorting + deleted / PASSED_PER_KEY + span / COUNTED_PER_KEY
 }
 
-/** Of the guards and both branches of a transaction that only reads. */
+/** Of the guards and the ranges in both branches of a transaction. */
 export function txnCost(state: State, { compares, success, failure }: TxnRequest): number {
   let cost = 0
   for (const compare of compares) {
     const span = spanOf(state, compare)
     cost += span > 1 && compare.target === 'value' ? span * VALUE_COST : span
   }
-  for (const op of success) if (op.type === 'range') cost += rangeCost(state, op.range)
-  for (const op of failure) if (op.type === 'range') cost += rangeCost(state, op.range)
+  return cost + branchCost(state, success) + branchCost(state, failure)
+}
+
+function branchCost(state: State, ops: TxnRequest['success']): number {
+  let cost = 0
+  for (const op of ops) {
+    if (op.type === 'range') cost += rangeCost(state, op.range)
+    else if (op.type === 'txn') cost += txnCost(state, op.txn)
+  }
   return cost
 }
 

@@ -33,11 +33,22 @@ export class SlicedRead {
   /** Where the store stood at the beginning. */
   readonly #at: { readonly revision: number; readonly compactRevision: number }
   readonly #sliceKeys: number
+  /** How many changes of that revision are seen; 0: all. */
+  readonly #changeCount: number
   #spent = 0
 
-  constructor(state: State, sliceKeys: number) {
+  /** With `moment`, it reads what a transaction saw at that revision, after so many changes of its own. */
+  constructor(
+    state: State,
+    sliceKeys: number,
+    moment?: { readonly revision: number; readonly changeCount: number },
+  ) {
+    this.#changeCount = moment?.changeCount ?? 0
     this.#state = state
-    this.#at = { revision: state.revision, compactRevision: state.compactRevision }
+    this.#at = {
+      revision: moment?.revision ?? state.revision,
+      compactRevision: state.compactRevision,
+    }
     this.#sliceKeys = sliceKeys
   }
 
@@ -49,12 +60,16 @@ export class SlicedRead {
   }
 
   *range(query: RangeQuery): Slices<RangeResult | Refusal> {
-    return this.#refusalOf(query) ?? (yield* this.#evaluate(query))
+    return this.#refusalOf(query) ?? (yield* this.evaluate(query))
+  }
+
+  *guards({ compares }: TxnRequest): Slices<boolean> {
+    for (const compare of compares) if (!(yield* this.#holds(compare))) return false
+    return true
   }
 
   *txn(request: TxnRequest): Slices<TxnResult | Refusal> {
-    let succeeded = true
-    for (const compare of request.compares) succeeded &&= yield* this.#holds(compare)
+    const succeeded = yield* this.guards(request)
     const queries: RangeQuery[] = []
     for (const op of succeeded ? request.success : request.failure) {
       invariant(op.type === 'range', 'a transaction that writes is read')
@@ -64,7 +79,7 @@ export class SlicedRead {
     }
     const responses: TxnOpResult[] = []
     for (const query of queries) {
-      responses.push({ type: 'range', range: yield* this.#evaluate(query) })
+      responses.push({ type: 'range', range: yield* this.evaluate(query) })
       yield
     }
     return { ok: true, revision: this.#at.revision, succeeded, responses }
@@ -92,7 +107,8 @@ export class SlicedRead {
     return holds ?? holdsAt(this.#state, compare, -1)
   }
 
-  *#evaluate(query: RangeQuery): Slices<RangeResult> {
+  /** Of a query that is known not to be refused. */
+  *evaluate(query: RangeQuery): Slices<RangeResult> {
     const { revision } = this.#at
     const { limit, needsSort, isFiltered } = planOf(query)
     const { found, count } = yield* this.#collect(query)
@@ -114,7 +130,8 @@ export class SlicedRead {
     const { collectMax, isFiltered } = planOf(query)
     const found = new Records({ keysOnly: query.keysOnly === true })
     const { from, to } = placesOf(state, query)
-    const known = main === state.revision ? state.index.liveCount(from, to) : undefined
+    const isLatest = main === state.revision && this.#changeCount === 0
+    const known = isLatest ? state.index.liveCount(from, to) : undefined
     const countMax = known === undefined ? (query.countMax ?? Infinity) : collectMax
     let count = 0
     yield* this.#walk(query, main, (at) => {
@@ -133,7 +150,7 @@ export class SlicedRead {
     const { index, log } = state
     let { from: place, to } = placesOf(state, interval)
     while (place < to) {
-      const at = state.liveAt(log.mustLocate(index.sequenceAt(place)), main)
+      const at = this.#liveAt(log.mustLocate(index.sequenceAt(place)), main)
       if (at >= 0 && !visit(at)) return
       place = index.next(place)
       if (place >= to || !this.#spend()) continue
@@ -143,6 +160,15 @@ export class SlicedRead {
       yield
       ;({ from: place, to } = placesOf(state, { key, rangeEnd: interval.rangeEnd }))
     }
+  }
+
+  #liveAt(newest: Location, main: number): Location {
+    const state = this.#state
+    const seen =
+      this.#changeCount === 0
+        ? newest
+        : state.log.locateBefore(newest, this.#at.revision, this.#changeCount)
+    return state.liveAt(seen, main)
   }
 
   /** A merge sort, because that of arrays cannot pause. Ties stay in key order, also when descending. */

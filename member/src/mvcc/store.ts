@@ -17,6 +17,7 @@ import { checkRange } from './request-shape.ts'
 import type { DeleteRequest, PutRequest, RangeQuery, TxnRequest } from './requests.ts'
 import { CHEAP_COST_MAX, rangeCost, txnCost } from './read-cost.ts'
 import { SLICE_KEYS, SlicedRead, type Slices } from './sliced-read.ts'
+import { SlicedTxn } from './sliced-txn.ts'
 import { StoreSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
@@ -32,6 +33,7 @@ export type { KeyValue, Records } from './records.ts'
 export type { Refusal, RefusalReason } from './refusal.ts'
 export type * from './requests.ts'
 export type { Slices } from './sliced-read.ts'
+export type { SlicedTxn } from './sliced-txn.ts'
 export type { StoreSnapshot } from './snapshot.ts'
 export type { DeleteResult, PutResult, WriteTxn } from './write-txn.ts'
 export { Watchers } from './watchers.ts'
@@ -173,7 +175,12 @@ export class Store {
     return this.txn(request)
   }
 
-  /** Whether `readTxn` may hold up other work. */
+  /** What lets `txn` leave its guards and ranges to slices. */
+  slicedTxn(sliceKeys = SLICE_KEYS): SlicedTxn {
+    return new SlicedTxn(this.#state, sliceKeys)
+  }
+
+  /** Whether `txn` or `readTxn` may hold up other work. */
   isCostlyTxn(request: TxnRequest): boolean {
     return txnCost(this.#state, request) > CHEAP_COST_MAX
   }

@@ -9,7 +9,14 @@ import { type RangeResult, placesOf, refuseRevision } from './range.ts'
 import { leaseHalf } from './records.ts'
 import { type Refusal, type RefusalReason, refuse } from './refusal.ts'
 import { checkDelete, checkPut, checkRange } from './request-shape.ts'
-import type { Compare, CompareResult, PutRequest, TxnOp, TxnRequest } from './requests.ts'
+import type {
+  Compare,
+  CompareResult,
+  PutRequest,
+  RangeQuery,
+  TxnOp,
+  TxnRequest,
+} from './requests.ts'
 import type { Slab } from './slab.ts'
 import type { State } from './state.ts'
 import type { DeleteResult, PutResult, WriteTxn } from './write-txn.ts'
@@ -29,9 +36,17 @@ export interface TxnResult {
   readonly responses: readonly TxnOpResult[]
 }
 
+/** See sliced-txn.ts. */
+interface SlicedParts {
+  nextVerdict(): boolean
+  putOff(query: RangeQuery, txn: WriteTxn): TxnOpResult
+}
+
 export interface TxnOptions {
   /** Whether this lease exists now; without it every lease does. */
   readonly leaseExists?: (lease: string) => boolean
+  /** Has judged the guards, and reads the ranges later. */
+  readonly sliced?: SlicedParts | undefined
 }
 
 /** Which branch of a transaction was chosen, and of those nested in it, in order. */
@@ -50,11 +65,11 @@ export function evaluateTxn(
   request: TxnRequest,
   options: TxnOptions & { readonly begin: () => WriteTxn },
 ): TxnResult | Refusal {
-  const path = choose(state, request)
+  const path = choose(state, request, options.sliced)
   const refusal = precheck(state, path, options)
   if (refusal !== undefined) return refusal
   const txn = options.begin()
-  const responses = execute(txn, path)
+  const responses = execute(txn, path, options.sliced)
   return { ok: true, revision: txn.commit(), succeeded: path.succeeded, responses }
 }
 
@@ -63,11 +78,12 @@ export function isReadOnlyTxn(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every((op) => op.type === 'range')
 }
 
-function choose(state: State, request: TxnRequest): Path {
-  const succeeded = request.compares.every((compare) => holds(state, compare))
+function choose(state: State, request: TxnRequest, sliced: SlicedParts | undefined): Path {
+  const succeeded =
+    sliced?.nextVerdict() ?? request.compares.every((compare) => holds(state, compare))
   const ops = succeeded ? request.success : request.failure
   const nested: Path[] = []
-  for (const op of ops) if (op.type === 'txn') nested.push(choose(state, op.txn))
+  for (const op of ops) if (op.type === 'txn') nested.push(choose(state, op.txn, sliced))
   return { succeeded, ops, nested }
 }
 
@@ -116,11 +132,12 @@ function refusePut(state: State, put: PutRequest, options: TxnOptions): Refusal 
   return refuse('keyNotFound', state)
 }
 
-function execute(txn: WriteTxn, path: Path): TxnOpResult[] {
+function execute(txn: WriteTxn, path: Path, sliced: SlicedParts | undefined): TxnOpResult[] {
   let nestedCount = 0
   return path.ops.map((op): TxnOpResult => {
     switch (op.type) {
       case 'range':
+        if (sliced !== undefined) return sliced.putOff(op.range, txn)
         return { type: 'range', range: mustSucceed(txn.range(op.range)) }
       case 'put':
         return { type: 'put', put: executePut(txn, op.put) }
@@ -128,7 +145,7 @@ function execute(txn: WriteTxn, path: Path): TxnOpResult[] {
         return { type: 'delete', delete: mustSucceed(txn.delete(op.delete)) }
       case 'txn': {
         const nested = path.nested[nestedCount++]!
-        const responses = execute(txn, nested)
+        const responses = execute(txn, nested, sliced)
         const { revision } = txn
         return { type: 'txn', txn: { ok: true, revision, succeeded: nested.succeeded, responses } }
       }

@@ -136,6 +136,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
     })
     this.#driver = this.#createDriver(raftInitial)
     const parts = {
+      id: identity.memberId,
       driver: this.#driver,
       ticker: this.#ticker,
       ...this.#queues,
@@ -158,11 +159,10 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       ...options,
       ...parts,
       token: identity.token,
-      id: identity.memberId,
       confirm: (call) => this.requests.confirm('linearizable', call),
     })
     this.#compactor = new AutoCompactor({ ...options, ...parts })
-    this.leases = new Leases({ ...options, ...parts, id: identity.memberId })
+    this.leases = new Leases({ ...options, ...parts })
     this.firstLevel = createFirstLevel(options, {
       ...parts,
       isLeader: () => this.#driver.leader === identity.memberId,
@@ -418,6 +418,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
 
   #onOutcome(outcome: ApplyOutcome): void {
     if (outcome.type === 'memberAttributes') this.#setPeers()
+    if (outcome.type === 'alarm') this.#changed()
     if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
       this.firstLevel.changed()
     if (outcome.type === 'leaseGrant' || outcome.type === 'leaseRevoke')

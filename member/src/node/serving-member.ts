@@ -17,7 +17,7 @@ export interface ServingMember {
   readonly term: number
   readonly leader: MemberId | undefined
   readonly isLearner: boolean
-  readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level'>
+  readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level' | 'alarms'>
   /** Never waits. */
   status(): NodeStatus
   readonly transferLeader: MemberRequests['transferLeader']

@@ -26,6 +26,8 @@ export interface NodeSettings {
   readonly snapshotLogBytes: number
   readonly segmentBytes: number
   readonly quotaBytes: number
+  /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
+  readonly hasStickyAlarms?: boolean
   readonly autoCompaction: AutoCompaction
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
@@ -44,6 +46,8 @@ export interface UserSettings {
   readonly requestBytesMax: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
+  /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
+  readonly hasStickyAlarms?: boolean
   /** Absent: all history is kept. */
   readonly autoCompaction?: AutoCompaction
 }
@@ -88,6 +92,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,
+    hasStickyAlarms: user.hasStickyAlarms === true,
     flushSlowMs: electionMs,
     flushHungMs: 30 * electionMs,
     tailBytesMax: (stateBytes) => Math.min(64 * MIB, Math.max(8 * MIB, Math.floor(stateBytes / 8))),

@@ -123,7 +123,8 @@ export function memberStatus(parts: StatusParts): MemberStatus {
 
 function alarmsOf({ stateMachine, quotaBytes, isDiskFull }: StatusParts): readonly Alarm[] {
   const isFull = stateMachine.isFull(quotaBytes) || isFullOfHistory(stateMachine, quotaBytes)
-  return isDiskFull || isFull ? ['NOSPACE'] : []
+  const raised = stateMachine.alarms.all.map(({ alarm }) => alarm)
+  return [...new Set<Alarm>(isDiskFull || isFull ? ['NOSPACE', ...raised] : raised)]
 }
 
 /** By name, two lives of one name by id. */

@@ -48,6 +48,7 @@ const MEANINGS = {
     retryAfterSeconds: 1,
   },
   NO_SPACE: { status: 507, title: 'No space', outcome: 'notApplied' },
+  CLUSTER_CORRUPT: { status: 500, title: 'Cluster corrupt', outcome: 'notApplied' },
   CONFIG_INVALID: BROKEN,
   ADDRESS_IN_USE: BROKEN,
   DATA_DIR_UNUSABLE: BROKEN,

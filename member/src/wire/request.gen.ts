@@ -36,6 +36,7 @@ export interface Request {
     | { readonly type: 'finalize'; readonly value: FinalizeRequest }
     | { readonly type: 'leaseGrant'; readonly value: LeaseGrant }
     | { readonly type: 'leaseRevoke'; readonly value: LeaseRevoke }
+    | { readonly type: 'alarm'; readonly value: AlarmChange }
     | undefined
 }
 
@@ -124,6 +125,13 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'alarm': {
+      w.byte(106)
+      const mark = w.begin()
+      writeAlarmChange(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
 }
@@ -193,6 +201,12 @@ export function readRequest(r: Reader): Request {
       case 98: {
         const outerEnd = r.enter()
         op = { type: 'leaseRevoke', value: readLeaseRevoke(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 106: {
+        const outerEnd = r.enter()
+        op = { type: 'alarm', value: readAlarmChange(r) }
         r.leave(outerEnd)
         break
       }
@@ -370,6 +384,133 @@ export function encodeLeaseRevoke(m: LeaseRevoke): Uint8Array {
 
 export function decodeLeaseRevoke(bytes: Uint8Array): LeaseRevoke {
   return readLeaseRevoke(new Reader(bytes))
+}
+
+export interface RaisedAlarm {
+  readonly memberId: string
+  /** NOSPACE otherwise. */
+  readonly isCorrupt: boolean
+}
+
+/** A RaisedAlarm with every field that `fields` does not name at its default. */
+export function newRaisedAlarm(fields: Partial<RaisedAlarm> = {}): RaisedAlarm {
+  return {
+    memberId: fields.memberId ?? ZERO_ID,
+    isCorrupt: fields.isCorrupt ?? false,
+  }
+}
+
+export function writeRaisedAlarm(w: Writer, m: RaisedAlarm): void {
+  if (m.memberId !== ZERO_ID) {
+    w.byte(9)
+    w.hexId(m.memberId)
+  }
+  if (m.isCorrupt) {
+    w.byte(16)
+    w.bool(m.isCorrupt)
+  }
+}
+
+export function readRaisedAlarm(r: Reader): RaisedAlarm {
+  let memberId = ZERO_ID
+  let isCorrupt = false
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 9:
+        memberId = r.hexId()
+        break
+      case 16:
+        isCorrupt = r.bool()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { memberId, isCorrupt }
+}
+
+export function encodeRaisedAlarm(m: RaisedAlarm): Uint8Array {
+  const w = new Writer()
+  writeRaisedAlarm(w, m)
+  return w.finish()
+}
+
+export function decodeRaisedAlarm(bytes: Uint8Array): RaisedAlarm {
+  return readRaisedAlarm(new Reader(bytes))
+}
+
+/** Raises or ends an alarm. */
+export interface AlarmChange {
+  readonly memberId: string
+  readonly isCorrupt: boolean
+  readonly ends: boolean
+  /** It stands in place of a write without room, and is answered with that write's refusal. */
+  readonly refusesWrite: boolean
+}
+
+/** A AlarmChange with every field that `fields` does not name at its default. */
+export function newAlarmChange(fields: Partial<AlarmChange> = {}): AlarmChange {
+  return {
+    memberId: fields.memberId ?? ZERO_ID,
+    isCorrupt: fields.isCorrupt ?? false,
+    ends: fields.ends ?? false,
+    refusesWrite: fields.refusesWrite ?? false,
+  }
+}
+
+export function writeAlarmChange(w: Writer, m: AlarmChange): void {
+  if (m.memberId !== ZERO_ID) {
+    w.byte(9)
+    w.hexId(m.memberId)
+  }
+  if (m.isCorrupt) {
+    w.byte(16)
+    w.bool(m.isCorrupt)
+  }
+  if (m.ends) {
+    w.byte(24)
+    w.bool(m.ends)
+  }
+  if (m.refusesWrite) {
+    w.byte(32)
+    w.bool(m.refusesWrite)
+  }
+}
+
+export function readAlarmChange(r: Reader): AlarmChange {
+  let memberId = ZERO_ID
+  let isCorrupt = false
+  let ends = false
+  let refusesWrite = false
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 9:
+        memberId = r.hexId()
+        break
+      case 16:
+        isCorrupt = r.bool()
+        break
+      case 24:
+        ends = r.bool()
+        break
+      case 32:
+        refusesWrite = r.bool()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { memberId, isCorrupt, ends, refusesWrite }
+}
+
+export function encodeAlarmChange(m: AlarmChange): Uint8Array {
+  const w = new Writer()
+  writeAlarmChange(w, m)
+  return w.finish()
+}
+
+export function decodeAlarmChange(bytes: Uint8Array): AlarmChange {
+  return readAlarmChange(new Reader(bytes))
 }
 
 /** What the cluster knows about a member beside its part in quorums. */

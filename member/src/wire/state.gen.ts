@@ -7,10 +7,13 @@ import { Reader } from './reader.ts'
 import {
   readLeaseGrant,
   readMemberRecord,
+  readRaisedAlarm,
   type LeaseGrant,
   type MemberRecord,
+  type RaisedAlarm,
   writeLeaseGrant,
   writeMemberRecord,
+  writeRaisedAlarm,
 } from './request.gen.ts'
 import { Writer } from './writer.ts'
 
@@ -27,6 +30,7 @@ export interface StateHeader {
   readonly level: number
   /** In the order in which they were granted. */
   readonly leases: readonly LeaseGrant[]
+  readonly alarms: readonly RaisedAlarm[]
 }
 
 /** A StateHeader with every field that `fields` does not name at its default. */
@@ -39,6 +43,7 @@ export function newStateHeader(fields: Partial<StateHeader> = {}): StateHeader {
     removed: fields.removed ?? [],
     level: fields.level ?? 0,
     leases: fields.leases ?? [],
+    alarms: fields.alarms ?? [],
   }
 }
 
@@ -79,6 +84,12 @@ export function writeStateHeader(w: Writer, m: StateHeader): void {
     writeLeaseGrant(w, item)
     w.end(mark)
   }
+  for (const item of m.alarms) {
+    w.byte(66)
+    const mark = w.begin()
+    writeRaisedAlarm(w, item)
+    w.end(mark)
+  }
 }
 
 export function readStateHeader(r: Reader): StateHeader {
@@ -89,6 +100,7 @@ export function readStateHeader(r: Reader): StateHeader {
   const removed: string[] = []
   let level = 0
   const leases: LeaseGrant[] = []
+  const alarms: RaisedAlarm[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -127,11 +139,17 @@ export function readStateHeader(r: Reader): StateHeader {
         r.leave(outerEnd)
         break
       }
+      case 66: {
+        const outerEnd = r.enter()
+        alarms.push(readRaisedAlarm(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { format, meta, members, membershipEpoch, removed, level, leases }
+  return { format, meta, members, membershipEpoch, removed, level, leases, alarms }
 }
 
 export function encodeStateHeader(m: StateHeader): Uint8Array {

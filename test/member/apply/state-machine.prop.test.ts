@@ -7,8 +7,8 @@ import {
   type ApplyResult,
   type MemberRecord,
   StateMachine,
-  StateMachineRestorer,
 } from '../../../member/src/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import { type RequestBody, encodeRequest } from '../../../member/src/apply/request.ts'
 import { Records } from '../../../member/src/mvcc/records.ts'
 import { MEMBER_IDS, ORIGIN, randomEntryData } from './random-requests.ts'

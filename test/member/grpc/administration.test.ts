@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
+import { Alarms } from '../../../member/src/apply/alarms.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { METHODS } from '../../../member/src/grpc/methods.ts'
@@ -34,6 +35,7 @@ function ask(
   const [memberId] = MEMBER_IDS
   const whole = { ...new MemoryMemberNode().status(), ...status }
   Object.assign(member, { memberId, leader: memberId, status: () => whole, transferLeader })
+  Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({
     member: () => member,
     admission: { maybeEnter: () => true, leave() {} } as unknown as Admission,

@@ -18,7 +18,9 @@ const ALL = { key: FROM, rangeEnd: FROM }
 function plain(result: RangeResult | TxnResult | Refusal): unknown {
   if (!result.ok) return result
   if ('responses' in result) {
-    const responses = result.responses.map((one) => one.type === 'range' && plain(one.range))
+    const responses = result.responses.map((one) =>
+      one.type === 'range' ? plain(one.range) : one.type === 'txn' && plain(one.txn),
+    )
     return { ...result, responses }
   }
   const { kvs } = result
@@ -59,6 +61,28 @@ test.each(SEEDS)(
     expect(store.compactStep(Infinity)).toBe(false)
   },
 )
+
+test.each(SEEDS)('a transaction that writes gives the same in slices (X12, seed %i)', (seed) => {
+  const prng = new SeededPrng(seed)
+  const source = new RequestSource(prng, edgeKeys(prng, seed % 2 === 0 ? 8 : 60))
+  const [whole, store] = [new Store(), new Store()]
+  for (let i = 0; i < 400; i++) {
+    const drawn = source.txn(store.revision)
+    const look: TxnOp = { type: 'range', range: ALL }
+    const txn = { ...drawn, success: drawn.success.flatMap((op) => [look, op]) }
+    const sliced = store.slicedTxn(1 + prng.next(9))
+    for (const _ of sliced.judgeGuards(txn)) store.compactStep(3)
+    const result = store.txn(txn, { sliced })
+    for (const _ of sliced.readRanges()) store.compactStep(3)
+    expect(plain(result)).toEqual(plain(whole.txn(txn)))
+    const [next, compacts] = [source.put(), source.chance(5)]
+    for (const one of [whole, store]) {
+      one.put(next)
+      if (compacts) one.compact(one.revision)
+    }
+  }
+  expect(store.hash(0)).toEqual(whole.hash(0))
+})
 
 test('old versions are removed up to the revision of a read, and the rest once it is given up', () => {
   const store = new Store()

@@ -187,3 +187,50 @@ test('a snapshot takes the place of what waits, and what comes behind it waits f
   applyAll()
   expect([applier.stateMachine, restored.appliedIndex]).toEqual([restored, 11])
 })
+
+/** A store of 3,000 keys, whose next entry has a guard and a sorted range over all of them. Each look at the clock takes 1 ms. */
+function costlyScene(origin: string) {
+  const made = scene({ before: entries(1, 3000) })
+  let nowMs = 0
+  made.timers.monotonicMs = () => nowMs++
+  const all = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
+  const request = {
+    type: 'txn',
+    compares: [{ ...all, target: 'version', result: 'equal', number: 1 }],
+    success: [
+      { type: 'range', range: { ...all, sortTarget: 'value' } },
+      { type: 'delete', delete: { key: Buffer.from('k1') } },
+    ],
+    failure: [],
+  } as const
+  const data = encodeRequest({ origin, sequence: 1, quotaBytes: 2 ** 40, request })
+  made.applier.enqueue([{ ...entry(3001), data }, entry(3002)])
+  return made
+}
+
+test('a costly transaction leaves the event loop in between, and only its own member reads its ranges (X12)', async () => {
+  const [own, other] = [costlyScene(OWN), costlyScene(OTHER)]
+  const answer = own.proposals.add({
+    data: new Uint8Array(1),
+    timeoutMs: 100,
+    read: ({ outcome }) => structuredClone(outcome),
+  })
+  const indexesOf = ({ applier }: typeof own): unknown[] =>
+    [1, 2, 3].map(() => applier.applySlice())
+  expect(indexesOf(other)).toEqual([3000, 3002, undefined])
+  expect(indexesOf(own)).toEqual([3000, 3001, 3001])
+  own.applyAll()
+  expect(await answer).toMatchObject({
+    txn: { responses: [{ range: { count: 3000 } }, { delete: { deleted: 1 } }] },
+  })
+  expect(own.applier.stateMachine.hash()).toBe(other.applier.stateMachine.hash())
+})
+
+test('a snapshot ends the work on a costly transaction', () => {
+  const { applier } = costlyScene(OWN)
+  applier.applySlice()
+  applier.pause()
+  applier.install(stateAt(4000), { index: 4000, term: 1, confState: CONF_STATE })
+  applier.enqueue([entry(4001)])
+  expect(applier.applySlice()).toBe(4001)
+})

@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/logger.ts'
+import { Alarms } from '../../../member/src/apply/alarms.ts'
 import { decodeRequest } from '../../../member/src/apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { Driver } from '../../../member/src/node/loop/driver.ts'
@@ -63,7 +64,12 @@ function scene() {
     proposals,
     reads,
     stateMachine: () =>
-      ({ appliedTerm: leadership.term, ...behind, leases: held }) as unknown as StateMachine,
+      ({
+        appliedTerm: leadership.term,
+        ...behind,
+        leases: held,
+        alarms: new Alarms(),
+      }) as unknown as StateMachine,
     clock: timers,
     timers,
     log: createLogger({ level: 'silent' }),

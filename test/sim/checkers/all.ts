@@ -1,6 +1,7 @@
 // Every checker that watches any run, anew for each. Election safety and the times of leases are left to whoever wants their counts.
 
 import { Acknowledged } from './acknowledged.ts'
+import { AlarmsObeyed } from './alarms-obeyed.ts'
 import { Answers } from './answers.ts'
 import type { Checker } from './checker.ts'
 import { ClientHistory } from './client-history.ts'
@@ -32,6 +33,7 @@ export function allCheckers(): readonly Checker[] {
     new FeatureLevel(),
     new PeerUrls(),
     new Limits(),
+    new AlarmsObeyed(),
     new Answers(),
     new Acknowledged(),
     new ClientHistory(),

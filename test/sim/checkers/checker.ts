@@ -40,7 +40,7 @@ export interface AppliedEntry {
   readonly term: number
   readonly result: ApplyResult | undefined
   /** As it is now. */
-  readonly stateMachine: Pick<StateMachine, 'store'>
+  readonly stateMachine: Pick<StateMachine, 'store' | 'alarms'>
 }
 
 /** What a client was told about its lease, or is about to do to it. */

@@ -70,7 +70,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'member/src/lease/', facade: ['lessor.ts'], ...PURE_STATE },
   {
     root: 'member/src/apply/',
-    facade: ['state-machine.ts', 'request.ts'],
+    facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts'],
     imports: [
       ASSERT,
       BYTES,

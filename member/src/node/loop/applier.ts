@@ -3,7 +3,9 @@
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
+import { txnIn } from '../../apply/request.ts'
 import type { ApplyOutcome, ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import type { SlicedTxn, Slices, TxnRequest } from '../../mvcc/store.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'
 import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
 import type { Proposals } from '../requests/proposals.ts'
@@ -50,6 +52,8 @@ export class Applier {
   #queue: Entry[] = []
   #next = 0
   #paused = false
+  /** What is left to do for the next entry, a costly transaction. */
+  #costly: Slices<void> | undefined
   /** Stretches of at least CHECKPOINT_BYTES of applied entries still in memory, oldest first: last index and size. */
   #checkpoints: { readonly index: Index; readonly bytes: number }[] = []
   #checkpointedBytes = 0
@@ -96,9 +100,10 @@ export class Applier {
     do {
       const end = Math.min(this.#next + SLICE_ENTRIES, this.#queue.length)
       while (this.#next < end) {
-        const entry = this.#queue[this.#next++]!
+        const entry = this.#queue[this.#next]!
+        if (!this.#step(entry)) break
+        this.#next++
         bytes += entry.data.length
-        this.#apply(entry)
       }
     } while (this.#next < this.#queue.length && clock.monotonicMs() - startMs < SLICE_MS)
     const count = this.#next - from
@@ -134,6 +139,7 @@ export class Applier {
   /** Entries wait until `install`: a snapshot is being read into a new state. What waited is part of it. */
   pause(): void {
     this.#paused = true
+    this.#costly = undefined
     this.#queue = []
     this.#next = 0
   }
@@ -153,15 +159,43 @@ export class Applier {
     this.#options.onInstalled?.()
   }
 
-  #apply(entry: Entry): void {
+  /** Returns whether the entry is done with. */
+  #step(entry: Entry): boolean {
+    if (this.#costly === undefined) {
+      const txn = txnIn(entry.data)
+      if (txn === undefined || !this.#stateMachine.store.isCostlyTxn(txn)) {
+        this.#answer(this.#apply(entry))
+        return true
+      }
+      this.#costly = this.#applyInSlices(entry, txn)
+    }
+    if (this.#costly.next().done !== true) return false
+    this.#costly = undefined
+    return true
+  }
+
+  *#applyInSlices(entry: Entry, txn: TxnRequest): Slices<void> {
+    const sliced = this.#stateMachine.store.slicedTxn()
+    yield* sliced.judgeGuards(txn)
+    const result = this.#apply(entry, sliced)
+    if (result?.origin === this.#options.origin) yield* sliced.readRanges()
+    this.#answer(result)
+  }
+
+  #answer(result: ApplyResult | undefined): void {
     const { proposals, origin } = this.#options
+    if (result !== undefined && result.origin === origin) proposals.applied(result.sequence, result)
+  }
+
+  #apply(entry: Entry, sliced?: SlicedTxn): ApplyResult | undefined {
+    const { proposals } = this.#options
     const stateMachine = this.#stateMachine
     // failpoint: beforeApply if entry.data.length > 0
     // failpoint: beforeMembership if entry.change !== undefined
     if (entry.term > stateMachine.appliedTerm) proposals.termApplied(entry.term)
     const result =
       entry.change === undefined
-        ? stateMachine.applyNormal(entry.index, entry.term, entry.data)
+        ? stateMachine.applyNormal(entry.index, entry.term, entry.data, sliced)
         : stateMachine.applyConfChange(
             entry.index,
             entry.term,
@@ -171,8 +205,8 @@ export class Applier {
     // failpoint: afterApply if entry.data.length > 0
     // failpoint: afterMembership if entry.change !== undefined
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)
-    if (result !== undefined && result.origin === origin) proposals.applied(result.sequence, result)
     this.#retain(entry)
+    return result
   }
 
   /** Counts an applied entry as part of the tail. */

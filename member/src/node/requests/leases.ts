@@ -276,9 +276,13 @@ export class Leases {
   /** Proposes the end of each, and returns those that have ended. */
   async #revoke(ids: readonly string[]): Promise<string[]> {
     const { origin, driver, proposals, settings } = this.#options
+    if (this.#options.stateMachine().alarms.has('CORRUPT')) return []
     const outcomes = ids.map(async (id) => {
       const proposed = proposals.addOnce(
-        { timeoutMs: settings.publishTimeoutMs, read: () => id },
+        {
+          timeoutMs: settings.publishTimeoutMs,
+          read: ({ outcome }) => (isKept(outcome) ? undefined : id),
+        },
         (sequence) => {
           const request = { type: 'leaseRevoke', id } as const
           return driver.proposeHere(encodeRequest({ origin, sequence, request }))
@@ -289,6 +293,11 @@ export class Leases {
     })
     return (await Promise.all(outcomes)).filter((id) => id !== undefined)
   }
+}
+
+/** Whether a lease is still there after its end was applied. */
+function isKept(outcome: ApplyOutcome): boolean {
+  return outcome.type === 'refused' && outcome.reason !== 'leaseNotFound'
 }
 
 function plain({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {

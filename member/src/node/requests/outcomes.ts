@@ -43,6 +43,15 @@ const REFUSALS = {
   memberNotFound: ['MEMBER_REMOVED', 'the member does not belong to the cluster'],
   leaseExists: ['INVALID_ARGUMENT', 'there is a lease with this id'],
   tooManyLeases: ['OVERLOADED', 'the cluster has as many leases as it can hold'],
+  corrupt: [
+    'CLUSTER_CORRUPT',
+    'the alarm CORRUPT is raised: replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`',
+  ],
+  spaceAlarm: [
+    'NO_SPACE',
+    'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
+  ],
+  tooManyAlarms: ['OVERLOADED', 'the cluster has as many alarms as it can hold'],
 } as const satisfies Record<ApplyRefusal, readonly [ErrorCode, string]>
 
 export function putResult({ outcome }: ApplyResult): PutResult {

@@ -3,8 +3,9 @@
 // the object that waits, so that a request needs no promise, closure or timer; the others get a promise.
 
 import type { RaftbaseError } from '../../../../lib/errors.ts'
-import { requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
+import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../member-node.ts'
 import { historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
@@ -19,6 +20,7 @@ interface RequestsOptions {
   readonly stateMachine: () => StateMachine
   /** This process, in every entry that it proposes. */
   readonly origin: string
+  readonly id: MemberId
   readonly settings: NodeSettings
   /** There is something new to propose or to ask. */
   readonly wake: () => void
@@ -81,10 +83,25 @@ export class Requests {
     this.#options.proposals.abandon(waiting)
   }
 
+  #raisesAlarm(request: RequestBody): boolean {
+    const { quotaUsedBytes, store, level } = this.#options.stateMachine()
+    const costBytes = requestCost(request)
+    const usedBytes = Math.max(quotaUsedBytes, store.usedBytes)
+    return (
+      level >= ALARM_LEVEL &&
+      costBytes > 0 &&
+      usedBytes + costBytes >= this.#options.settings.quotaBytes
+    )
+  }
+
   /** The bytes of its entry, or why there will be none. */
   #encode(request: RequestBody): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
+    if (settings.hasStickyAlarms === true && this.#raisesAlarm(request)) {
+      const memberId = this.#options.id
+      return this.#encode({ type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' })
+    }
     if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
       return historyFull(stateMachine.store)
     }

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { restoredClusterIdOf } from '../../../../lib/identity.ts'
 import { FEATURE_LEVEL } from '../../apply/request.ts'
-import { type StateMachine, StateMachineRestorer } from '../../apply/state-machine.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
+import { StateMachineRestorer } from '../../apply/state-restorer.ts'
 import { type FileSystem, LOCK_FILE } from '../../wal/file-system.ts'
 import {
   abandonRestore,

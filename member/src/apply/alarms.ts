@@ -1,0 +1,88 @@
+// The alarms of a cluster, as etcd has them: part of the replicated state, each raised for one member, and obeyed by all until
+// somebody ends it. What a member knows of its own quota and disk is in node/status.ts.
+
+import type { MemberId } from '../raft/types.ts'
+import type * as wire from '../wire/request.gen.ts'
+
+export interface RaisedAlarm {
+  /** Need not belong to the cluster. */
+  readonly memberId: MemberId
+  readonly alarm: 'NOSPACE' | 'CORRUPT'
+}
+
+export interface AlarmChange extends RaisedAlarm {
+  /** `refuseWrite` stands in the log in place of a write without room: it raises the alarm, and its outcome is the refusal. */
+  readonly action: 'raise' | 'end' | 'refuseWrite'
+}
+
+/** Clients may raise alarms for any id. */
+export const ALARMS_MAX = 256
+
+const DATA_REQUESTS: ReadonlySet<string> = new Set([
+  'put',
+  'deleteRange',
+  'txn',
+  'compaction',
+  'leaseGrant',
+  'leaseRevoke',
+])
+
+export class Alarms {
+  #all: readonly RaisedAlarm[]
+
+  constructor(all: readonly RaisedAlarm[] = []) {
+    this.#all = all
+  }
+
+  /** In the order in which they were raised. The list never changes. */
+  get all(): readonly RaisedAlarm[] {
+    return this.#all
+  }
+
+  has(alarm: RaisedAlarm['alarm']): boolean {
+    for (const one of this.#all) if (one.alarm === alarm) return true
+    return false
+  }
+
+  /** Returns whether it is raised now. */
+  raise(one: RaisedAlarm): boolean {
+    if (this.#all.some((other) => isSame(one, other))) return true
+    if (this.#all.length >= ALARMS_MAX) return false
+    this.#all = [...this.#all, one]
+    return true
+  }
+
+  /** Returns whether it had been raised. */
+  end(one: RaisedAlarm): boolean {
+    const before = this.#all.length
+    this.#all = this.#all.filter((other) => !isSame(one, other))
+    return this.#all.length < before
+  }
+
+  refusalOf(requestType: string, costBytes: number): 'corrupt' | 'spaceAlarm' | undefined {
+    if (this.has('CORRUPT') && DATA_REQUESTS.has(requestType)) return 'corrupt'
+    return costBytes > 0 && this.has('NOSPACE') ? 'spaceAlarm' : undefined
+  }
+}
+
+function isSame(a: RaisedAlarm, b: RaisedAlarm): boolean {
+  return a.memberId === b.memberId && a.alarm === b.alarm
+}
+
+export function fromAlarm({ memberId, alarm }: RaisedAlarm): wire.RaisedAlarm {
+  return { memberId, isCorrupt: alarm === 'CORRUPT' }
+}
+
+export function toAlarm({ memberId, isCorrupt }: wire.RaisedAlarm): RaisedAlarm {
+  return { memberId: memberId as MemberId, alarm: isCorrupt ? 'CORRUPT' : 'NOSPACE' }
+}
+
+export function fromAlarmChange(change: AlarmChange): wire.AlarmChange {
+  const { action } = change
+  return { ...fromAlarm(change), ends: action === 'end', refusesWrite: action === 'refuseWrite' }
+}
+
+export function toAlarmChange(change: wire.AlarmChange): AlarmChange {
+  const raising = change.refusesWrite ? 'refuseWrite' : 'raise'
+  return { ...toAlarm(change), action: change.ends ? 'end' : raising }
+}

@@ -1,0 +1,32 @@
+// No member applies what an alarm of its state forbids, or refuses something for an alarm that is not raised. That members have the
+// same alarms is part of the hash of their states.
+
+import type { SimMember } from '../member.ts'
+import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'
+
+const RULES = [
+  { alarm: 'NOSPACE', refusal: 'spaceAlarm', forbidden: ['put', 'leaseGrant'] },
+  {
+    alarm: 'CORRUPT',
+    refusal: 'corrupt',
+    forbidden: ['put', 'leaseGrant', 'deleteRange', 'txn', 'compaction', 'leaseRevoke'],
+  },
+]
+
+export class AlarmsObeyed implements Checker {
+  readonly name = 'alarms'
+
+  onApplied(member: SimMember, { index, result, stateMachine }: AppliedEntry): void {
+    if (result === undefined) return
+    const { outcome } = result
+    const what = outcome.type === 'refused' ? outcome.reason : outcome.type
+    for (const { alarm, refusal, forbidden } of RULES) {
+      const isRaised = stateMachine.alarms.all.some((one) => one.alarm === alarm)
+      if (isRaised ? !forbidden.includes(what) : what !== refusal) continue
+      throw new CheckFailure(
+        this.name,
+        `entry ${index} is ${what} on ${member.name}, ${isRaised ? 'with' : 'without'} ${alarm}`,
+      )
+    }
+  }
+}
