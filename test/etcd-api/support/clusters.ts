@@ -4,7 +4,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { afterAll, beforeAll, describe } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { ETCD, EtcdCluster } from './etcd-cluster.ts'
+import { ETCD, ETCD_RETRIES, EtcdCluster } from './etcd-cluster.ts'
 import { EtcdClient } from './etcd-client.ts'
 
 export interface ServerProcess {
@@ -98,7 +98,7 @@ function defineFor(
       return { leader, followers: members.filter((member) => member !== leader) }
     },
   }
-  describe('clients', { concurrent: false }, () => {
+  describe('clients', { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }, () => {
     define(running)
   })
 }

@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, describe } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { ETCD, EtcdCluster } from './etcd-cluster.ts'
+import { ETCD, ETCD_RETRIES, EtcdCluster } from './etcd-cluster.ts'
 import { EtcdClient } from './etcd-client.ts'
 
 interface Server {
@@ -77,7 +77,7 @@ function defineFor(
     prefix: () => `t${++prefixes}/`,
   }
   // Whatever runs beside it: the tests of one server run one after the other.
-  describe('clients', { concurrent: false }, () => {
+  describe('clients', { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }, () => {
     define(served)
   })
 }
