@@ -40,6 +40,13 @@ const LIMITS: readonly (readonly [
   ['node/requests/leases.ts', 'MESSAGE_QUESTIONS_MAX', [1, 2]],
   ['node/start/packed-entries.ts', 'SPARE_BLOCKS_MAX', [0, 1]],
   ['wal/record.ts', 'KEPT_BYTES_MAX', [100, 5000]],
+  ['mvcc/read-cost.ts', 'CHEAP_COST_MAX', [0, 8]],
+  ['mvcc/sliced-read.ts', 'SLICE_KEYS', [1, 5]],
+  ['apply/alarms.ts', 'ALARMS_MAX', [1, 2]],
+  ['apply/state-machine.ts', 'LEASES_MAX', [2, 5]],
+  ['node/requests/leases.ts', 'QUESTIONS_MAX', [2, 5]],
+  ['node/cluster/compaction-schedule.ts', 'RECORDS_MAX', [2, 5]],
+  ['node/loop/applier.ts', 'CATCH_UP_BYTES_MAX', [1000, 20_000]],
 ]
 
 /** Each keeps its own value now and then. */
