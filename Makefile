@@ -97,6 +97,11 @@ test-faults: $(INSTALLED) $(COMPILED) ## every fault scenario with real members,
 	  status=$$?; sort -V $$summary; rm -f $$summary; exit $$status
 	@RAFTBASE_FAULTS=long SIM_TEETH=wide vitest run --project modules test/operator/crash test/operator/interrupted \
 	  test/sim/teeth
+	@RAFTBASE_FAULTS=long vitest run --project modules test/etcd-api/timing
+
+.PHONY: test-soak
+test-soak: $(INSTALLED) $(COMPILED) ## kube-apiserver on three members under random faults; MINUTES=60; needs KUBEBUILDER_ASSETS
+	@RAFTBASE_SOAK_MINUTES=$(or $(MINUTES),60) vitest run --project processes test/faults/kubernetes -t soak
 
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others

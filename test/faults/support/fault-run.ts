@@ -3,10 +3,11 @@
 // judged by its limit plus what the machine held the processes up meanwhile, both printed. When a scenario fails, data
 // directories and logs stay where the failure says.
 
-import { appendFileSync, readFileSync } from 'node:fs'
+import { appendFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
+import { freeze } from '../../support/freeze.ts'
 import { writtenBy } from '../../sim/checkers/revision-order.ts'
 import { checkLinearizable } from '../../sim/checkers/linearizability.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
@@ -184,9 +185,7 @@ export class FaultRun {
 
   /** Freezes a process and resolves once the kernel says that it is stopped. */
   async freeze(member: MemberProcess): Promise<void> {
-    const { pid } = member.child!
-    process.kill(pid!, 'SIGSTOP')
-    await eventually(`${member.name} is stopped`, () => (stateOf(pid!) === 'T' ? true : undefined))
+    await freeze(member.child!.pid!)
   }
 
   thaw(member: MemberProcess): void {
@@ -373,10 +372,4 @@ export class FaultRun {
 /** Values are known by how they begin; whole ones would make a history longer than a string may be. */
 function shortened(_: string, value: unknown): unknown {
   return typeof value === 'string' && value.length > 200 ? `${value.slice(0, 200)}…` : value
-}
-
-/** One letter of the kernel's, T for stopped. */
-function stateOf(pid: number): string | undefined {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-  return stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3)
 }

@@ -35,7 +35,7 @@ export class KubernetesUsers {
   /** @param from the resource version behind which the watch begins */
   constructor(api: ApiServer, from: string) {
     this.#api = api
-    this.#asking = Promise.all([this.#noting(this.#makeAll()), this.#noting(this.#listAll())])
+    this.#asking = Promise.all([this.#noting(this.#makeAll(from)), this.#noting(this.#listAll())])
     this.#watching = this.#noting(this.#watch(from))
   }
 
@@ -67,11 +67,11 @@ export class KubernetesUsers {
     }
   }
 
-  async #makeAll(): Promise<void> {
+  async #makeAll(from: string): Promise<void> {
     for (let number = 0; !this.#stopAsking.signal.aborted; number++) {
       await sleep(MAKE_EVERY_MS)
       if (this.#making.size >= MAKING_MAX) continue
-      const making = this.#noting(this.#make(`object-${number}`)).finally(() => {
+      const making = this.#noting(this.#make(`object-${from}-${number}`)).finally(() => {
         this.#making.delete(making)
       })
       this.#making.add(making)
