@@ -32,6 +32,8 @@ export type ApplyOutcome =
   | { readonly type: 'txn'; readonly txn: TxnResult }
   /** The store's revision, which a compaction leaves alone. */
   | { readonly type: 'compaction'; readonly revision: number }
+  /** The store's revision afterwards. */
+  | { readonly type: 'raiseRevision'; readonly revision: number }
   | { readonly type: 'memberAttributes' }
   /** The feature level afterwards. */
   | { readonly type: 'finalize'; readonly level: number }

@@ -27,6 +27,11 @@ export const LEASE_LEVEL = 1
 
 export const ALARM_LEVEL = 1
 
+export const RAISE_LEVEL = 1
+
+/** Half of the safe integers: the other half is left for writes. */
+export const RAISED_REVISION_MAX = 2 ** 52
+
 /** How a program says that it is older than the feature level of its cluster: etcd's words for it. */
 export const INVALID_DOWNGRADE =
   'invalid downgrade; server version is lower than determined cluster version'
@@ -67,6 +72,7 @@ export type RequestBody =
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
   | ({ readonly type: 'txn' } & TxnRequest)
   | ({ readonly type: 'compaction' } & CompactionRequest)
+  | { readonly type: 'raiseRevision'; readonly revision: number }
   | ({ readonly type: 'memberAttributes' } & MemberRecord)
   | ({ readonly type: 'finalize' } & FinalizeRequest)
   | ({ readonly type: 'leaseGrant' } & LeaseGrant)
@@ -167,6 +173,8 @@ export function levelOf(body: RequestBody): number {
       return hasLease(body) ? LEASE_LEVEL : 0
     case 'txn':
       return putsWithLease(body) ? LEASE_LEVEL : 0
+    case 'raiseRevision':
+      return RAISE_LEVEL
     case 'leaseGrant':
     case 'leaseRevoke':
       return LEASE_LEVEL
@@ -287,6 +295,8 @@ function toWire(body: RequestBody): wire.Request['op'] {
         type: 'compaction',
         value: { revision: BigInt(body.revision), physical: false },
       }
+    case 'raiseRevision':
+      return { type: 'raiseRevision', value: body }
     case 'finalize': {
       const { level, epoch } = body
       return {
@@ -318,6 +328,8 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody {
       return { type: 'txn', ...toTxn(op.value) }
     case 'compaction':
       return { type: 'compaction', revision: toSafe(op.value.revision) }
+    case 'raiseRevision':
+      return { type: 'raiseRevision', ...op.value }
     case 'finalize': {
       const { level, hasEpoch, epoch } = op.value
       return { type: 'finalize', level, epoch: hasEpoch ? epoch : undefined }

@@ -20,6 +20,7 @@ import {
   INVALID_DOWNGRADE,
   LEASE_LEVEL,
   type MemberRecord,
+  RAISED_REVISION_MAX,
   type RequestBody,
   decodeConfChangeContext,
   decodeRequest,
@@ -335,6 +336,10 @@ export class StateMachine {
         const { revision } = store
         return compacted.ok ? { type: 'compaction', revision } : this.#refusedBy(compacted)
       }
+      case 'raiseRevision':
+        if (request.revision > RAISED_REVISION_MAX) return this.#refused('future')
+        store.raiseRevision(Math.max(0, request.revision - store.revision))
+        return { type: 'raiseRevision', revision: store.revision }
       case 'memberAttributes':
         return this.#setAttributes(request)
       case 'finalize':

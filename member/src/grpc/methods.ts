@@ -11,6 +11,7 @@ import { compact, deleteRange, put, range, txn } from './kv.ts'
 import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from './lease.ts'
 import { lock, unlock } from './lock.ts'
 import { defragment, memberStatus, moveLeader } from './maintenance.ts'
+import { raiseRevision } from './raise-revision.ts'
 import { rangeStream } from './range-stream.ts'
 import { snapshot } from './snapshot.ts'
 import { watch } from './watch.ts'
@@ -46,6 +47,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/v3electionpb.Election/Leader', leader],
   ['/v3electionpb.Election/Observe', observe],
   ['/v3electionpb.Election/Resign', resign],
+  ['/raftbase.Migration/RaiseRevision', raiseRevision],
   ['/grpc.health.v1.Health/Check', check],
   ['/grpc.health.v1.Health/Watch', watchHealth],
 ])

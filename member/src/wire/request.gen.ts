@@ -37,6 +37,7 @@ export interface Request {
     | { readonly type: 'leaseGrant'; readonly value: LeaseGrant }
     | { readonly type: 'leaseRevoke'; readonly value: LeaseRevoke }
     | { readonly type: 'alarm'; readonly value: AlarmChange }
+    | { readonly type: 'raiseRevision'; readonly value: RaiseRevision }
     | undefined
 }
 
@@ -132,6 +133,13 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'raiseRevision': {
+      w.byte(122)
+      const mark = w.begin()
+      writeRaiseRevision(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
 }
@@ -207,6 +215,12 @@ export function readRequest(r: Reader): Request {
       case 106: {
         const outerEnd = r.enter()
         op = { type: 'alarm', value: readAlarmChange(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 122: {
+        const outerEnd = r.enter()
+        op = { type: 'raiseRevision', value: readRaiseRevision(r) }
         r.leave(outerEnd)
         break
       }
@@ -384,6 +398,49 @@ export function encodeLeaseRevoke(m: LeaseRevoke): Uint8Array {
 
 export function decodeLeaseRevoke(bytes: Uint8Array): LeaseRevoke {
   return readLeaseRevoke(new Reader(bytes))
+}
+
+/** Leaves out the revisions up to this one. A store that has come so far stays as it is. */
+export interface RaiseRevision {
+  readonly revision: number
+}
+
+/** A RaiseRevision with every field that `fields` does not name at its default. */
+export function newRaiseRevision(fields: Partial<RaiseRevision> = {}): RaiseRevision {
+  return {
+    revision: fields.revision ?? 0,
+  }
+}
+
+export function writeRaiseRevision(w: Writer, m: RaiseRevision): void {
+  if (m.revision !== 0) {
+    w.byte(8)
+    w.safeUint(m.revision)
+  }
+}
+
+export function readRaiseRevision(r: Reader): RaiseRevision {
+  let revision = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        revision = r.safeUint()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { revision }
+}
+
+export function encodeRaiseRevision(m: RaiseRevision): Uint8Array {
+  const w = new Writer()
+  writeRaiseRevision(w, m)
+  return w.finish()
+}
+
+export function decodeRaiseRevision(bytes: Uint8Array): RaiseRevision {
+  return readRaiseRevision(new Reader(bytes))
 }
 
 export interface RaisedAlarm {
