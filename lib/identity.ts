@@ -14,6 +14,26 @@ export function memberIdOf(token: string, name: string, incarnation: number): st
   return digest('member', [token, name, String(incarnation)])
 }
 
+/** Of a cluster whose settings name none. */
+export const DEFAULT_TOKEN = 'raftbase'
+
+const ROLES = ['voter', 'learner'] as const
+
+/**
+ * Of a member that is added without a name, as clients of etcd do it: the 8 hex digits of `number`, which is drawn at random, and
+ * 8 that follow from it, the token and the role. So the id alone tells every member that it is of this cluster, and what it is to be.
+ */
+export function unnamedIdOf(token: string, role: (typeof ROLES)[number], number: number): string {
+  const head = number.toString(16).padStart(8, '0')
+  return head + digest('unnamed member', [token, role, head]).slice(0, 8)
+}
+
+/** In which role a member was added without a name; undefined for one that was not, or not to a cluster of this token. */
+export function addedAs(token: string, id: string): (typeof ROLES)[number] | undefined {
+  const number = Number.parseInt(id.slice(0, 8), 16)
+  return ROLES.find((role) => unnamedIdOf(token, role, number) === id)
+}
+
 /** 16 lower-case hex digits. `initialCluster` is canonical: see {@link describeInitialCluster}. */
 export function clusterIdOf(token: string, initialCluster: string): string {
   return digest('cluster', [token, initialCluster])

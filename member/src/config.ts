@@ -1,7 +1,7 @@
 // MemberConfig: the settings of a member with their types, defaults and cross-field checks. Everything is checked before
 // anything starts, and every problem is reported, under the name its user wrote.
 
-import type { InitialMember } from '../../lib/identity.ts'
+import { DEFAULT_TOKEN, type InitialMember } from '../../lib/identity.ts'
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import {
@@ -30,6 +30,7 @@ import {
   parsePlainListenUrl,
   withoutPlainTwins,
 } from './address.ts'
+import { type ClusterConfig, parseExistingCluster, readCluster } from './cluster-config.ts'
 import { readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
@@ -103,6 +104,7 @@ export interface MemberConfig {
   readonly initialCluster: readonly InitialMember[]
   readonly initialClusterState: 'new' | 'existing'
   readonly initialClusterToken: string
+  readonly cluster: ClusterConfig
   /** Probes and metrics only; may be none. */
   readonly listenMetrics: readonly ListenAddress[]
   /** Absolute. Given, the three before it do not count. */
@@ -212,6 +214,8 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
   const isApiSecure = tls.client !== undefined
   const apiUrl = httpUrl({ host: apiHost, port: apiListen.port, isSecure: isApiSecure })
   const self = { name, peerUrls: peer.advertise }
+  const state = reader.read('initial-cluster-state', 'new', parseClusterState)
+  const parseCluster = state === 'new' ? parseInitialCluster : parseExistingCluster
   reader.read('log-format', 'json', oneOf(['json']))
   const quotaBackendBytes = reader.read(
     'quota-backend-bytes',
@@ -232,9 +236,10 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
     advertiseApiUrls: reader.read('advertise-api-url', [apiUrl], listOf(parseAdvertiseUrl)),
     corsOrigins: reader.read('cors', [], parseOrigins),
     hostWhitelist: reader.read('host-whitelist', ['*'], parseHosts),
-    initialCluster: reader.read('initial-cluster', [self], parseInitialCluster),
-    initialClusterState: reader.read('initial-cluster-state', 'new', parseClusterState),
-    initialClusterToken: reader.read('initial-cluster-token', 'raftbase', parseToken),
+    initialCluster: reader.read('initial-cluster', [self], parseCluster),
+    initialClusterState: state,
+    initialClusterToken: reader.read('initial-cluster-token', DEFAULT_TOKEN, parseToken),
+    cluster: readCluster(reader),
     listenMetrics: reader.read('listen-metrics-urls', [], listOf(parsePlainListenUrl)),
     membershipFile: reader.read('membership-file', undefined, (text) =>
       parsePath(text, workingDirectory),

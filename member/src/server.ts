@@ -21,7 +21,7 @@ import { checkLimits, HAND_OVER_TIMEOUT_MS } from './limits.ts'
 import { closeServer, removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { MemberHost } from './node/host.ts'
-import { identityOf, memberIdOf } from './node/identity.ts'
+import { identityOf, isIdOf } from './node/identity.ts'
 import { describeCluster } from './node/start/join-plan.ts'
 import { Member } from './node/member.ts'
 import type { MemberView } from './node/member-node.ts'
@@ -221,6 +221,7 @@ function createStarter(
       advertisePeerUrls: config.advertisePeerUrls,
       initialCluster: config.initialCluster,
       initialClusterState: config.initialClusterState,
+      ...config.cluster,
     },
     dataDir: config.dataDir,
     fs: new DiskFileSystem(),
@@ -300,9 +301,8 @@ async function openMember(
     onContact: (peer) => member?.contacts.admits(peer) ?? true,
     onOtherOrigin: (peer) => member?.contacts.meetOtherOrigin(peer),
     isBlank: () => member?.isBlank ?? false,
-    describeCluster: () => member && describeCluster(member.stateMachine),
-    isOneOfOurs: ({ memberId, name, incarnation }) =>
-      memberId === memberIdOf(identity.token, name, incarnation),
+    describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
+    isOneOfOurs: (peer) => isIdOf(identity.token, peer),
     onRemoved: () => member?.removedBy(),
   })
   member = await Member.open({
@@ -310,7 +310,7 @@ async function openMember(
     initialMembers: plan.members,
     joinPeers: plan.peers,
     attributes: {
-      peerUrls: config.advertisePeerUrls,
+      peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
       clientUrls: config.advertiseClientUrls,
       apiUrls: config.advertiseApiUrls,
       version: VERSION,
@@ -342,6 +342,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
       return now().snapshotLogBytes
     },
     hasStickyAlarms: config.hasStickyAlarms,
+    changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
     get quotaBytes() {
       return now().quotaBackendBytes ?? Number.POSITIVE_INFINITY
     },

@@ -172,6 +172,29 @@ export const MEMBER_SETTINGS = [
     accepted: `1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces`,
   },
   {
+    name: 'trust-data-dir',
+    aliases: [],
+    isBoolean: true,
+    help: 'as etcd: with data, ignore -name, the -initial settings and a changed peer URL',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
+    name: 'max-learners',
+    aliases: [],
+    help: 'most learners that clients of etcd may add',
+    fallback: '1',
+    accepted: `0 to ${CLUSTER_MEMBERS_MAX}`,
+  },
+  {
+    name: 'strict-reconfig-check',
+    aliases: [],
+    isBoolean: true,
+    help: 'refuse changes of the membership by clients of etcd while too few members are well',
+    fallback: 'true',
+    accepted: 'true or false',
+  },
+  {
     name: 'membership-file',
     aliases: [],
     help: 'file from which an operator tells the members of their cluster, in place of -initial-cluster',
@@ -355,10 +378,10 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   experimental-warning-apply-duration
   force-new-cluster
   initial-election-tick-advance log-outputs
-  log-rotation-config-json logger max-learners max-snapshots
+  log-rotation-config-json logger max-snapshots
   max-wals memory-mlock metrics pre-vote raft-read-timeout raft-write-timeout
   snapshot-catchup-entries snapshot-count socket-reuse-address socket-reuse-port
-  strict-reconfig-check unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration
+  unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration
   warning-unary-request-duration`.split(/\s+/),
 )
 

@@ -167,14 +167,6 @@ onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
     }
   })
 
-  test.skipIf(running.isEtcd)('what has a command of its own names it', async () => {
-    const client = running.client(running.cluster.members[0]!)
-    const add = client.ask('etcdserverpb.Cluster/MemberAdd', new Uint8Array(0))
-    expect(await refusalOf(add)).toBe(
-      '12 unknown method MemberAdd for service etcdserverpb.Cluster: use "raftbase member add"',
-    )
-  })
-
   test('the same is there as JSON', async () => {
     const { leader } = await running.settled()
     const post = async (path: string): Promise<object> => {

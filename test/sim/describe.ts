@@ -17,7 +17,8 @@ export type NameOf = (id: MemberId) => string
 export function describeWire({ kind, from, to, bytes }: Parcel, nameOf: NameOf): string {
   if (kind === 'raft') return describeMessage(decodePeerMessage(bytes, { from, to }), nameOf)
   const message = decodeNodeMessage(bytes)
-  if (message.type === 'LeaseAsk' || message.type === 'LeaseTold') return JSON.stringify(message)
+  if (message.type !== 'Forward' && message.type !== 'ForwardRefused')
+    return JSON.stringify(message)
   const sequences =
     message.type === 'Forward'
       ? message.requests.map(({ sequence }) => sequence)

@@ -20,14 +20,6 @@ export interface JsonTarget {
   readonly path: string
 }
 
-/** Methods of etcd's that are not served. */
-const NOT_SERVED: ReadonlyMap<string, string> = new Map([
-  ['/v3/cluster/member/add', '/etcdserverpb.Cluster/MemberAdd'],
-  ['/v3/cluster/member/remove', '/etcdserverpb.Cluster/MemberRemove'],
-  ['/v3/cluster/member/update', '/etcdserverpb.Cluster/MemberUpdate'],
-  ['/v3/cluster/member/promote', '/etcdserverpb.Cluster/MemberPromote'],
-])
-
 type Flow = 'one' | 'answers' | 'both'
 
 const KV = 'etcdserverpb.KV'
@@ -53,6 +45,10 @@ const ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
   ['/v3/kv/lease/timetolive', route(LEASE, 'LeaseTimeToLive')],
   ['/v3/kv/lease/leases', route(LEASE, 'LeaseLeases')],
   ['/v3/cluster/member/list', route(CLUSTER, 'MemberList')],
+  ['/v3/cluster/member/add', route(CLUSTER, 'MemberAdd')],
+  ['/v3/cluster/member/remove', route(CLUSTER, 'MemberRemove')],
+  ['/v3/cluster/member/update', route(CLUSTER, 'MemberUpdate')],
+  ['/v3/cluster/member/promote', route(CLUSTER, 'MemberPromote')],
   ['/v3/maintenance/status', route(MAINTENANCE, 'Status')],
   ['/v3/maintenance/alarm', route(MAINTENANCE, 'Alarm')],
   ['/v3/maintenance/transfer-leadership', route(MAINTENANCE, 'MoveLeader')],
@@ -94,8 +90,6 @@ export function routeOf({ method, path }: JsonTarget): JsonRoute | undefined {
 /** Why nothing serves a path of the gateway. */
 export function refusalOf({ path }: JsonTarget): Status {
   if (ROUTES.has(plain(path))) return status('unimplemented', 'Method Not Allowed')
-  const method = NOT_SERVED.get(plain(path))
-  if (method !== undefined) return unknownMethod(method)
   if (plain(path).startsWith('/v3/auth/')) return unknownMethod('/etcdserverpb.Auth/')
   return status('notFound', 'Not Found')
 }

@@ -69,6 +69,12 @@ export interface MemberSettings {
    * Default: raftbase.
    */
   readonly initialClusterToken?: string | undefined
+  /** As etcd: with data, ignore name, the -initial settings and a changed peer URL. Default: false. */
+  readonly trustDataDir?: boolean | undefined
+  /** Most learners that clients of etcd may add. Takes 0 to 32. Default: 1. */
+  readonly maxLearners?: number | string | undefined
+  /** Refuse changes of the membership by clients of etcd while too few members are well. Default: true. */
+  readonly strictReconfigCheck?: boolean | undefined
   /** Milliseconds between heartbeats of the leader. Takes 10 to 10000 (milliseconds). Default: 100. */
   readonly heartbeatInterval?: number | string | undefined
   /**

@@ -71,7 +71,7 @@ function statusOf(member: ServingMember): StatusResponse {
       ),
     ],
     dbSizeInUse: quotaUsedBytes,
-    isLearner: status.role === 'learner',
+    isLearner: member.isLearner,
     storageVersion: ETCD_VERSION,
     dbSizeQuota: status.quotaBytes ?? 0,
     downgradeInfo: { enabled: false, targetVersion: '' },

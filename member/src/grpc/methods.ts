@@ -1,7 +1,7 @@
 // Which method serves which path, and what to do instead where none does.
 
 import { alarm } from './alarm.ts'
-import { memberList } from './cluster.ts'
+import { memberAdd, memberList, memberPromote, memberRemove, memberUpdate } from './cluster.ts'
 import { downgrade } from './downgrade.ts'
 import { campaign, leader, observe, proclaim, resign } from './election.ts'
 import { hash, hashKv } from './hashes.ts'
@@ -32,6 +32,10 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/etcdserverpb.Lease/LeaseTimeToLive', leaseTimeToLive],
   ['/etcdserverpb.Lease/LeaseLeases', leaseLeases],
   ['/etcdserverpb.Cluster/MemberList', memberList],
+  ['/etcdserverpb.Cluster/MemberAdd', memberAdd],
+  ['/etcdserverpb.Cluster/MemberRemove', memberRemove],
+  ['/etcdserverpb.Cluster/MemberUpdate', memberUpdate],
+  ['/etcdserverpb.Cluster/MemberPromote', memberPromote],
   ['/etcdserverpb.Maintenance/Status', memberStatus],
   ['/etcdserverpb.Maintenance/Alarm', alarm],
   ['/etcdserverpb.Maintenance/MoveLeader', moveLeader],
@@ -56,19 +60,11 @@ const AUTH = '/etcdserverpb.Auth/'
 const NO_USERS =
   'there are no users and roles: leave --user out, and let certificates say who may come in'
 
-/** For what administrators ask of etcd and is served elsewhere. */
-const INSTEAD: Readonly<Record<string, string>> = {
-  '/etcdserverpb.Cluster/MemberAdd': 'use "raftbase member add"',
-  '/etcdserverpb.Cluster/MemberRemove': 'use "raftbase member remove"',
-  '/etcdserverpb.Cluster/MemberUpdate': 'use "raftbase member update"',
-  '/etcdserverpb.Cluster/MemberPromote': 'use "raftbase member promote"',
-}
-
 /** How a call ends that nothing serves. */
 export function unknownMethod(path: string): Status {
   const [, service = '', method = ''] = path.split('/')
   const isKnown = [...METHODS.keys()].some((known) => known.startsWith(`/${service}/`))
   const what = isKnown ? `method ${method} for service ${service}` : `service ${service}`
-  const instead = path.startsWith(AUTH) ? NO_USERS : INSTEAD[path]
+  const instead = path.startsWith(AUTH) ? NO_USERS : undefined
   return status('unimplemented', `unknown ${what}${instead === undefined ? '' : `: ${instead}`}`)
 }

@@ -1,8 +1,13 @@
-// Who a member is. A Raft id is a function of cluster token, name and incarnation and is never reused; a
-// cluster id is a function of the token and of the members the cluster was made of.
+// Who a member is. A Raft id is a function of cluster token, name and incarnation (or is drawn, for a
+// member that is added without a name) and is never reused; a cluster id is a function of the token and of the members the cluster was made of.
 
 import type { InitialMember } from '../../../lib/identity.ts'
-import { clusterIdOf, describeInitialCluster, memberIdOf as idOf } from '../../../lib/identity.ts'
+import {
+  addedAs,
+  clusterIdOf,
+  describeInitialCluster,
+  memberIdOf as idOf,
+} from '../../../lib/identity.ts'
 import type { MemberId } from '../raft/types.ts'
 
 export interface Identity {
@@ -20,6 +25,14 @@ const FIRST_INCARNATION = 1
 
 export function memberIdOf(token: string, name: string, incarnation: number): MemberId {
   return idOf(token, name, incarnation) as MemberId
+}
+
+/** Whether a cluster of this token gives such a member that id. */
+export function isIdOf(
+  token: string,
+  { memberId, name, incarnation }: Pick<Identity, 'memberId' | 'name' | 'incarnation'>,
+): boolean {
+  return memberId === memberIdOf(token, name, incarnation) || addedAs(token, memberId) !== undefined
 }
 
 export function identityOf(options: {

@@ -8,6 +8,7 @@ import { type InitialState, RawNode } from '../raft/raw-node.ts'
 import { Applier } from './loop/applier.ts'
 import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { Breather } from './breather.ts'
+import { ClusterChanges } from './cluster/cluster-changes.ts'
 import { Driver } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
 import type { Contacts } from './start/contacts.ts'
@@ -89,6 +90,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   readonly #leaderWatch: LeaderWatch
   /** Changes of membership, while this member leads. */
   readonly membership: Membership
+  readonly clusterChanges: ClusterChanges
   readonly #changeListeners = new Set<() => void>()
   #isRemoved = false
   #term: Term | undefined
@@ -155,12 +157,11 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       isBusy: () => this.pendingCount > 0,
     })
     this.#leaderWatch = new LeaderWatch(options.timers)
-    this.membership = new Membership({
-      ...options,
-      ...parts,
-      token: identity.token,
-      confirm: (call) => this.requests.confirm('linearizable', call),
-    })
+    const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
+    this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })
+    const [isRunning, isRemoved] = [() => this.#state === 'running', () => this.#isRemoved]
+    const changing = { member: this, confirm, isRunning, isRemoved }
+    this.clusterChanges = new ClusterChanges({ ...options, ...changing })
     this.#compactor = new AutoCompactor({ ...options, ...parts })
     this.leases = new Leases({ ...options, ...parts })
     this.firstLevel = createFirstLevel(options, {
@@ -199,8 +200,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   get isLearner(): boolean {
-    const { learners } = this.stateMachine.confState
-    return learners.length > 0 && learners.includes(this.identity.memberId)
+    return this.clusterChanges.isLearner
   }
 
   get driver(): Driver {
@@ -310,11 +310,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId> {
-    const member = {
-      id: this.identity.memberId,
-      driver: this.#driver,
-      leaderWatch: this.#leaderWatch,
-    }
+    const member = { id: this.memberId, driver: this.#driver, leaderWatch: this.#leaderWatch }
     return transferLeader(member, target, options)
   }
 
@@ -461,6 +457,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   #changed(): void {
+    this.clusterChanges.wake()
     for (const listener of this.#changeListeners) listener()
   }
 
@@ -494,6 +491,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       onHardState: (state) => this.#onHardState(state),
       onConfChanged: () => this.#onConfChanged(),
       leases: () => this.leases,
+      onMemberMessage: (from, message) => this.clusterChanges.onMessage(from, message),
       onFailure: (error) => this.#fail(error),
     })
   }

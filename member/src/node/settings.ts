@@ -2,6 +2,7 @@
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { RaftConfig } from '../raft/config.ts'
+import type { ChangeSettings } from './cluster/change-rules.ts'
 import { type AutoCompaction, KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
 
 /** Ticks in a heartbeat interval: fine enough for early elections, coarse enough to be idle. */
@@ -29,6 +30,7 @@ export interface NodeSettings {
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
   readonly autoCompaction: AutoCompaction
+  readonly changes: ChangeSettings
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
   readonly knownLevel: number
@@ -48,6 +50,8 @@ export interface UserSettings {
   readonly quotaBytes: number
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
+  /** Absent: etcd's defaults. */
+  readonly changes?: ChangeSettings
   /** Absent: all history is kept. */
   readonly autoCompaction?: AutoCompaction
 }
@@ -89,6 +93,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     get autoCompaction() {
       return user.autoCompaction ?? KEEP_EVERYTHING
     },
+    changes: user.changes ?? { learnersMax: 1, isStrict: true, isManaged: false },
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,

@@ -8,7 +8,7 @@ import type { Peer } from './peer.ts'
 
 interface GuestsOptions {
   readonly guestsMax: number
-  /** Whether its id is one that this cluster makes of its name and incarnation. */
+  /** Whether its id is one that this cluster gives out. */
   readonly isOneOfOurs: (identity: PeerIdentity) => boolean
   readonly isRemoved: (member: MemberId) => boolean
 }

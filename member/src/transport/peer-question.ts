@@ -33,6 +33,8 @@ export interface ClusterView {
     /** It has told what it is: a member with its id and a blank disk has lost one. */
     readonly hasStarted: boolean
   }[]
+  /** Told only while a member that was added without a name has not started: nobody has given it one. */
+  readonly token?: string
 }
 
 export interface ClusterAnswer extends ClusterView {
@@ -117,9 +119,11 @@ function parse(bytes: Buffer): unknown {
 
 function readCluster(value: unknown): ClusterAnswer | undefined {
   if (typeof value !== 'object' || value === null) return undefined
-  const { clusterId, epoch, members } = value as Record<string, unknown>
+  const { clusterId, epoch, members, token } = value as Record<string, unknown>
   if (!isId(clusterId) || !Number.isSafeInteger(epoch) || !Array.isArray(members)) return undefined
-  return members.every(isClusterMember) ? { clusterId, epoch: epoch as number, members } : undefined
+  if (!members.every(isClusterMember)) return undefined
+  const answer = { clusterId, epoch: epoch as number, members }
+  return typeof token === 'string' ? { ...answer, token } : answer
 }
 
 function isClusterMember(value: unknown): value is ClusterView['members'][number] {

@@ -54,6 +54,7 @@ export class Peer {
   #loss: TimerHandle | undefined
   /** Invariant: `onUp` was called as often as `onDown`, plus one while this holds. */
   #up = false
+  #upSinceMs: number | undefined
   #urlIndex = 0
   /** Rounds over all URLs that failed since the last link that held. */
   #failedRounds = 0
@@ -91,7 +92,9 @@ export class Peer {
   get status(): PeerConnectionStatus {
     const failure = this.#dialled === undefined ? this.#failure : undefined
     const problem = failure === undefined ? undefined : troubleText(failure)
-    return { connected: this.#up, life: this.#life, lastHeardMs: this.#lastHeardMs, problem }
+    const upSinceMs = this.#up ? this.#upSinceMs : undefined
+    const lastHeardMs = this.#lastHeardMs
+    return { connected: this.#up, upSinceMs, life: this.#life, lastHeardMs, problem }
   }
 
   /** Whether what is sent now has a connection to go out on. */
@@ -303,6 +306,7 @@ export class Peer {
     this.#loss = undefined
     if (this.#up) return
     this.#up = true
+    this.#upSinceMs = this.#options.clock.monotonicMs()
     this.#goodbye = false
     const { id, name } = this.#address
     this.#options.log.info({ peer: id, peerName: name }, 'peer connected')

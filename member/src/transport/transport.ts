@@ -61,7 +61,27 @@ export interface LeaseTold {
   }[]
 }
 
-export type NodeMessage = Forward | ForwardRefused | LeaseAsk | LeaseTold
+/** A change of the membership, to the leader. Asking twice does no harm: it is made only in the membership of `epoch`. */
+export interface MemberAsk {
+  readonly type: 'MemberAsk'
+  /** The process that asks, and its number for the question. */
+  readonly origin: string
+  readonly number: number
+  readonly epoch: number
+  readonly action: 'add' | 'promote' | 'update' | 'remove'
+  readonly id: MemberId
+  readonly peerUrls: readonly string[]
+}
+
+export interface MemberTold {
+  readonly type: 'MemberTold'
+  readonly origin: string
+  readonly number: number
+  /** After any but `done` and `unknown`, that question has changed nothing and never will. */
+  readonly verdict: 'done' | 'unknown' | 'again' | 'learnerBehind' | 'unhealthy' | 'managed'
+}
+
+export type NodeMessage = Forward | ForwardRefused | LeaseAsk | LeaseTold | MemberAsk | MemberTold
 
 /** Called by the transport, never re-entrantly from `send`. Must not throw. */
 export interface TransportHandler {
@@ -83,6 +103,8 @@ export interface TransportHandler {
 
 export interface PeerConnectionStatus {
   readonly connected: boolean
+  /** Clock.monotonicMs since which it is connected; left out by transports that do not keep it. */
+  readonly upSinceMs?: number | undefined
   /** Clock.monotonicMs of the last frame received from it; undefined before the first. */
   readonly lastHeardMs: number | undefined
   /** Of the data directory that it is with; left out where it has not told. */

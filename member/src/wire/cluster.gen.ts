@@ -190,3 +190,454 @@ export function encodeMemberListResponse(m: MemberListResponse): Uint8Array {
 export function decodeMemberListResponse(bytes: Uint8Array): MemberListResponse {
   return readMemberListResponse(new Reader(bytes))
 }
+
+export interface MemberAddRequest {
+  readonly peerURLs: readonly string[]
+  readonly isLearner: boolean
+}
+
+/** A MemberAddRequest with every field that `fields` does not name at its default. */
+export function newMemberAddRequest(fields: Partial<MemberAddRequest> = {}): MemberAddRequest {
+  return {
+    peerURLs: fields.peerURLs ?? [],
+    isLearner: fields.isLearner ?? false,
+  }
+}
+
+export function writeMemberAddRequest(w: Writer, m: MemberAddRequest): void {
+  for (const item of m.peerURLs) {
+    w.byte(10)
+    w.string(item)
+  }
+  if (m.isLearner) {
+    w.byte(16)
+    w.bool(m.isLearner)
+  }
+}
+
+export function readMemberAddRequest(r: Reader): MemberAddRequest {
+  const peerURLs: string[] = []
+  let isLearner = false
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10:
+        peerURLs.push(r.string())
+        break
+      case 16:
+        isLearner = r.bool()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { peerURLs, isLearner }
+}
+
+export function encodeMemberAddRequest(m: MemberAddRequest): Uint8Array {
+  const w = new Writer()
+  writeMemberAddRequest(w, m)
+  return w.finish()
+}
+
+export function decodeMemberAddRequest(bytes: Uint8Array): MemberAddRequest {
+  return readMemberAddRequest(new Reader(bytes))
+}
+
+export interface MemberAddResponse {
+  readonly header: ResponseHeader | undefined
+  readonly member: Member | undefined
+  readonly members: readonly Member[]
+}
+
+/** A MemberAddResponse with every field that `fields` does not name at its default. */
+export function newMemberAddResponse(fields: Partial<MemberAddResponse> = {}): MemberAddResponse {
+  return {
+    header: fields.header,
+    member: fields.member,
+    members: fields.members ?? [],
+  }
+}
+
+export function writeMemberAddResponse(w: Writer, m: MemberAddResponse): void {
+  if (m.header !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeResponseHeader(w, m.header)
+    w.end(mark)
+  }
+  if (m.member !== undefined) {
+    w.byte(18)
+    const mark = w.begin()
+    writeMember(w, m.member)
+    w.end(mark)
+  }
+  for (const item of m.members) {
+    w.byte(26)
+    const mark = w.begin()
+    writeMember(w, item)
+    w.end(mark)
+  }
+}
+
+export function readMemberAddResponse(r: Reader): MemberAddResponse {
+  let header: ResponseHeader | undefined
+  let member: Member | undefined
+  const members: Member[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        header = readResponseHeader(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 18: {
+        const outerEnd = r.enter()
+        member = readMember(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 26: {
+        const outerEnd = r.enter()
+        members.push(readMember(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { header, member, members }
+}
+
+export function encodeMemberAddResponse(m: MemberAddResponse): Uint8Array {
+  const w = new Writer()
+  writeMemberAddResponse(w, m)
+  return w.finish()
+}
+
+export function decodeMemberAddResponse(bytes: Uint8Array): MemberAddResponse {
+  return readMemberAddResponse(new Reader(bytes))
+}
+
+export interface MemberRemoveRequest {
+  readonly ID: bigint
+}
+
+/** A MemberRemoveRequest with every field that `fields` does not name at its default. */
+export function newMemberRemoveRequest(fields: Partial<MemberRemoveRequest> = {}): MemberRemoveRequest {
+  return {
+    ID: fields.ID ?? 0n,
+  }
+}
+
+export function writeMemberRemoveRequest(w: Writer, m: MemberRemoveRequest): void {
+  if (m.ID !== 0n) {
+    w.byte(8)
+    w.uint64(m.ID)
+  }
+}
+
+export function readMemberRemoveRequest(r: Reader): MemberRemoveRequest {
+  let ID = 0n
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        ID = r.uint64()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { ID }
+}
+
+export function encodeMemberRemoveRequest(m: MemberRemoveRequest): Uint8Array {
+  const w = new Writer()
+  writeMemberRemoveRequest(w, m)
+  return w.finish()
+}
+
+export function decodeMemberRemoveRequest(bytes: Uint8Array): MemberRemoveRequest {
+  return readMemberRemoveRequest(new Reader(bytes))
+}
+
+export interface MemberRemoveResponse {
+  readonly header: ResponseHeader | undefined
+  readonly members: readonly Member[]
+}
+
+/** A MemberRemoveResponse with every field that `fields` does not name at its default. */
+export function newMemberRemoveResponse(fields: Partial<MemberRemoveResponse> = {}): MemberRemoveResponse {
+  return {
+    header: fields.header,
+    members: fields.members ?? [],
+  }
+}
+
+export function writeMemberRemoveResponse(w: Writer, m: MemberRemoveResponse): void {
+  if (m.header !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeResponseHeader(w, m.header)
+    w.end(mark)
+  }
+  for (const item of m.members) {
+    w.byte(18)
+    const mark = w.begin()
+    writeMember(w, item)
+    w.end(mark)
+  }
+}
+
+export function readMemberRemoveResponse(r: Reader): MemberRemoveResponse {
+  let header: ResponseHeader | undefined
+  const members: Member[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        header = readResponseHeader(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 18: {
+        const outerEnd = r.enter()
+        members.push(readMember(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { header, members }
+}
+
+export function encodeMemberRemoveResponse(m: MemberRemoveResponse): Uint8Array {
+  const w = new Writer()
+  writeMemberRemoveResponse(w, m)
+  return w.finish()
+}
+
+export function decodeMemberRemoveResponse(bytes: Uint8Array): MemberRemoveResponse {
+  return readMemberRemoveResponse(new Reader(bytes))
+}
+
+export interface MemberUpdateRequest {
+  readonly ID: bigint
+  readonly peerURLs: readonly string[]
+}
+
+/** A MemberUpdateRequest with every field that `fields` does not name at its default. */
+export function newMemberUpdateRequest(fields: Partial<MemberUpdateRequest> = {}): MemberUpdateRequest {
+  return {
+    ID: fields.ID ?? 0n,
+    peerURLs: fields.peerURLs ?? [],
+  }
+}
+
+export function writeMemberUpdateRequest(w: Writer, m: MemberUpdateRequest): void {
+  if (m.ID !== 0n) {
+    w.byte(8)
+    w.uint64(m.ID)
+  }
+  for (const item of m.peerURLs) {
+    w.byte(18)
+    w.string(item)
+  }
+}
+
+export function readMemberUpdateRequest(r: Reader): MemberUpdateRequest {
+  let ID = 0n
+  const peerURLs: string[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        ID = r.uint64()
+        break
+      case 18:
+        peerURLs.push(r.string())
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { ID, peerURLs }
+}
+
+export function encodeMemberUpdateRequest(m: MemberUpdateRequest): Uint8Array {
+  const w = new Writer()
+  writeMemberUpdateRequest(w, m)
+  return w.finish()
+}
+
+export function decodeMemberUpdateRequest(bytes: Uint8Array): MemberUpdateRequest {
+  return readMemberUpdateRequest(new Reader(bytes))
+}
+
+export interface MemberUpdateResponse {
+  readonly header: ResponseHeader | undefined
+  readonly members: readonly Member[]
+}
+
+/** A MemberUpdateResponse with every field that `fields` does not name at its default. */
+export function newMemberUpdateResponse(fields: Partial<MemberUpdateResponse> = {}): MemberUpdateResponse {
+  return {
+    header: fields.header,
+    members: fields.members ?? [],
+  }
+}
+
+export function writeMemberUpdateResponse(w: Writer, m: MemberUpdateResponse): void {
+  if (m.header !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeResponseHeader(w, m.header)
+    w.end(mark)
+  }
+  for (const item of m.members) {
+    w.byte(18)
+    const mark = w.begin()
+    writeMember(w, item)
+    w.end(mark)
+  }
+}
+
+export function readMemberUpdateResponse(r: Reader): MemberUpdateResponse {
+  let header: ResponseHeader | undefined
+  const members: Member[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        header = readResponseHeader(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 18: {
+        const outerEnd = r.enter()
+        members.push(readMember(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { header, members }
+}
+
+export function encodeMemberUpdateResponse(m: MemberUpdateResponse): Uint8Array {
+  const w = new Writer()
+  writeMemberUpdateResponse(w, m)
+  return w.finish()
+}
+
+export function decodeMemberUpdateResponse(bytes: Uint8Array): MemberUpdateResponse {
+  return readMemberUpdateResponse(new Reader(bytes))
+}
+
+export interface MemberPromoteRequest {
+  readonly ID: bigint
+}
+
+/** A MemberPromoteRequest with every field that `fields` does not name at its default. */
+export function newMemberPromoteRequest(fields: Partial<MemberPromoteRequest> = {}): MemberPromoteRequest {
+  return {
+    ID: fields.ID ?? 0n,
+  }
+}
+
+export function writeMemberPromoteRequest(w: Writer, m: MemberPromoteRequest): void {
+  if (m.ID !== 0n) {
+    w.byte(8)
+    w.uint64(m.ID)
+  }
+}
+
+export function readMemberPromoteRequest(r: Reader): MemberPromoteRequest {
+  let ID = 0n
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        ID = r.uint64()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { ID }
+}
+
+export function encodeMemberPromoteRequest(m: MemberPromoteRequest): Uint8Array {
+  const w = new Writer()
+  writeMemberPromoteRequest(w, m)
+  return w.finish()
+}
+
+export function decodeMemberPromoteRequest(bytes: Uint8Array): MemberPromoteRequest {
+  return readMemberPromoteRequest(new Reader(bytes))
+}
+
+export interface MemberPromoteResponse {
+  readonly header: ResponseHeader | undefined
+  readonly members: readonly Member[]
+}
+
+/** A MemberPromoteResponse with every field that `fields` does not name at its default. */
+export function newMemberPromoteResponse(fields: Partial<MemberPromoteResponse> = {}): MemberPromoteResponse {
+  return {
+    header: fields.header,
+    members: fields.members ?? [],
+  }
+}
+
+export function writeMemberPromoteResponse(w: Writer, m: MemberPromoteResponse): void {
+  if (m.header !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeResponseHeader(w, m.header)
+    w.end(mark)
+  }
+  for (const item of m.members) {
+    w.byte(18)
+    const mark = w.begin()
+    writeMember(w, item)
+    w.end(mark)
+  }
+}
+
+export function readMemberPromoteResponse(r: Reader): MemberPromoteResponse {
+  let header: ResponseHeader | undefined
+  const members: Member[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        header = readResponseHeader(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 18: {
+        const outerEnd = r.enter()
+        members.push(readMember(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { header, members }
+}
+
+export function encodeMemberPromoteResponse(m: MemberPromoteResponse): Uint8Array {
+  const w = new Writer()
+  writeMemberPromoteResponse(w, m)
+  return w.finish()
+}
+
+export function decodeMemberPromoteResponse(bytes: Uint8Array): MemberPromoteResponse {
+  return readMemberPromoteResponse(new Reader(bytes))
+}

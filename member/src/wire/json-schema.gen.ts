@@ -28,6 +28,37 @@ export const MESSAGES: Readonly<Record<string, readonly FieldSchema[]>> = {
     { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
     { name: 'members', number: 2, type: 'etcdserverpb.Member', isRepeated: true },
   ],
+  'etcdserverpb.MemberAddRequest': [
+    { name: 'peerURLs', number: 1, type: 'string', isRepeated: true },
+    { name: 'isLearner', number: 2, type: 'bool' },
+  ],
+  'etcdserverpb.MemberAddResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'member', number: 2, type: 'etcdserverpb.Member' },
+    { name: 'members', number: 3, type: 'etcdserverpb.Member', isRepeated: true },
+  ],
+  'etcdserverpb.MemberRemoveRequest': [
+    { name: 'ID', number: 1, type: 'uint64' },
+  ],
+  'etcdserverpb.MemberRemoveResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'members', number: 2, type: 'etcdserverpb.Member', isRepeated: true },
+  ],
+  'etcdserverpb.MemberUpdateRequest': [
+    { name: 'ID', number: 1, type: 'uint64' },
+    { name: 'peerURLs', number: 2, type: 'string', isRepeated: true },
+  ],
+  'etcdserverpb.MemberUpdateResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'members', number: 2, type: 'etcdserverpb.Member', isRepeated: true },
+  ],
+  'etcdserverpb.MemberPromoteRequest': [
+    { name: 'ID', number: 1, type: 'uint64' },
+  ],
+  'etcdserverpb.MemberPromoteResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'members', number: 2, type: 'etcdserverpb.Member', isRepeated: true },
+  ],
   'v3electionpb.LeaderKey': [
     { name: 'name', number: 1, type: 'bytes' },
     { name: 'key', number: 2, type: 'bytes' },

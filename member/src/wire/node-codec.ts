@@ -1,6 +1,6 @@
 // What the shells around the cores tell each other as bytes and back (NodeMessage in member/proto/raft.proto): requests
-// carried to the leader and their refusal, and questions about leases. Malformed bytes are answered with WIRE_MALFORMED; the data of a request is a
-// view into the input. Other modules reach it through raft-codec.ts.
+// carried to the leader and their refusal, questions about leases, and changes of the membership. Malformed bytes are answered
+// with WIRE_MALFORMED; the data of a request is a view into the input. Other modules reach it through raft-codec.ts.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
@@ -8,11 +8,14 @@ import type {
   Forward,
   ForwardRefused,
   ForwardedRequest,
+  MemberAsk,
+  MemberTold,
   NodeMessage,
 } from '../transport/transport.ts'
 import { readLeaseAsk, readLeaseTold, writeLeaseAsk, writeLeaseTold } from './leasing.gen.ts'
 import { readNested, writeUint } from './log-codec.ts'
 import { Reader, malformed } from './reader.ts'
+import * as reconfiguration from './reconfiguration.gen.ts'
 import { Writer } from './writer.ts'
 
 const REFUSED_REASONS = [
@@ -21,6 +24,16 @@ const REFUSED_REASONS = [
   'transferring',
   'noSpace',
 ] as const satisfies readonly ForwardRefused['reason'][]
+
+const ACTIONS: readonly MemberAsk['action'][] = ['add', 'promote', 'update', 'remove']
+const VERDICTS: readonly MemberTold['verdict'][] = [
+  'done',
+  'unknown',
+  'again',
+  'learnerBehind',
+  'unhealthy',
+  'managed',
+]
 
 /** Upper bound of a message without its requests or sequences. */
 const MESSAGE_BYTES = 64
@@ -35,6 +48,10 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
       return encodeBody(0x1a, (w) => writeLeaseAsk(w, message))
     case 'LeaseTold':
       return encodeBody(0x22, (w) => writeLeaseTold(w, message))
+    case 'MemberAsk':
+      return encodeBody(0x2a, (w) => reconfiguration.writeMemberAsk(w, message))
+    case 'MemberTold':
+      return encodeBody(0x32, (w) => reconfiguration.writeMemberTold(w, message))
     default:
       return unreachable(message)
   }
@@ -65,7 +82,23 @@ const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
   [0x12, readForwardRefused],
   [0x1a, (r) => ({ type: 'LeaseAsk', ...readLeaseAsk(r) })],
   [0x22, (r) => ({ type: 'LeaseTold', ...readLeaseTold(r) })],
+  [0x2a, readMemberAsk],
+  [0x32, readMemberTold],
 ])
+
+function readMemberAsk(r: Reader): MemberAsk {
+  const ask = reconfiguration.readMemberAsk(r)
+  const action = ACTIONS.find((known) => known === ask.action)
+  if (action === undefined) malformed('action is unknown')
+  return { type: 'MemberAsk', ...ask, action, id: ask.id as MemberAsk['id'] }
+}
+
+function readMemberTold(r: Reader): MemberTold {
+  const told = reconfiguration.readMemberTold(r)
+  const verdict = VERDICTS.find((known) => known === told.verdict)
+  if (verdict === undefined) malformed('verdict is unknown')
+  return { type: 'MemberTold', ...told, verdict }
+}
 
 function encodeBody(tag: number, write: (w: Writer) => void): Uint8Array {
   const w = new Writer()

@@ -194,7 +194,6 @@ test('what the JSON gateway does not have is refused as etcd refuses it', async 
   expect(await ask('/v3/kv/range')).toEqual([501, '{"code":12,"message":"Method Not Allowed"}'])
   for (const [path, cure] of [
     ['/v3/auth/enable', 'unknown service etcdserverpb.Auth: there are no users and roles: leave'],
-    ['/v3/cluster/member/add', 'unknown method MemberAdd .*: use \\\\"raftbase member add'],
   ] as const) {
     expect(await ask(path, 'POST')).toEqual([501, expect.stringMatching(cure)])
   }

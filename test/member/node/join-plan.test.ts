@@ -105,7 +105,7 @@ describe('is refused', () => {
     [
       'when it was not added',
       join([cluster({ members: FOUNDERS })]),
-      'CONFIG_INVALID: error validating peerURLs n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380: n4 has not been added: raftbase member add n4',
+      'CONFIG_INVALID: error validating peerURLs n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380: member count is unequal; n4 has not been added: raftbase member add n4',
     ],
     [
       'when the list has a member too few',

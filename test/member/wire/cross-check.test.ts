@@ -262,6 +262,15 @@ function theirNodeMessage(message: NodeMessage): Record<string, unknown> {
     }))
     return { body: { case: 'leaseTold', value: { answers } } }
   }
+  if (message.type === 'MemberAsk' || message.type === 'MemberTold') {
+    const asker = { origin: theirId(message.origin), number: BigInt(message.number) }
+    if (message.type === 'MemberTold') {
+      return { body: { case: 'memberTold', value: { ...asker, verdict: message.verdict } } }
+    }
+    const { epoch, action, id, peerUrls } = message
+    const value = { ...asker, epoch: BigInt(epoch), action, id: theirId(id), peerUrls }
+    return { body: { case: 'memberAsk', value } }
+  }
   const header = { term: BigInt(message.term), origin: theirId(message.origin) }
   if (message.type === 'Forward') {
     const requests = message.requests.map(({ sequence, data }) => {

@@ -168,6 +168,7 @@ function randomApp(prng: Prng, from: MemberId, to: MemberId): PeerMessage {
 
 export function randomNodeMessage(prng: Prng): NodeMessage {
   if (prng.next(3) === 0) return randomLeaseMessage(prng)
+  if (prng.next(4) === 0) return randomMemberMessage(prng)
   const header = { term: randomUint(prng), origin: randomId(prng) }
   if (prng.next(2) === 0) {
     const requests = Array.from({ length: prng.next(5) }, () => ({
@@ -179,6 +180,24 @@ export function randomNodeMessage(prng: Prng): NodeMessage {
   const sequences = Array.from({ length: prng.next(40) }, () => randomUint(prng))
   const reason = (['notLeader', 'overloaded', 'transferring', 'noSpace'] as const)[prng.next(4)]!
   return { type: 'ForwardRefused', ...header, sequences, reason }
+}
+
+function randomMemberMessage(prng: Prng): NodeMessage {
+  const asker = { origin: randomId(prng), number: randomUint(prng) }
+  if (prng.next(2) === 0) {
+    const verdicts = ['done', 'unknown', 'again', 'learnerBehind', 'unhealthy', 'managed'] as const
+    return { type: 'MemberTold', ...asker, verdict: verdicts[prng.next(verdicts.length)]! }
+  }
+  const action = (['add', 'promote', 'update', 'remove'] as const)[prng.next(4)]!
+  const peerUrls = Array.from({ length: prng.next(3) }, (_, i) => `http://n${i}:2380`)
+  return {
+    type: 'MemberAsk',
+    ...asker,
+    epoch: randomUint(prng),
+    action,
+    id: randomId(prng),
+    peerUrls,
+  }
 }
 
 function randomLeaseMessage(prng: Prng): NodeMessage {

@@ -164,6 +164,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       LIMITS,
       WIRE,
+      { path: 'member/src/address.ts' },
       { path: 'member/src/node/' },
       { path: 'member/src/apply/' },
       { path: 'member/src/mvcc/' },

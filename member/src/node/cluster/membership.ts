@@ -23,6 +23,7 @@ export type MembershipChange =
   | {
       readonly type: 'addLearner'
       readonly id: MemberId
+      /** Empty: the member tells it when it starts. */
       readonly name: string
       readonly peerUrls: readonly string[]
     }
@@ -244,7 +245,8 @@ export class Membership {
     name: string,
   ): void {
     const other = this.#holderOf({ id, peerUrls }, name)
-    if (other !== undefined) throw invalid('peerUrls', `URLs that are not those of ${other.name}`)
+    if (other === undefined) return
+    throw invalid('peerUrls', `URLs that are not those of ${other.name || other.id}`)
   }
 
   #holderOf(
@@ -253,7 +255,7 @@ export class Membership {
   ): MemberRecord | undefined {
     const { members } = this.#options.stateMachine()
     return [...members.values()].find((other) => {
-      if (other.id === id || other.name === name) return false
+      if (other.id === id || (name !== '' && other.name === name)) return false
       return other.peerUrls.some((url) => peerUrls.includes(url))
     })
   }

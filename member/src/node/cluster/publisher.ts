@@ -10,6 +10,7 @@ import type { MemberRecord } from '../../apply/state-machine.ts'
 const RETRY_MS = 1000
 
 interface PublisherOptions {
+  /** Without peer URLs: they stay as the cluster has them. */
   readonly record: MemberRecord
   /** What the state machine holds about this member now. */
   readonly recorded: () => MemberRecord | undefined
@@ -76,7 +77,7 @@ export class Publisher {
     const recorded = this.#options.recorded()
     if (recorded === undefined) return false
     const areSame = recorded.peerUrls.join(' ') === record.peerUrls.join(' ')
-    this.#werePeerUrlsRecorded ||= areSame
+    this.#werePeerUrlsRecorded ||= areSame || record.peerUrls.length === 0
     return this.#werePeerUrlsRecorded && describe(recorded) === describe(record)
   }
 }

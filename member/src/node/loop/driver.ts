@@ -20,6 +20,8 @@ import type {
 import type {
   LeaseAsk,
   LeaseTold,
+  MemberAsk,
+  MemberTold,
   NodeMessage,
   Transport,
   TransportHandler,
@@ -68,6 +70,7 @@ interface DriverOptions {
     onAsk(from: MemberId, message: LeaseAsk): void
     onTold(message: LeaseTold): void
   }
+  readonly onMemberMessage: (from: MemberId, message: MemberAsk | MemberTold) => void
   /** The disk failed or an invariant broke: the process must end. Called once. */
   readonly onFailure: (error: unknown) => void
 }
@@ -185,7 +188,8 @@ export class Driver implements TransportHandler {
       if (message.type === 'Forward') this.#requests.onForward(from, message)
       else if (message.type === 'ForwardRefused') this.#requests.onRefused(message)
       else if (message.type === 'LeaseAsk') this.#options.leases().onAsk(from, message)
-      else this.#options.leases().onTold(message)
+      else if (message.type === 'LeaseTold') this.#options.leases().onTold(message)
+      else this.#options.onMemberMessage(from, message)
       this.#schedule()
     })
   }

@@ -2,7 +2,7 @@
 // directory is the dangerous case: a member that has lost its disk has forgotten its votes and what it acknowledged, and must not
 // take part under the id it had (docs/decisions/consensus.md#0010).
 
-import type { InitialMember } from '../../../../lib/identity.ts'
+import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/identity.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type MembershipDocument, splitInitialCluster } from '../../../../lib/membership-file.ts'
 import type { PeerAddress } from '../../transport/transport.ts'
@@ -18,6 +18,10 @@ export interface ConfiguredStart {
   readonly advertisePeerUrls: readonly string[]
   readonly initialCluster: readonly InitialMember[]
   readonly initialClusterState: 'new' | 'existing'
+  /** Whether a member that has data goes by it, whatever is said above; and one without a name joins under any token. */
+  readonly trustsDataDir?: boolean
+  /** A member without a name does not join a cluster that has more. Absent: any number. */
+  readonly learnersMax?: number
 }
 
 /** What lies in the data directory. */
@@ -89,14 +93,18 @@ export function planStart(
 
 /** Without a file: what is wrong ends the process with one line. */
 function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory): StartPlan {
-  const { name, token, initialCluster, initialClusterState } = configured
+  const { name, initialCluster, initialClusterState } = configured
   const { path, identity: recorded } = directory
   if (directory.isTombstoned) {
     return refuse('MEMBER_REMOVED', REMOVED_TEXT, { directory: path })
   }
   const isNew = initialClusterState === 'new'
-  const identity = identityOf({ token, name, members: initialCluster })
   const there = recorded ?? directory.restored
+  if (there !== undefined && configured.trustsDataDir === true) {
+    return recorded === undefined ? beginRestored(there, 'whoeverAnswers') : resume(there)
+  }
+  const token = tokenOf(configured, recorded)
+  const identity = identityOf({ token, name, members: initialCluster })
   if (there !== undefined) {
     const isOwn = recorded !== undefined && isOwnData(there, identity)
     const error = foreignDirectory({ there, here: identity, path, isNewCluster: isNew && !isOwn })
@@ -109,6 +117,12 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     return { type: 'join', peers: initialCluster.filter((member) => member.name !== name) }
   }
   return found(identity, initialCluster, 'whoeverAnswers')
+}
+
+/** A member that was added without a name has learned the token from its cluster, and needs none in its settings. */
+function tokenOf({ token }: ConfiguredStart, recorded: Identity | undefined): string {
+  if (recorded === undefined || token !== DEFAULT_TOKEN) return token
+  return addedAs(recorded.token, recorded.memberId) === undefined ? token : recorded.token
 }
 
 function planBlank(configured: ConfiguredStart, document: MembershipDocument): StartPlan {

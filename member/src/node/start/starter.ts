@@ -224,14 +224,16 @@ export class Starter {
     const answers = (await askPeers(identity, others)).filter(
       (answer) => answer.clusterId === identity.clusterId,
     )
+    // A member answers at each of its URLs, and counts once.
+    const answered = new Set(answers.map(({ memberId }) => memberId)).size
     const known = answers.find((answer) => answer.takenPart)
     if (known !== undefined) {
       return awaitingReplacement(identity, known.name, isRestored ? 'restored' : 'blank')
     }
     const needed = Math.floor(voters.length / 2) + 1
-    if (asks === 'whoeverAnswers' || answers.length >= needed) return undefined
+    if (asks === 'whoeverAnswers' || answered >= needed) return undefined
     this.#asksAgain = true
-    return unanswered(answers.length, needed)
+    return unanswered(answered, needed)
   }
 
   async #run(locked: LockedDirectory, plan: Startable): Promise<boolean> {
@@ -259,6 +261,10 @@ export class Starter {
       return true
     }
     if (plan.recorded !== undefined) this.#passOver(plan.recorded, member)
+    if (recorded !== undefined && recorded.name !== configured.name) {
+      const fields = { name: recorded.name, given: configured.name }
+      log.info(fields, 'member is already initialized: it goes by its data directory')
+    }
     this.#member = member
     host.attach(member)
     host.enter('openingPeers')

@@ -1,0 +1,133 @@
+// The leader's part in changes that clients of etcd ask for: it makes the changes that members bring to it, and promotes each
+// member that was added as a voter once that has caught up. It keeps nothing that the next leader would need.
+
+import type { Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { addedAs } from '../../../../lib/identity.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { MemberAsk, MemberTold } from '../../transport/transport.ts'
+import type { Identity } from '../identity.ts'
+import type { MemberRequests } from '../member-node.ts'
+import type { NodeSettings } from '../settings.ts'
+import type { Membership, MembershipChange } from './membership.ts'
+
+type Verdict = MemberTold['verdict']
+
+/** Questions that are worked on at a time. One change is made at a time in any case. */
+const QUESTIONS_MAX = 64
+/** Between two looks at a member that waits for its vote. */
+const LOOK_MS = 100
+
+export interface ChangeDeskOptions {
+  readonly member: {
+    readonly identity: Identity
+    readonly leader: MemberId | undefined
+    readonly stateMachine: StateMachine
+    readonly membership: Membership
+    readonly transferLeader: MemberRequests['transferLeader']
+  }
+  readonly isRunning: () => boolean
+  readonly settings: NodeSettings
+  readonly timers: Timers
+  readonly log: Logger
+}
+
+export class ChangeDesk {
+  readonly #options: ChangeDeskOptions
+  #questionCount = 0
+  #isLooking = false
+
+  constructor(options: ChangeDeskOptions) {
+    this.#options = options
+  }
+
+  /** Never rejects. */
+  async answer(ask: MemberAsk): Promise<Verdict> {
+    const { member, settings, log } = this.#options
+    if (settings.changes.isManaged) return 'managed'
+    if (this.#questionCount >= QUESTIONS_MAX) return 'again'
+    const call = { timeoutMs: settings.publishTimeoutMs, expectedEpoch: ask.epoch }
+    this.#questionCount++
+    try {
+      if (this.#mustHandOver(ask)) return await this.#handOver()
+      await member.membership.change(changeOf(ask), call)
+      return 'done'
+    } catch (err) {
+      const fields = { err, action: ask.action, member: ask.id }
+      if (!(err instanceof RaftbaseError)) log.error(fields, 'change of the membership failed')
+      else log.debug(fields, 'change of the membership not made')
+      return verdictOf(err)
+    } finally {
+      this.#questionCount--
+    }
+  }
+
+  /** The leader or the membership may be another one. */
+  wake(): void {
+    if (this.#isLooking || this.#waiting().length === 0) return
+    this.#isLooking = true
+    this.#options.timers.after(LOOK_MS, () => void this.#promoteWaiting())
+  }
+
+  /** Of two voters the leader cannot remove itself (raft/membership.ts). */
+  #mustHandOver({ action, id, epoch }: MemberAsk): boolean {
+    const { identity, leader, stateMachine } = this.#options.member
+    const isOwnRemoval = action === 'remove' && id === identity.memberId && id === leader
+    const isCurrent = epoch === stateMachine.membershipEpoch
+    return isOwnRemoval && isCurrent && stateMachine.confState.voters.length <= 2
+  }
+
+  async #handOver(): Promise<Verdict> {
+    const { member, settings, log } = this.#options
+    try {
+      await member.transferLeader(undefined, { timeoutMs: settings.publishTimeoutMs })
+      return 'again'
+    } catch (err) {
+      log.warn({ err }, 'leadership not handed over')
+      return 'unhealthy'
+    }
+  }
+
+  /** The learners that were added as voters; none unless this member leads. */
+  #waiting(): readonly MemberId[] {
+    const { member, isRunning } = this.#options
+    const { memberId, token } = member.identity
+    if (!isRunning() || member.leader !== memberId) return []
+    return member.stateMachine.confState.learners.filter((id) => addedAs(token, id) === 'voter')
+  }
+
+  async #promoteWaiting(): Promise<void> {
+    const { member, settings, log } = this.#options
+    for (const id of this.#waiting()) {
+      if (member.stateMachine.members.get(id)?.version === '') continue
+      try {
+        const call = { timeoutMs: settings.publishTimeoutMs }
+        await member.membership.change({ type: 'promote', ids: [id] }, call)
+        log.info(
+          { member: id },
+          'a member that was added as a voter has caught up, and has its vote',
+        )
+      } catch (err) {
+        log.debug({ err, member: id }, 'member not promoted yet')
+      }
+    }
+    this.#isLooking = false
+    this.wake()
+  }
+}
+
+function changeOf({ action, id, peerUrls }: MemberAsk): MembershipChange {
+  if (action === 'add') return { type: 'addLearner', id, name: '', peerUrls }
+  if (action === 'update') return { type: 'update', id, peerUrls }
+  return action === 'promote' ? { type: 'promote', ids: [id] } : { type: 'remove', id }
+}
+
+/** Of the errors of Membership.change. After `again`, the member that asked judges the change anew. */
+function verdictOf(error: unknown): Verdict {
+  if (!(error instanceof RaftbaseError) || error.code === 'OUTCOME_UNKNOWN') return 'unknown'
+  if (error.code === 'MEMBERSHIP_UNSAFE') return 'unhealthy'
+  const isOfLearner = error.code === 'NOT_READY' && error.details['member'] !== undefined
+  return isOfLearner ? 'learnerBehind' : 'again'
+}

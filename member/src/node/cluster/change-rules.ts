@@ -1,0 +1,141 @@
+// PURE: etcd's rules for changes of the membership, and how its clients see the members. A member that was added as a voter
+// counts as one here from the start, although it is a learner until it has caught up.
+
+import { unreachable } from '../../../../lib/assert.ts'
+import { addedAs } from '../../../../lib/identity.ts'
+import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
+import { CLUSTER_MEMBERS_MAX } from '../../limits.ts'
+import type { MemberId } from '../../raft/types.ts'
+
+/** What a client of etcd asks for. */
+export type ClusterRequest =
+  | { readonly action: 'add'; readonly peerUrls: readonly string[]; readonly isLearner: boolean }
+  | { readonly action: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
+  | { readonly action: 'promote' | 'remove'; readonly id: MemberId }
+
+/** Why a change was not made, and never will be. */
+export type ChangeRefusal =
+  | 'notFound'
+  | 'peerUrlsExist'
+  | 'notLearner'
+  | 'learnerBehind'
+  | 'tooManyLearners'
+  | 'tooManyMembers'
+  | 'notEnoughStarted'
+  | 'unhealthy'
+  /** An operator changes this membership, and nobody else. */
+  | 'managed'
+  /** A member of 0.1.0 is, or may be, in the way. */
+  | 'needsLevel'
+
+export interface ChangeSettings {
+  /** As etcd's --max-learners and --strict-reconfig-check. */
+  readonly learnersMax: number
+  readonly isStrict: boolean
+  /** This member has a membership file. */
+  readonly isManaged: boolean
+}
+
+export interface ShownMember extends MemberRecord {
+  readonly isLearner: boolean
+  readonly hasStarted: boolean
+}
+
+export interface ChangeView {
+  readonly members: readonly ShownMember[]
+  readonly settings: ChangeSettings
+  /** For how long the member that judges has been connected to that one: for ever to itself, undefined when it is not. */
+  readonly connectedMs: (id: MemberId) => number | undefined
+}
+
+/** As etcd has it: a younger connection says nothing about the health of a member. */
+const STEADY_MS = 5000
+
+/** Sorted by id. */
+export function shownMembers(
+  { members, confState }: Pick<StateMachine, 'members' | 'confState'>,
+  token: string,
+): readonly ShownMember[] {
+  return [...members.values()]
+    .map((member) => ({
+      ...member,
+      isLearner: confState.learners.includes(member.id) && addedAs(token, member.id) !== 'voter',
+      hasStarted: member.version !== '',
+    }))
+    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+}
+
+/** Undefined: nothing speaks against it here. Only the leader knows whether a learner has caught up. */
+export function judgeChange(request: ClusterRequest, view: ChangeView): ChangeRefusal | undefined {
+  if (request.action === 'add') return judgeAdd(request, view)
+  const target = view.members.find(({ id }) => id === request.id)
+  if (target === undefined) return 'notFound'
+  const others = view.members.filter((member) => member !== target)
+  switch (request.action) {
+    case 'update':
+      return isTaken(request.peerUrls, others) ? 'peerUrlsExist' : undefined
+    case 'promote':
+      return judgePromote(target, view)
+    case 'remove':
+      return judgeRemove(target, view)
+    default:
+      return unreachable(request)
+  }
+}
+
+function judgeAdd(
+  { peerUrls, isLearner }: Extract<ClusterRequest, { action: 'add' }>,
+  view: ChangeView,
+): ChangeRefusal | undefined {
+  const { members, settings } = view
+  const voters = votersOf(members)
+  // The new member counts as dead. Without an exception for a single voter, no cluster could ever grow.
+  if (settings.isStrict && voters.length > 1) {
+    const needed = majorityOf(voters.length + 1)
+    if (!isLearner && startedCount(voters) < needed) return 'notEnoughStarted'
+    if (steadyCount(voters, view) < needed) return 'unhealthy'
+  }
+  if (isTaken(peerUrls, members)) return 'peerUrlsExist'
+  if (isLearner && members.length - voters.length >= settings.learnersMax) return 'tooManyLearners'
+  return members.length >= CLUSTER_MEMBERS_MAX ? 'tooManyMembers' : undefined
+}
+
+function judgePromote(target: ShownMember, view: ChangeView): ChangeRefusal | undefined {
+  if (!target.isLearner) return 'notLearner'
+  const voters = votersOf(view.members)
+  const isEnough = startedCount(voters) + 1 >= majorityOf(voters.length + 1)
+  return isEnough || !view.settings.isStrict ? undefined : 'notEnoughStarted'
+}
+
+function judgeRemove(target: ShownMember, view: ChangeView): ChangeRefusal | undefined {
+  if (target.isLearner) return undefined
+  const voters = votersOf(view.members)
+  const staying = voters.filter((voter) => voter !== target)
+  if (staying.length === 0) return 'notEnoughStarted'
+  if (!view.settings.isStrict) return undefined
+  const needed = majorityOf(staying.length)
+  if (startedCount(staying) < needed) return 'notEnoughStarted'
+  // A member that is down is no part of the majority that works.
+  if (view.connectedMs(target.id) === undefined) return undefined
+  return steadyCount(voters, view) - 1 < needed ? 'unhealthy' : undefined
+}
+
+function votersOf(members: readonly ShownMember[]): readonly ShownMember[] {
+  return members.filter(({ isLearner }) => !isLearner)
+}
+
+function majorityOf(count: number): number {
+  return Math.floor(count / 2) + 1
+}
+
+function startedCount(members: readonly ShownMember[]): number {
+  return members.filter(({ hasStarted }) => hasStarted).length
+}
+
+function steadyCount(members: readonly ShownMember[], { connectedMs }: ChangeView): number {
+  return members.filter(({ id }) => (connectedMs(id) ?? 0) >= STEADY_MS).length
+}
+
+function isTaken(peerUrls: readonly string[], members: readonly ShownMember[]): boolean {
+  return members.some((member) => member.peerUrls.some((url) => peerUrls.includes(url)))
+}

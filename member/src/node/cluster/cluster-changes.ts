@@ -1,0 +1,267 @@
+// Changes of the membership as clients of etcd ask for them, of any voter. That member judges a change by etcd's rules
+// (change-rules.ts) and brings it to the leader (change-desk.ts), together with the epoch in which it has judged.
+//
+// Invariant: a change is made in that epoch or not at all. So it may be brought again, to the next leader too, and is still made
+// at most once.
+
+import type { Clock } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { addedAs, unnamedIdOf } from '../../../../lib/identity.ts'
+import type { Prng } from '../../../../lib/prng.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
+import type { CallOptions } from '../member-node.ts'
+import { ChangeDesk, type ChangeDeskOptions } from './change-desk.ts'
+import {
+  type ChangeRefusal,
+  type ClusterRequest,
+  judgeChange,
+  type ShownMember,
+  shownMembers,
+} from './change-rules.ts'
+
+type Verdict = MemberTold['verdict']
+type Change = Pick<MemberAsk, 'action' | 'id' | 'peerUrls'>
+
+export type ChangeOutcome =
+  /** Of the member that was added or changed. The change is applied here, unless it removes this member. */
+  { readonly id: MemberId; readonly refusal?: undefined } | { readonly refusal: ChangeRefusal }
+
+/** Members below it know neither MemberAsk nor members without a name. */
+const CHANGES_LEVEL = 1
+/** Between two looks at what a change waits for. */
+const POLL_MS = 10
+/** Before a change that the leader could not make is judged and brought again. */
+const PAUSE_MS = 50
+
+interface ClusterChangesOptions extends ChangeDeskOptions {
+  readonly origin: string
+  readonly transport: Transport
+  readonly clock: Clock
+  readonly prng: Prng
+  /** A peer has said so; the log here may never tell. */
+  readonly isRemoved: () => boolean
+  /** Resolves once the state holds everything that was acknowledged before. */
+  readonly confirm: (call: CallOptions) => Promise<void>
+}
+
+/** One request of a client, over all its attempts. */
+interface Errand {
+  readonly request: ClusterRequest
+  readonly change: Change
+  readonly deadlineMs: number
+  /** The epoch in which a leader may have made the change, or may still make it. */
+  doubtEpoch: number | undefined
+}
+
+export class ClusterChanges {
+  readonly #options: ClusterChangesOptions
+  readonly #desk: ChangeDesk
+  /** By the number of its question: the verdict, once it has come. */
+  readonly #verdicts = new Map<number, Verdict | undefined>()
+  readonly #wasAddedAsVoter: boolean
+  #number = 0
+
+  constructor(options: ClusterChangesOptions) {
+    this.#options = options
+    this.#desk = new ChangeDesk(options)
+    const { token, memberId } = options.member.identity
+    this.#wasAddedAsVoter = addedAs(token, memberId) === 'voter'
+  }
+
+  /** Whether clients see this member as a learner. */
+  get isLearner(): boolean {
+    const { stateMachine, identity } = this.#options.member
+    const { learners } = stateMachine.confState
+    return learners.length > 0 && !this.#wasAddedAsVoter && learners.includes(identity.memberId)
+  }
+
+  /** As clients see them, sorted by id. */
+  members(): readonly ShownMember[] {
+    const { stateMachine, identity } = this.#options.member
+    return shownMembers(stateMachine, identity.token)
+  }
+
+  /** The leader or the membership may be another one. */
+  wake(): void {
+    this.#desk.wake()
+  }
+
+  onMessage(from: MemberId, message: MemberAsk | MemberTold): void {
+    const { origin, number } = message
+    if (message.type === 'MemberAsk') {
+      void this.#desk.answer(message).then((verdict) => {
+        // An answer that is not sent is asked for again.
+        return this.#options.transport.sendToNode(from, {
+          type: 'MemberTold',
+          origin,
+          number,
+          verdict,
+        })
+      })
+    } else if (origin === this.#options.origin) this.#note(number, message.verdict)
+  }
+
+  /** Rejects with OUTCOME_UNKNOWN if the change may be made; after any other error or a refusal it never is. */
+  async change(request: ClusterRequest, { timeoutMs }: CallOptions): Promise<ChangeOutcome> {
+    const { settings, clock } = this.#options
+    if (settings.changes.isManaged) return { refusal: 'managed' }
+    // Without a majority no read is confirmed: the client is told why at once.
+    if (!this.#reachesMajority() && this.#judge(request) === 'unhealthy') {
+      return { refusal: 'unhealthy' }
+    }
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const change = this.#changeOf(request)
+    const errand: Errand = { request, change, deadlineMs, doubtEpoch: undefined }
+    try {
+      for (;;) {
+        const outcome = await this.#attempt(errand)
+        if (outcome === 'done') return { id: change.id }
+        if (outcome === 'again') await this.#pause(PAUSE_MS)
+        else if (errand.doubtEpoch === undefined) return { refusal: outcome }
+        else throw unknownOutcome()
+      }
+    } catch (cause) {
+      if (errand.doubtEpoch === undefined || !(cause instanceof RaftbaseError)) throw cause
+      throw unknownOutcome(cause)
+    }
+  }
+
+  async #attempt(errand: Errand): Promise<ChangeRefusal | 'done' | 'again'> {
+    const { member } = this.#options
+    const { request, change } = errand
+    const isMade = (): boolean => errand.doubtEpoch !== undefined && this.#isSo(change)
+    await this.#catchUp(errand, isMade)
+    if (isMade()) return 'done'
+    const { leader, stateMachine } = member
+    const epoch = stateMachine.membershipEpoch
+    if (errand.doubtEpoch !== undefined && errand.doubtEpoch !== epoch) {
+      // These leave no trace once a later change has undone them.
+      if (change.action === 'update' || change.action === 'promote') throw unknownOutcome()
+      errand.doubtEpoch = undefined
+    }
+    const refusal = errand.doubtEpoch === undefined ? this.#judge(request) : undefined
+    if (refusal !== undefined) return refusal
+    if (change.action === 'add' && stateMachine.level < CHANGES_LEVEL) return 'needsLevel'
+    if (leader === undefined) return 'again'
+    if (leader !== member.identity.memberId) {
+      const record = stateMachine.members.get(leader)
+      if (record === undefined || record.version === '') return 'again'
+      if (record.level < CHANGES_LEVEL) return 'needsLevel'
+    }
+    return this.#bring(errand, { leader, epoch })
+  }
+
+  async #bring(
+    errand: Errand,
+    { leader, epoch }: { readonly leader: MemberId; readonly epoch: number },
+  ): Promise<ChangeRefusal | 'done' | 'again'> {
+    const { member, origin, transport, clock, settings } = this.#options
+    const { change, doubtEpoch } = errand
+    const number = ++this.#number
+    const ask: MemberAsk = { type: 'MemberAsk', origin, number, epoch, ...change }
+    if (leader === member.identity.memberId) {
+      void this.#desk.answer(ask).then((verdict) => this.#note(number, verdict))
+    } else if (!transport.sendToNode(leader, ask)) return 'again'
+    errand.doubtEpoch = epoch
+    this.#verdicts.set(number, undefined)
+    const lostAtMs = clock.monotonicMs() + 2 * settings.raft.electionTicks * settings.tickMs
+    const isLost = (): boolean => member.leader !== leader || clock.monotonicMs() > lostAtMs
+    const isTold = (): boolean => this.#verdicts.get(number) !== undefined
+    let verdict: Verdict
+    try {
+      await this.#until(errand, () => isTold() || isLost() || this.#isSo(change))
+      verdict = this.#verdicts.get(number) ?? 'unknown'
+    } finally {
+      this.#verdicts.delete(number)
+    }
+    if (this.#isSo(change)) return 'done'
+    if (verdict === 'unknown') return 'again'
+    if (verdict === 'done') {
+      const isOverwritten = (): boolean =>
+        change.action === 'update' && member.stateMachine.membershipEpoch > epoch
+      await this.#until(errand, () => this.#isSo(change) || isOverwritten())
+    } else errand.doubtEpoch = doubtEpoch
+    return verdict
+  }
+
+  #note(number: number, verdict: Verdict): void {
+    if (this.#verdicts.has(number)) this.#verdicts.set(number, verdict)
+  }
+
+  #judge(request: ClusterRequest): ChangeRefusal | undefined {
+    return judgeChange(request, {
+      members: this.members(),
+      settings: this.#options.settings.changes,
+      connectedMs: (id) => this.#connectedMs(id),
+    })
+  }
+
+  #connectedMs(id: MemberId): number | undefined {
+    const { member, transport, clock } = this.#options
+    if (id === member.identity.memberId) return Number.POSITIVE_INFINITY
+    const { connected, upSinceMs = Number.NEGATIVE_INFINITY } = transport.peerStatus(id)
+    return connected ? clock.monotonicMs() - upSinceMs : undefined
+  }
+
+  #reachesMajority(): boolean {
+    const { voters } = this.#options.member.stateMachine.confState
+    return 2 * voters.filter((id) => this.#connectedMs(id) !== undefined).length > voters.length
+  }
+
+  #changeOf(request: ClusterRequest): Change {
+    if (request.action !== 'add') return { peerUrls: [], ...request }
+    const { member, prng } = this.#options
+    const { members, removed } = member.stateMachine
+    const role = request.isLearner ? 'learner' : 'voter'
+    for (;;) {
+      const id = unnamedIdOf(member.identity.token, role, prng.next(2 ** 32)) as MemberId
+      if (!members.has(id) && !removed.has(id)) {
+        return { action: 'add', id, peerUrls: request.peerUrls }
+      }
+    }
+  }
+
+  #isSo({ action, id, peerUrls }: Change): boolean {
+    const { member, isRemoved } = this.#options
+    const { members, removed, confState } = member.stateMachine
+    if (action === 'add') return members.has(id) || removed.has(id)
+    if (action === 'promote') return confState.voters.includes(id)
+    if (action === 'update') return members.get(id)?.peerUrls.join(' ') === peerUrls.join(' ')
+    return removed.has(id) || (id === member.identity.memberId && isRemoved())
+  }
+
+  /** Confirms a read. A member that has removed itself gets no confirmation any more: `isMade` ends the wait then. */
+  async #catchUp(errand: Errand, isMade: () => boolean): Promise<void> {
+    const { confirm, clock } = this.#options
+    const confirmed = confirm({ timeoutMs: Math.max(1, errand.deadlineMs - clock.monotonicMs()) })
+    let isOver = false
+    const over = (): boolean => (isOver = true)
+    confirmed.then(over, over)
+    await Promise.race([confirmed, this.#until(errand, () => isOver || isMade())])
+    if (!isMade()) this.#mustGoOn(errand)
+  }
+
+  async #until(errand: Errand, isThere: () => boolean): Promise<void> {
+    while (!isThere()) {
+      this.#mustGoOn(errand)
+      await this.#pause(POLL_MS)
+    }
+  }
+
+  #mustGoOn({ deadlineMs }: Errand): void {
+    const { isRunning, clock } = this.#options
+    if (!isRunning()) throw new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
+    if (clock.monotonicMs() < deadlineMs) return
+    throw new RaftbaseError('TIMEOUT', 'no leader made the change before its deadline')
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#options.timers.after(ms, resolve))
+  }
+}
+
+function unknownOutcome(cause?: RaftbaseError): RaftbaseError {
+  const message = 'the change of the membership may have been made'
+  return new RaftbaseError('OUTCOME_UNKNOWN', message, { cause })
+}
