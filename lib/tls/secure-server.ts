@@ -8,6 +8,7 @@ import { createSecureContext, type SecureContextOptions, TLSSocket } from 'node:
 import { invariant } from '../assert.ts'
 import type { Clock, TimerHandle, Timers } from '../clock.ts'
 import { farewell, GREETING } from '../http2-farewell.ts'
+import { noteCommonName } from './common-name.ts'
 import { answerWithoutTls, whyNoHandshake } from './handshake-failure.ts'
 import { type CertificateRefusal, judgeCaller } from './judge.ts'
 import { readShown, type ShownCertificates } from './shown.ts'
@@ -86,13 +87,15 @@ export function secureServer(server: Server, options: SecureServerOptions): Secu
         options.onRefused({ reason: 'handshake', detail: whyNoHandshake(got), got }, by)
       },
       onSecure: () => {
-        const shown = readShown(secured.getPeerCertificate(true))
+        const certificate = secured.getPeerCertificate(true)
+        const shown = readShown(certificate)
         const refusal = judge(secured, shown, options)
         if (refusal !== undefined) {
           options.onRefused(refusal, { remoteAddress, certificate: shown?.leaf })
           refuse(secured, refusal, options)
           return
         }
+        if (options.requiresCertificate) noteCommonName(secured, certificate.subject?.CN)
         options.onSecure?.(secured)
         serve.call(server, secured)
       },

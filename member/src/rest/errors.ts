@@ -31,6 +31,8 @@ const MEANINGS = {
   REQUEST_TOO_LARGE: { status: 413, title: 'Request too large', outcome: 'notApplied' },
   UNSUPPORTED_MEDIA_TYPE: { status: 415, title: 'Unsupported media type', outcome: 'notApplied' },
   ORIGIN_REFUSED: { status: 403, title: 'Origin refused', outcome: 'notApplied' },
+  UNAUTHENTICATED: { status: 401, title: 'Not authenticated', outcome: 'notApplied' },
+  PERMISSION_DENIED: { status: 403, title: 'Permission denied', outcome: 'notApplied' },
   CONDITION_FAILED: { status: 412, title: 'Condition failed', outcome: 'notApplied' },
   LOCK_LOST: { status: 409, title: 'Lock lost', outcome: 'notApplied' },
   REVISION_COMPACTED: { status: 410, title: 'Revision compacted', outcome: 'notApplied' },

@@ -14,6 +14,124 @@ export interface FieldSchema {
 
 /** By package and name; fields in the order in which JSON has them. */
 export const MESSAGES: Readonly<Record<string, readonly FieldSchema[]>> = {
+  'etcdserverpb.UserAddOptions': [
+    { name: 'no_password', number: 1, type: 'bool' },
+  ],
+  'etcdserverpb.Permission': [
+    { name: 'permType', number: 1, type: 'enum', values: ['READ', 'WRITE', 'READWRITE'] },
+    { name: 'key', number: 2, type: 'bytes' },
+    { name: 'range_end', number: 3, type: 'bytes' },
+  ],
+  'etcdserverpb.AuthEnableRequest': [],
+  'etcdserverpb.AuthEnableResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthDisableRequest': [],
+  'etcdserverpb.AuthDisableResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthStatusRequest': [],
+  'etcdserverpb.AuthStatusResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'enabled', number: 2, type: 'bool' },
+    { name: 'authRevision', number: 3, type: 'uint64' },
+  ],
+  'etcdserverpb.AuthenticateRequest': [
+    { name: 'name', number: 1, type: 'string' },
+    { name: 'password', number: 2, type: 'string' },
+  ],
+  'etcdserverpb.AuthenticateResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'token', number: 2, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserAddRequest': [
+    { name: 'name', number: 1, type: 'string' },
+    { name: 'password', number: 2, type: 'string' },
+    { name: 'options', number: 3, type: 'etcdserverpb.UserAddOptions' },
+    { name: 'hashedPassword', number: 4, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserAddResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthUserGetRequest': [
+    { name: 'name', number: 1, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserGetResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'roles', number: 2, type: 'string', isRepeated: true },
+  ],
+  'etcdserverpb.AuthUserListRequest': [],
+  'etcdserverpb.AuthUserListResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'users', number: 2, type: 'string', isRepeated: true },
+  ],
+  'etcdserverpb.AuthUserDeleteRequest': [
+    { name: 'name', number: 1, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserDeleteResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthUserChangePasswordRequest': [
+    { name: 'name', number: 1, type: 'string' },
+    { name: 'password', number: 2, type: 'string' },
+    { name: 'hashedPassword', number: 3, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserChangePasswordResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthUserGrantRoleRequest': [
+    { name: 'user', number: 1, type: 'string' },
+    { name: 'role', number: 2, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserGrantRoleResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthUserRevokeRoleRequest': [
+    { name: 'name', number: 1, type: 'string' },
+    { name: 'role', number: 2, type: 'string' },
+  ],
+  'etcdserverpb.AuthUserRevokeRoleResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthRoleAddRequest': [
+    { name: 'name', number: 1, type: 'string' },
+  ],
+  'etcdserverpb.AuthRoleAddResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthRoleGetRequest': [
+    { name: 'role', number: 1, type: 'string' },
+  ],
+  'etcdserverpb.AuthRoleGetResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'perm', number: 2, type: 'etcdserverpb.Permission', isRepeated: true },
+  ],
+  'etcdserverpb.AuthRoleListRequest': [],
+  'etcdserverpb.AuthRoleListResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+    { name: 'roles', number: 2, type: 'string', isRepeated: true },
+  ],
+  'etcdserverpb.AuthRoleDeleteRequest': [
+    { name: 'role', number: 1, type: 'string' },
+  ],
+  'etcdserverpb.AuthRoleDeleteResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthRoleGrantPermissionRequest': [
+    { name: 'name', number: 1, type: 'string' },
+    { name: 'perm', number: 2, type: 'etcdserverpb.Permission' },
+  ],
+  'etcdserverpb.AuthRoleGrantPermissionResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
+  'etcdserverpb.AuthRoleRevokePermissionRequest': [
+    { name: 'role', number: 1, type: 'string' },
+    { name: 'key', number: 2, type: 'bytes' },
+    { name: 'range_end', number: 3, type: 'bytes' },
+  ],
+  'etcdserverpb.AuthRoleRevokePermissionResponse': [
+    { name: 'header', number: 1, type: 'etcdserverpb.ResponseHeader' },
+  ],
   'etcdserverpb.Member': [
     { name: 'ID', number: 1, type: 'uint64' },
     { name: 'name', number: 2, type: 'string' },
