@@ -11,7 +11,8 @@ RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY member member
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false \
+ && install -m 0755 member/etcd-in-image.js /etcd
 
 # The packages of both images are locked in one file; those of the operator's package.json stay out.
 FROM node:24-trixie-slim AS dependencies
@@ -35,6 +36,8 @@ COPY --from=dependencies --chown=65532:65532 /data /data
 COPY LICENSE /app/LICENSE
 COPY --from=dependencies /app /app
 COPY --from=build /app /app
+# For manifests that were made for etcd.
+COPY --from=build /etcd /usr/local/bin/etcd
 ENV NODE_ENV=production \
     MALLOC_ARENA_MAX=1 \
     RAFTBASE_GIT_SHA=${REVISION} \

@@ -6,6 +6,7 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module from 'node:module'
+import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const NODE_MAJOR_MIN = 24
@@ -14,6 +15,8 @@ const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MI
 const source = new URL('src/main.ts', import.meta.url)
 const compiled = new URL('../dist/member/src/main.js', import.meta.url)
 const isWorkingCopy = existsSync(source)
+// Called through a link named etcd, it is `raftbase etcd`.
+const argv = [...(basename(process.argv[1]) === 'etcd' ? ['etcd'] : []), ...process.argv.slice(2)]
 
 if (isRightNode) {
   const hasFailpoints = isWorkingCopy && process.env.RAFTBASE_FAILPOINTS !== undefined
@@ -23,7 +26,7 @@ if (isRightNode) {
     fail('npm has not compiled it; install it again with --ignore-scripts=false')
   }
   const { main } = await import(isWorkingCopy ? source.href : compiled.href)
-  process.exit(await main(process.argv.slice(2)))
+  process.exit(await main(argv))
 } else {
   const bundled = fileURLToPath(new URL('../node_modules/.bin/node', import.meta.url))
   if (existsSync(bundled)) runUnder(bundled)
@@ -49,7 +52,7 @@ async function installFailpoints() {
 
 /** Runs this program again under another Node.js, which ends when this process does, however that happens. */
 function runUnder(node) {
-  const child = spawn(node, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
+  const child = spawn(node, [fileURLToPath(import.meta.url), ...argv], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: { ...process.env, RAFTBASE_LIFELINE_FD: String(LIFELINE_FD) },
   })

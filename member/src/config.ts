@@ -94,7 +94,8 @@ export interface MemberConfig {
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
-  readonly apiListen: HostPort
+  /** Undefined: there is no REST API. */
+  readonly apiListen: HostPort | undefined
   readonly advertiseApiUrls: readonly string[]
   /** Canonical origins, or `*`: whose pages may use the client URLs. */
   readonly corsOrigins: readonly string[]
@@ -124,6 +125,8 @@ export interface MemberConfig {
   readonly grpc: GrpcConfig
   readonly logLevel: LogLevel
   readonly tls: MemberTls
+  /** As {@link ConfigSources.isEtcd}. */
+  readonly isEtcd?: true
 }
 
 /** What a configuration is read from; tests bring their own. */
@@ -135,6 +138,8 @@ export interface ConfigSources {
   readonly readFile: (path: string) => string
   /** Relative paths are relative to it. */
   readonly workingDirectory: string
+  /** For `raftbase etcd`: a REST API only where it is asked for, etcd's metrics URLs, several peer URLs for a name. */
+  readonly isEtcd?: true
 }
 
 export type LoadedConfig =
@@ -174,7 +179,7 @@ export function loadMemberConfig(sources: ConfigSources): LoadedConfig {
   if (gathered.switches.has('help')) return { kind: 'help' }
   if (gathered.switches.has('version')) return { kind: 'version' }
   const reader = new SettingsReader(gathered)
-  const config = readConfig(reader, sources.workingDirectory)
+  const config = readConfig(reader, sources)
   checkPeerPort(config, reader)
   checkPeerSockets(config, reader)
   checkCluster(config, reader)
@@ -203,19 +208,18 @@ function isForeignVariable(field: string): boolean {
   return /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/.test(field)
 }
 
-function readConfig(reader: SettingsReader, workingDirectory: string): MemberConfig {
+function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfig {
+  const { workingDirectory, isEtcd = false } = sources
   const name = reader.read('name', 'n1', parseName)
   const client = readUrls(reader, 'client', { host: '127.0.0.1', port: 2379 })
   const peer = readUrls(reader, 'peer', { host: '127.0.0.1', port: 2380 })
-  const apiListen = reader.read('api-addr', { host: '::', port: 8080 }, parseListenAddress)
-  const apiHost = isWildcard(apiListen.host) ? firstHost(client.advertise) : apiListen.host
   const dataDir = readDataDir(reader, resolve(workingDirectory, 'data', name), workingDirectory)
   const tls = readTls(reader, { dataDir, workingDirectory })
-  const isApiSecure = tls.client !== undefined
-  const apiUrl = httpUrl({ host: apiHost, port: apiListen.port, isSecure: isApiSecure })
+  const parseMetricsUrl = isEtcd ? parseClientListenUrl : parsePlainListenUrl
   const self = { name, peerUrls: peer.advertise }
   const state = reader.read('initial-cluster-state', 'new', parseClusterState)
-  const parseCluster = state === 'new' ? parseInitialCluster : parseExistingCluster
+  const parseNew = (text: string) => parseInitialCluster(text, { repeatsNames: isEtcd })
+  const parseCluster = state === 'new' ? parseNew : parseExistingCluster
   reader.read('log-format', 'json', oneOf(['json']))
   const quotaBackendBytes = reader.read(
     'quota-backend-bytes',
@@ -232,15 +236,14 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
     listenPeer: peer.listen,
     advertiseClientUrls: client.advertise,
     advertisePeerUrls: peer.advertise,
-    apiListen,
-    advertiseApiUrls: reader.read('advertise-api-url', [apiUrl], listOf(parseAdvertiseUrl)),
+    ...readApi(reader, { clientUrls: client.advertise, tls, isEtcd }),
     corsOrigins: reader.read('cors', [], parseOrigins),
     hostWhitelist: reader.read('host-whitelist', ['*'], parseHosts),
     initialCluster: reader.read('initial-cluster', [self], parseCluster),
     initialClusterState: state,
     initialClusterToken: reader.read('initial-cluster-token', DEFAULT_TOKEN, parseToken),
     cluster: readCluster(reader),
-    listenMetrics: reader.read('listen-metrics-urls', [], listOf(parsePlainListenUrl)),
+    listenMetrics: reader.read('listen-metrics-urls', [], listOf(parseMetricsUrl)),
     membershipFile: reader.read('membership-file', undefined, (text) =>
       parsePath(text, workingDirectory),
     ),
@@ -270,7 +273,23 @@ function readConfig(reader: SettingsReader, workingDirectory: string): MemberCon
     grpc: readGrpc(reader),
     logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),
     tls,
+    ...(isEtcd ? { isEtcd } : {}),
   }
+}
+
+function readApi(
+  reader: SettingsReader,
+  { clientUrls, tls, isEtcd }: { clientUrls: readonly string[]; tls: MemberTls; isEtcd: boolean },
+): Pick<MemberConfig, 'apiListen' | 'advertiseApiUrls'> {
+  if (isEtcd && !reader.isGiven('api-addr')) {
+    if (reader.isGiven('advertise-api-url')) reader.refuse('advertise-api-url', 'needs -api-addr')
+    return { apiListen: undefined, advertiseApiUrls: [] }
+  }
+  const apiListen = reader.read('api-addr', { host: '::', port: 8080 }, parseListenAddress)
+  const host = isWildcard(apiListen.host) ? firstHost(clientUrls) : apiListen.host
+  const url = httpUrl({ host, port: apiListen.port, isSecure: tls.client !== undefined })
+  const advertiseApiUrls = reader.read('advertise-api-url', [url], listOf(parseAdvertiseUrl))
+  return { apiListen, advertiseApiUrls }
 }
 
 /** Clients of Unix sockets are on this machine. */
@@ -404,7 +423,7 @@ function checkListeners(config: MemberConfig, reader: SettingsReader): void {
       address,
     })),
     ...config.listenPeer.map((address) => ({ setting: 'peer-url' as const, address })),
-    { setting: 'api-addr' as const, address: config.apiListen },
+    ...(config.apiListen ? [{ setting: 'api-addr' as const, address: config.apiListen }] : []),
     ...config.listenMetrics.map((address) => ({
       setting: 'listen-metrics-urls' as const,
       address,

@@ -2,6 +2,7 @@
 // says when each of them starts and stops.
 
 import type { Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
 import { descriptorsMax } from '../../lib/descriptors.ts'
 import type { Lifecycle } from '../../lib/lifecycle.ts'
@@ -9,11 +10,12 @@ import { listenError, listenHost } from '../../lib/listen.ts'
 import type { Logger } from '../../lib/logger.ts'
 import type { Registry } from '../../lib/metrics.ts'
 import { processVariables } from '../../lib/process-variables.ts'
-import { areTwins, type HostPort, type ListenAddress, withoutPlainTwins } from './address.ts'
+import { areTwins, type ListenAddress, withoutPlainTwins } from './address.ts'
 import type { MemberConfig } from './config.ts'
 import { createClientServer, secureBesidePlain } from './client-url/client-listener.ts'
+import { createMetricsServer } from './client-url/metrics-listener.ts'
 import { Pages } from './client-url/pages.ts'
-import { type ProbeMetrics, registerProbeMetrics } from './client-url/probe-metrics.ts'
+import type { ProbeMetrics } from './client-url/probe-metrics.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { clientConnectionsMax } from './limits.ts'
 import { closeServer, listening } from './listening.ts'
@@ -31,21 +33,23 @@ interface ClientOptions {
   readonly log: Logger
   readonly registry: Registry
   readonly security: MemberSecurity
+  readonly probeMetrics: ProbeMetrics
 }
 
 export async function openClients(
   options: ClientOptions,
   lifecycle: Lifecycle,
-): Promise<GrpcServer> {
+): Promise<{ grpc: GrpcServer; clientPorts: ReadonlyMap<ListenAddress, number> }> {
   const grpc = createGrpc(options)
-  const probeMetrics = registerProbeMetrics(options.registry)
+  const clientPorts = new Map<ListenAddress, number>()
   const { listenClient, listenClientHttp } = options.config
   for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
-    await lifecycle.start({
+    const server = await lifecycle.start({
       name: 'client listener',
-      open: () => openClient({ ...options, address, grpc, probeMetrics }),
+      open: () => openClient({ ...options, address, grpc }),
       close: closeServer,
     })
+    if (address.path === undefined) clientPorts.set(address, (server.address() as AddressInfo).port)
   }
   // Before the listeners, whose end cuts every connection.
   await lifecycle.start({
@@ -53,22 +57,24 @@ export async function openClients(
     open: async () => grpc.start(),
     close: () => grpc.stop(GRPC_GRACE_MS),
   })
-  return grpc
+  return { grpc, clientPorts }
 }
 
-export async function openProbes(options: {
-  address: HostPort
-  host: MemberHost
-  log: Logger
-  registry: Registry
-}): Promise<Server> {
-  const { address, host, log, registry } = options
-  const server = createProbeServer({ node: host, metrics: registry, log })
+export async function openProbes(options: ClientOptions, address: ListenAddress): Promise<Server> {
+  const { config, host, log, registry, security, probeMetrics } = options
+  const shared = { node: host, metrics: registry, log }
+  const healthTimeoutMs = HEALTH_ELECTIONS * config.electionMs
+  const server = config.isEtcd
+    ? createMetricsServer({ ...shared, probeMetrics, variables: processVariables, healthTimeoutMs })
+    : createProbeServer(shared)
+  if (address.isSecure) security.secureFront(server)
   return listening(server, address, { field: 'listen-metrics-urls', log })
 }
 
-export async function openRest(options: ClientOptions): Promise<RestServer> {
+/** Undefined for a member without one. */
+export async function openRest(options: ClientOptions): Promise<RestServer | undefined> {
   const { config, live, host, log, registry, security } = options
+  if (config.apiListen === undefined) return undefined
   const limits = {
     ...REST_LIMITS,
     get requestBytesMax() {
@@ -91,6 +97,9 @@ export async function openRest(options: ClientOptions): Promise<RestServer> {
 
 /** How long the cluster may take over a request, beside two election timeouts: as etcd has it. */
 const REQUEST_MS = 5000
+
+/** How many election timeouts the read behind a probe may take. */
+const HEALTH_ELECTIONS = 5
 
 /** For calls under way when the member stops. */
 const GRPC_GRACE_MS = 1000
@@ -117,7 +126,6 @@ function openClient(
   options: ClientOptions & {
     readonly grpc: GrpcServer
     readonly address: ListenAddress
-    readonly probeMetrics: ProbeMetrics
   },
 ): Promise<Server> {
   const { address, host, config, log, registry, security, grpc } = options
@@ -134,7 +142,7 @@ function openClient(
     variables: processVariables,
     pages: new Pages(config),
     apiUrls: config.advertiseApiUrls,
-    healthTimeoutMs: 5 * config.electionMs,
+    healthTimeoutMs: HEALTH_ELECTIONS * config.electionMs,
     connectionsMax: connectionsMax(config),
   })
   const secure = (): void =>

@@ -20,6 +20,8 @@ export async function main(argv: readonly string[]): Promise<number> {
     const { runMember } = await import('./cli/member.ts')
     return runMember(argv)
   }
+  // A member has no use for the table of commands.
+  if (word === 'etcd') return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
   const [{ runCommand }, { withStandardOutput }] = await Promise.all([
     import('./cli/run.ts'),
     import('./cli/standard-output.ts'),

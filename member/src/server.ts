@@ -11,10 +11,12 @@ import { Registry } from '../../lib/metrics.ts'
 import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/process-metrics.ts'
 import { readRegularText, UnreadableFile } from '../../lib/text-file.ts'
-import { hasSocket } from './address.ts'
+import { hasSocket, type ListenAddress } from './address.ts'
 import { logAlarms } from './alarm-log.ts'
+import { registerProbeMetrics } from './client-url/probe-metrics.ts'
 import type { MemberConfig } from './config.ts'
 import { DiskSpace } from './disk-space.ts'
+import { refuseEtcdData } from './etcd-data.ts'
 import { openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from './grpc/connection.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from './limits.ts'
@@ -58,6 +60,8 @@ export interface RunningMember {
   readonly node: MemberView
   /** Serves a call of etcd's services that does not come over the network. */
   readonly accept: Accept
+  /** The port of each listener for clients, which the kernel may have chosen. */
+  readonly clientPorts: ReadonlyMap<ListenAddress, number>
 }
 
 /** Rejects, with everything that was opened closed again, when the member cannot start or `signal` aborts. */
@@ -66,6 +70,7 @@ export async function startMember(
   deps: { readonly log: Logger; readonly signal?: AbortSignal; readonly live?: LiveConfig },
 ): Promise<RunningMember> {
   checkLimits()
+  refuseEtcdData(config.dataDir)
   const failed = Promise.withResolvers<Error>()
   const serving = Promise.withResolvers<void>()
   const lifecycle = new Lifecycle({ log: deps.log })
@@ -99,7 +104,9 @@ interface OpenOptions {
 }
 
 /** Who asks is answered from the first moment: only the member itself waits for its disk. */
-async function openAll(options: OpenOptions): Promise<Pick<RunningMember, 'node' | 'accept'>> {
+async function openAll(
+  options: OpenOptions,
+): Promise<Pick<RunningMember, 'node' | 'accept' | 'clientPorts'>> {
   const { config, live, log, lifecycle } = options
   const registry = new Registry()
   const startedAtMs = systemClock.wallMs() - process.uptime() * 1000
@@ -129,10 +136,12 @@ async function openAll(options: OpenOptions): Promise<Pick<RunningMember, 'node'
   })
   if (security.status !== undefined) host.reportTls(security.status)
   const starter = createStarter({ ...options, host, metrics, security })
+  const probeMetrics = registerProbeMetrics(registry)
+  const opening = { config, live, host, log, registry, security, probeMetrics }
   for (const address of config.listenMetrics) {
     await lifecycle.start({
       name: 'probes',
-      open: () => openProbes({ address, host, log, registry }),
+      open: () => openProbes(opening, address),
       close: closeServer,
     })
   }
@@ -144,13 +153,12 @@ async function openAll(options: OpenOptions): Promise<Pick<RunningMember, 'node'
       await starter.stop()
     },
   })
-  const opening = { config, live, host, log, registry, security }
   await lifecycle.start({
     name: 'rest',
     open: () => openRest(opening),
-    close: (app) => app.close(),
+    close: async (app) => app?.close(),
   })
-  const grpc = await openClients(opening, lifecycle)
+  const { grpc, clientPorts } = await openClients(opening, lifecycle)
   await lifecycle.start({
     name: 'peers',
     open: async () => {
@@ -163,7 +171,7 @@ async function openAll(options: OpenOptions): Promise<Pick<RunningMember, 'node'
       await host.member?.handOver(HAND_OVER_TIMEOUT_MS)
     },
   })
-  return { node: host, accept: (call) => grpc.accept(call) }
+  return { node: host, accept: (call) => grpc.accept(call), clientPorts }
 }
 
 /** Where a new cluster is to be made, the member's own data may lie beside the directory that it was given. */

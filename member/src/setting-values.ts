@@ -186,11 +186,13 @@ function parseEach(
   return { ok: true, value: values }
 }
 
-/** `n1=http://a:2380,n2=http://b:2380`. Each name once: a repeated name is far more often a typing error than a second URL. */
-export function parseInitialCluster(text: string): Parsed<readonly InitialMember[]> {
-  const members: InitialMember[] = []
+/** `n1=http://a:2380,n2=http://b:2380`. A repeated name is far more often a typing error than a second URL, which it is for etcd. */
+export function parseInitialCluster(
+  text: string,
+  { repeatsNames = false } = {},
+): Parsed<readonly InitialMember[]> {
+  const urlsByName = new Map<string, readonly string[]>()
   const namesByUrl = new Map<string, string>()
-  const names = new Set<string>()
   const parts = splitList(text)
   if (parts.length === 0) return unusable('it names no member')
   for (const part of parts) {
@@ -200,17 +202,19 @@ export function parseInitialCluster(text: string): Parsed<readonly InitialMember
     if (!parsedName.ok) return unusable(`"${name}" ${parsedName.reason}`)
     const parsedUrl = parsePeerUrl(url)
     if (!parsedUrl.ok) return unusable(`the URL of ${name} ${parsedUrl.reason}`)
-    if (names.has(name)) return unusable(`the name ${name} is there twice`)
+    const earlier = urlsByName.get(name) ?? []
+    if (earlier.length > 0 && !repeatsNames) return unusable(`the name ${name} is there twice`)
+    if (earlier.length === URLS_MAX) return unusable(`${name} has more than ${URLS_MAX} URLs`)
     const other = namesByUrl.get(parsedUrl.value)
     if (other !== undefined) {
       return refused(
         `initial cluster ${text} has duplicate url ${parsedUrl.value}, of ${other} and of ${name}`,
       )
     }
-    names.add(name)
     namesByUrl.set(parsedUrl.value, name)
-    members.push({ name, peerUrls: [parsedUrl.value] })
+    urlsByName.set(name, [...earlier, parsedUrl.value])
   }
+  const members = [...urlsByName].map(([name, peerUrls]) => ({ name, peerUrls }))
   if (members.length > CLUSTER_MEMBERS_MAX)
     return unusable(`more than ${CLUSTER_MEMBERS_MAX} members`)
   return { ok: true, value: members }

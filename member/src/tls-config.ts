@@ -180,6 +180,7 @@ export function checkTlsUrls(
     readonly listenClient: readonly ListenAddress[]
     readonly listenClientHttp: readonly ListenAddress[]
     readonly listenPeer: readonly ListenAddress[]
+    readonly listenMetrics: readonly ListenAddress[]
     readonly advertisePeerUrls: readonly string[]
     readonly initialCluster: readonly InitialMember[]
   },
@@ -197,6 +198,11 @@ export function checkTlsUrls(
     if (secure === undefined || tls[kind] !== undefined || !isSound) continue
     const reason = `TLS key/cert (--${certificate}, --${key}) must be provided for ${kind} url ${secure.url} with HTTPS scheme`
     reader.refuse(setting, reason)
+  }
+  const metrics = config.listenMetrics.find(({ isSecure }) => isSecure)
+  if (metrics !== undefined && tls.client === undefined) {
+    const reason = `client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url ${metrics.url}`
+    reader.refuse('listen-metrics-urls', reason)
   }
   if (!reader.areSound('peer-url', 'advertise-peer-url', 'initial-cluster')) return
   const isListening = (url: string) => listenPeer.some((own) => own.isSecure === isSecureUrl(url))

@@ -55,6 +55,8 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     listenMetrics: [],
     listenClientHttp: [],
     hasGateway: true,
+    hasStickyAlarms: false,
+    cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'node',
     grpc: {
       txnOpsMax: 128,

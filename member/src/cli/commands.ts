@@ -1,5 +1,6 @@
 // The commands: the only list of them. Finding one, help and completion are made from it.
 
+import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../settings.ts'
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
@@ -28,6 +29,7 @@ start, and shows how to connect with them.`,
     exitCodes: '0 stopped in order, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./dev.ts')).runDev(command, argv),
   },
+  ETCD_COMMAND,
   {
     name: 'status',
     summary: 'show how every member of a running cluster is',

@@ -1,26 +1,21 @@
 // `raftbase` without a command: reads the configuration, refuses it or runs a member with it until it is told to stop.
 
-import { flushCompileCache } from 'node:module'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ConfigProblem, describeProblem, quoteGiven } from '../../../lib/config.ts'
-import { endAtOnce } from '../../../lib/end-at-once.ts'
-import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { runProcess } from '../../../lib/lifecycle.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
-import { collectWhenQuiet, systemHeap } from '../../../lib/quiet-collection.ts'
 import { readTextFile } from '../../../lib/text-file.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import { loadMemberConfig, type MemberConfig } from '../config.ts'
-import { CONFIG_BYTES_MAX, STOP_TIMEOUT_MS } from '../limits.ts'
+import { CONFIG_BYTES_MAX } from '../limits.ts'
 import { LiveConfig } from '../live-config.ts'
 import { MEMBER_SETTINGS } from '../settings.ts'
 import { VERSION } from '../version.ts'
-import { lifelineCut } from './lifeline.ts'
+import { serveMember } from './serve-member.ts'
 
 /** Returns the exit code. Does not return before the member has stopped. */
 export async function runMember(argv: readonly string[]): Promise<number> {
-  const stopRequested = lifelineCut(process.env)
   const sources = { argv, environment: process.env, workingDirectory: process.cwd() }
   const loaded = loadMemberConfig({ ...sources, readFile: readConfig })
   if (loaded.kind === 'help') {
@@ -44,48 +39,22 @@ export async function runMember(argv: readonly string[]): Promise<number> {
     log.warn({ field, meant }, 'environment variable is not a setting')
   }
   logConfig(log, config)
-  return runProcess({
-    log,
-    timers: systemTimers,
-    start: async (signal) => {
-      const { startMember } = await import('../server.ts')
-      const live = new LiveConfig({
-        ...sources,
-        loaded,
-        clock: systemClock,
-        timers: systemTimers,
-        log,
-      })
-      live.onChange(({ logLevel }) => levels.set(logLevel))
-      const member = await startMember(config, { log, signal, live })
-      // What was compiled is kept now: a member that is killed would not write it at its end.
-      flushCompileCache()
-      const heap = systemHeap()
-      if (heap !== undefined) collectWhenQuiet(systemTimers, heap)
-      return member
-    },
-    stopTimeoutMs: STOP_TIMEOUT_MS,
-    stopRequested,
-    isIntendedEnd: (error) => hasCode(error, 'MEMBER_REMOVED'),
-    onFailure: (error) => {
-      const failed = writeTerminationMessage(terminationMessage(error), config.terminationLog)
-      if (failed !== undefined) log.error(failed, 'termination message not written')
-      if (isHung(error)) endAtOnce()
-    },
+  return serveMember(config, log, async (signal) => {
+    const { startMember } = await import('../server.ts')
+    const live = new LiveConfig({
+      ...sources,
+      loaded,
+      clock: systemClock,
+      timers: systemTimers,
+      log,
+    })
+    live.onChange(({ logLevel }) => levels.set(logLevel))
+    return startMember(config, { log, signal, live })
   })
 }
 
 function readConfig(path: string): string {
   return readTextFile(path, CONFIG_BYTES_MAX)
-}
-
-/** Whether a flush is still under way that did not return in all the time it had. */
-function isHung(error: unknown): boolean {
-  return (
-    error instanceof RaftbaseError &&
-    error.code === 'DISK_FAILED' &&
-    error.details['stalledMs'] !== undefined
-  )
 }
 
 /** `raftbase --endpoints URL member list`, as etcdctl takes it: that a member has no such flag is not the mistake. */

@@ -289,6 +289,10 @@ export const PACKAGE_HOMES: readonly {
 }[] = [
   { name: '@kubernetes/client-node', homes: ['operator/src/kube/'] },
   { name: 'js-yaml', homes: ['operator/src/kube/kubeconfig.ts'] },
+  {
+    name: 'yaml',
+    homes: ['member/src/etcd-command/config-file.ts', 'operator/generate-alerts.ts'],
+  },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },

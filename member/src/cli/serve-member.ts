@@ -1,0 +1,51 @@
+// The process of a member, whichever command has configured it: runs it until it is told to stop, and says why it has failed.
+
+import { flushCompileCache } from 'node:module'
+import { systemTimers } from '../../../lib/clock.ts'
+import { endAtOnce } from '../../../lib/end-at-once.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { type RunOptions, runProcess } from '../../../lib/lifecycle.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { collectWhenQuiet, systemHeap } from '../../../lib/quiet-collection.ts'
+import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import type { MemberConfig } from '../config.ts'
+import { STOP_TIMEOUT_MS } from '../limits.ts'
+import { lifelineCut } from './lifeline.ts'
+
+/** Runs the member that `start` opens until it is told to stop, or fails. Returns the exit code. */
+export function serveMember(
+  config: MemberConfig,
+  log: Logger,
+  start: RunOptions['start'],
+): Promise<number> {
+  const stopRequested = lifelineCut(process.env)
+  return runProcess({
+    log,
+    timers: systemTimers,
+    start: async (signal) => {
+      const member = await start(signal)
+      // What was compiled is kept now: a member that is killed would not write it at its end.
+      flushCompileCache()
+      const heap = systemHeap()
+      if (heap !== undefined) collectWhenQuiet(systemTimers, heap)
+      return member
+    },
+    stopTimeoutMs: STOP_TIMEOUT_MS,
+    stopRequested,
+    isIntendedEnd: (error) => hasCode(error, 'MEMBER_REMOVED'),
+    onFailure: (error) => {
+      const failed = writeTerminationMessage(terminationMessage(error), config.terminationLog)
+      if (failed !== undefined) log.error(failed, 'termination message not written')
+      if (isHung(error)) endAtOnce()
+    },
+  })
+}
+
+/** Whether a flush is still under way that did not return in all the time it had. */
+function isHung(error: unknown): boolean {
+  return (
+    error instanceof RaftbaseError &&
+    error.code === 'DISK_FAILED' &&
+    error.details['stalledMs'] !== undefined
+  )
+}

@@ -1,0 +1,33 @@
+// A listener of --listen-metrics-urls as etcd has it: metrics and the probes of the client URL, and nothing else. The kubelet asks
+// here, where it needs no certificate.
+
+import type { Server } from 'node:http'
+import { answeringServer, type ShortAnswer } from '../../../lib/answering-server.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
+
+const REQUEST_TIMEOUT_MS = 5_000
+const IDLE_TIMEOUT_MS = 30_000
+const CONNECTIONS_MAX = 256
+const HEADER_BYTES_MAX = 8 * 1024
+
+const SERVED = /^\/(metrics|health|livez|readyz)(\/|$)/
+const headers = { 'content-type': 'text/plain; charset=utf-8' }
+const NOT_FOUND: ShortAnswer = { status: 404, headers, body: '404 page not found\n' }
+
+/** Not yet listening: the caller listens and closes. */
+export function createMetricsServer(
+  options: EndpointOptions & { readonly log: Pick<Logger, 'error'> },
+): Server {
+  return answeringServer({
+    answer: async (question) =>
+      (SERVED.test(question.path) ? await answerEndpoint(question, options) : undefined) ??
+      NOT_FOUND,
+    failure: { status: 500, headers, body: 'the member met a failure of its own; see its log\n' },
+    log: options.log,
+    connectionsMax: CONNECTIONS_MAX,
+    headerBytesMax: HEADER_BYTES_MAX,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    idleTimeoutMs: Math.max(IDLE_TIMEOUT_MS, 2 * options.healthTimeoutMs),
+  })
+}

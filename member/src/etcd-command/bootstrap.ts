@@ -1,0 +1,75 @@
+// etcd's rules for the flags that begin with `initial-`. They count at the first start only, and the advertised peer URL may be
+// another name for the member's entry in --initial-cluster. Changes the settings so that the member's own rules give the same.
+
+import { splitList } from '../../../lib/typed-text.ts'
+import { isSecureUrl, parsePeerUrl } from '../address.ts'
+import { parseExistingCluster } from '../cluster-config.ts'
+import type { Settings } from './translation.ts'
+
+interface BootstrapOptions {
+  /** Whether the data directory has a member's data. */
+  readonly isInitialized: boolean
+  /** The addresses of a host; none if it has no name. Never rejects. */
+  readonly resolve: (host: string) => Promise<readonly string[]>
+}
+
+const ADVERTISED = 'initial-advertise-peer-urls'
+
+export async function bootstrap(given: Settings, options: BootstrapOptions): Promise<Settings> {
+  const settings = new Map(given)
+  const listened = given.get('listen-peer-urls')!
+  const typed = given.get(ADVERTISED)
+  const scheme = splitList(listened).every(isSecureUrl) ? 'https' : 'http'
+  const urls = canonical(typed ?? `${scheme}://localhost:2380`)
+  if (options.isInitialized) {
+    settings.delete('initial-cluster')
+    return settings.set('initial-cluster-state', 'existing').set(ADVERTISED, urls.join(','))
+  }
+  const entry = ownEntry(given)
+  // etcd takes the address of the machine where it listens on every address, and the entry says which that is.
+  const isDerived = typed === undefined && listened.includes('//0.0.0.0:') && entry.length > 0
+  const isEntry = isDerived || (await areSame({ urls, entry }, options.resolve))
+  return settings.set(ADVERTISED, (isEntry ? entry : urls).join(','))
+}
+
+/** The member's URLs in --initial-cluster; none where that is missing or malformed. */
+function ownEntry(settings: Settings): readonly string[] {
+  const parsed = parseExistingCluster(settings.get('initial-cluster') ?? '')
+  const members = parsed.ok ? parsed.value : []
+  return members.find(({ name }) => name === settings.get('name'))?.peerUrls ?? []
+}
+
+/** What is no URL stays as it is, for the member to refuse. */
+function canonical(list: string): readonly string[] {
+  return splitList(list).map((url) => {
+    const parsed = parsePeerUrl(url)
+    return parsed.ok ? parsed.value : url
+  })
+}
+
+/** Whether each URL of either list is in the other, perhaps under another name of its host. */
+async function areSame(
+  { urls, entry }: { readonly urls: readonly string[]; readonly entry: readonly string[] },
+  resolve: BootstrapOptions['resolve'],
+): Promise<boolean> {
+  if (urls.length !== entry.length) return false
+  const unmatched = new Set(entry.filter((url) => !urls.includes(url)))
+  for (const url of urls.filter((one) => !entry.includes(one))) {
+    const others = [...unmatched]
+    const verdicts = await Promise.all(others.map((other) => isSamePlace([url, other], resolve)))
+    const match = others[verdicts.indexOf(true)]
+    if (match === undefined) return false
+    unmatched.delete(match)
+  }
+  return true
+}
+
+async function isSamePlace(
+  pair: readonly [string, string],
+  resolve: BootstrapOptions['resolve'],
+): Promise<boolean> {
+  const [one, other] = pair.map((url) => /^(https?):\/\/\[?(.*?)\]?:([0-9]+)$/.exec(url))
+  if (!one || !other || one[1] !== other[1] || one[3] !== other[3]) return false
+  const [these, those] = await Promise.all([resolve(one[2]!), resolve(other[2]!)])
+  return these.some((address) => those.includes(address))
+}

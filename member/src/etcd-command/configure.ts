@@ -1,0 +1,113 @@
+// From etcd's flags to the configuration of a member: gathers them from their sources, looks into the data directory, and has the
+// member judge the settings. Nothing is written. Each problem is told under the name that the user wrote.
+
+import { lookup } from 'node:dns/promises'
+import { resolve } from 'node:path'
+import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { type ConfigProblem, describeProblem } from '../../../lib/config.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import { unwrap, whyNoPath } from '../../../lib/typed-text.ts'
+import { loadMemberConfig, type MemberConfig } from '../config.ts'
+import { hasMemberData } from '../etcd-data.ts'
+import { CONFIG_BYTES_MAX } from '../limits.ts'
+import { bootstrap } from './bootstrap.ts'
+import { type Environment, withEnvironment, withOwnVariables } from './command-line.ts'
+import { flagOfSetting } from './flags.ts'
+import type { Findings, Given } from './given.ts'
+import { withEtcdNames } from './log.ts'
+import { translate } from './translation.ts'
+
+export interface Place {
+  readonly environment: Environment
+  readonly workingDirectory: string
+}
+
+export interface Gathered {
+  readonly given: Given
+  /** As it was typed; undefined without a file. */
+  readonly file: string | undefined
+}
+
+export interface Configured {
+  /** Undefined where there are problems. */
+  readonly config: MemberConfig | undefined
+  /** Whether the data directory has a member's data. */
+  readonly isInitialized: boolean
+}
+
+/** How long a name may take to appear, as that of a new pod does. */
+const RESOLVE_MS = 30_000
+const RESOLVE_RETRY_MS = 1000
+
+/** With a file, other flags and ETCD_ variables do not count. */
+export async function gather(flags: Given, place: Place, found: Findings): Promise<Gathered> {
+  const { environment, workingDirectory } = place
+  const path = flags.get('config-file')?.text || unwrap(environment['ETCD_CONFIG_FILE'] ?? '')
+  if (path === '') {
+    const given = withEnvironment(flags, environment, found)
+    const has = (name: string): boolean => (given.get(name)?.text ?? '') !== ''
+    if (has('listen-client-urls') && !has('advertise-client-urls')) {
+      found.problems.push(
+        '--advertise-client-urls is required when --listen-client-urls is set explicitly',
+      )
+    }
+    return { given: withOwnVariables(given, environment), file: undefined }
+  }
+  let text = ''
+  try {
+    text = readTextFile(resolve(workingDirectory, path), CONFIG_BYTES_MAX)
+  } catch (error) {
+    if (!(error instanceof UnreadableFile)) throw error
+    found.problems.push(`--config-file ${path} ${whyNoPath(path) ?? error.message}`)
+  }
+  const { readConfigFile } = await import('./config-file.ts')
+  const given = readConfigFile({ path, text }, found)
+  return { given: withOwnVariables(given, environment), file: path }
+}
+
+export async function configure(
+  given: Given,
+  { workingDirectory }: Place,
+  found: Findings,
+): Promise<Configured> {
+  const translated = translate(given, found)
+  if (found.problems.length > 0) return { config: undefined, isInitialized: false }
+  const isInitialized = hasMemberData(resolve(workingDirectory, translated.get('data-dir')!))
+  const settings = await bootstrap(translated, { isInitialized, resolve: addressesOf })
+  const loaded = loadMemberConfig({
+    argv: [...settings].map(([name, text]) => `-${name}=${text}`),
+    environment: {},
+    readFile: (path) => readTextFile(path, CONFIG_BYTES_MAX),
+    workingDirectory,
+    isEtcd: true,
+  })
+  if (loaded.kind === 'refused') {
+    found.problems.push(...loaded.problems.map((problem) => describe(problem, given)))
+  }
+  return { config: loaded.kind === 'config' ? loaded.config : undefined, isInitialized }
+}
+
+function describe(problem: ConfigProblem, given: Given): string {
+  const name = flagOfSetting(problem.field.slice(1))
+  const { reason, accepted } = problem
+  return describeProblem({
+    ...problem,
+    field: given.get(name)?.field ?? `--${name}`,
+    reason: withEtcdNames(reason),
+    accepted: accepted === undefined ? undefined : withEtcdNames(accepted),
+  })
+}
+
+/** None if the name has none in time. */
+async function addressesOf(host: string): Promise<readonly string[]> {
+  const deadlineMs = systemClock.monotonicMs() + RESOLVE_MS
+  while (systemClock.monotonicMs() < deadlineMs) {
+    try {
+      return (await lookup(host, { all: true })).map(({ address }) => address)
+    } catch {
+      // Not yet; if it stays so, the member says that the two URLs differ.
+      await new Promise<void>((go) => void systemTimers.after(RESOLVE_RETRY_MS, go))
+    }
+  }
+  return []
+}

@@ -1,0 +1,175 @@
+// Every flag of etcd 3.7, and what becomes of it here: it is served, ignored with a line in the log, or refused with the cure.
+// Help, docs/etcd-command.md and the tests follow this table. translation.ts makes the member's settings of it.
+
+import { MEMBER_SETTINGS } from '../settings.ts'
+
+/** What a value has to look like. Its range is for the member's setting to judge. */
+export type FlagType = 'text' | 'boolean' | 'integer' | 'duration' | 'urls' | 'state' | 'gates'
+
+export type Flag = { readonly name: string; readonly type: FlagType } & (
+  | { readonly fate: 'served' }
+  /** A setting of raftbase that etcd does not have. */
+  | { readonly fate: 'own' }
+  | { readonly fate: 'ignored'; readonly reason: string }
+  /** Unless it is empty or false. */
+  | { readonly fate: 'refused'; readonly reason: string }
+)
+
+/** Names, separated by spaces, by their type. */
+type Names = Partial<Record<FlagType, string>>
+
+const SERVED: Names = {
+  text: `name data-dir initial-cluster initial-cluster-token config-file cors host-whitelist
+    auto-compaction-mode auto-compaction-retention auth-token log-level log-format log-outputs
+    cert-file key-file trusted-ca-file client-crl-file client-cert-allowed-hostname
+    peer-cert-file peer-key-file peer-trusted-ca-file peer-client-cert-file peer-client-key-file
+    peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname
+    cipher-suites tls-min-version tls-max-version`,
+  urls: `listen-client-urls listen-client-http-urls listen-peer-urls listen-metrics-urls
+    advertise-client-urls initial-advertise-peer-urls`,
+  state: 'initial-cluster-state',
+  integer: `heartbeat-interval election-timeout quota-backend-bytes max-txn-ops max-request-bytes
+    max-concurrent-streams max-learners self-signed-cert-validity auth-token-ttl bcrypt-cost`,
+  duration: `grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout
+    watch-progress-notify-interval`,
+  boolean: `enable-grpc-gateway strict-reconfig-check client-cert-auth auto-tls peer-auto-tls
+    peer-client-cert-auth peer-skip-client-san-verification`,
+}
+
+const OWN: Names = {
+  text: 'api-addr advertise-api-url client-cert-allowed-cn client-http2 snapshot-log-bytes termination-log',
+  boolean: 'sticky-alarms',
+}
+
+const IGNORED: readonly (readonly [reason: string, Names])[] = [
+  [
+    'snapshots follow --snapshot-log-bytes, and old files are removed when they are not needed',
+    { integer: 'snapshot-count snapshot-catchup-entries max-snapshots max-wals' },
+  ],
+  [
+    'the keys are in memory, and there is no database file',
+    {
+      text: 'backend-bbolt-freelist-type',
+      integer: 'backend-batch-limit bootstrap-defrag-threshold-megabytes',
+      duration: 'backend-batch-interval',
+    },
+  ],
+  ['memory is not locked; turn swap off instead', { boolean: 'memory-mlock' }],
+  [
+    'compactions pace themselves',
+    { integer: 'compaction-batch-limit', duration: 'compaction-sleep-interval' },
+  ],
+  [
+    'elections always have a pre-vote, and the first one comes early',
+    { boolean: 'pre-vote initial-election-tick-advance' },
+  ],
+  [
+    'a connection to a peer ends after two election timeouts of silence',
+    { duration: 'raft-read-timeout raft-write-timeout' },
+  ],
+  [
+    'a port can be taken again at once, and is never shared',
+    { boolean: 'socket-reuse-address socket-reuse-port' },
+  ],
+  ['every write is flushed', { boolean: 'unsafe-no-fsync' }],
+  [
+    'checksums are verified at each start, but only "etcdctl endpoint hashkv --cluster" compares members',
+    {
+      duration: 'corrupt-check-time compact-hash-check-time',
+      boolean: 'experimental-initial-corrupt-check experimental-compact-hash-check-enabled',
+    },
+  ],
+  [
+    'no gate changes anything: members do not compare their hashes, and leases have no checkpoints',
+    {
+      gates: 'feature-gates',
+      boolean: 'experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist',
+    },
+  ],
+  ['a member never dials its own client URL', { text: 'client-cert-file client-key-file' }],
+  ['/metrics always has the histograms of calls', { text: 'metrics' }],
+  [
+    'slow requests show in /metrics, not in the log',
+    { duration: 'warning-apply-duration warning-unary-request-duration' },
+  ],
+  ['there is one logger, and it rotates no file', { text: 'logger log-rotation-config-json' }],
+  [
+    'there are no profiles of Go and no traces',
+    {
+      boolean: 'enable-pprof enable-distributed-tracing',
+      text: `distributed-tracing-address distributed-tracing-service-name
+        distributed-tracing-instance-id`,
+      integer: 'distributed-tracing-sampling-rate',
+    },
+  ],
+  [
+    'there is no v2 store and no downgrade',
+    { text: 'v2-deprecation', duration: 'downgrade-check-time' },
+  ],
+  [
+    'there is no discovery',
+    {
+      text: 'discovery-cert discovery-key discovery-cacert discovery-fallback discovery-proxy',
+      duration: `discovery-dial-timeout discovery-request-timeout discovery-keepalive-time
+        discovery-keepalive-timeout`,
+      boolean: 'discovery-insecure-transport discovery-insecure-skip-tls-verify',
+    },
+  ],
+]
+
+const REFUSED: readonly (readonly [cure: string, Names])[] = [
+  [
+    'name the members in --initial-cluster',
+    {
+      text: `discovery discovery-endpoints discovery-token discovery-user discovery-password
+        discovery-srv discovery-srv-name`,
+    },
+  ],
+  ['leave it out, and put --data-dir on that disk', { text: 'wal-dir' }],
+  [
+    'make the new cluster from a snapshot, with "raftbase snapshot restore"',
+    { boolean: 'force-new-cluster' },
+  ],
+  [
+    'log to stderr, or rotate the file with logrotate and its copytruncate',
+    { boolean: 'enable-log-rotation' },
+  ],
+  ['move the clients to the v3 API', { boolean: 'enable-v2' }],
+]
+
+export const FEATURE_GATES: readonly string[] = words(`AllAlpha AllBeta CompactHashCheck
+  FastLeaseKeepAlive InitialCorruptCheck LeaseCheckpoint LeaseCheckpointPersist PriorityRequest
+  SetMemberLocalAddr StopGRPCServiceOnDefrag TxnModeWriteWithSharedBuffer`)
+
+export const FLAGS: readonly Flag[] = [
+  ...typed(SERVED).map((flag): Flag => ({ ...flag, fate: 'served' })),
+  ...typed(OWN).map((flag): Flag => ({ ...flag, fate: 'own' })),
+  ...IGNORED.flatMap(([reason, names]) =>
+    typed(names).map((flag): Flag => ({ ...flag, fate: 'ignored', reason })),
+  ),
+  ...REFUSED.flatMap(([reason, names]) =>
+    typed(names).map((flag): Flag => ({ ...flag, fate: 'refused', reason })),
+  ),
+]
+
+/** Also under the name that it had up to etcd 3.6, with `experimental-` in front. */
+export function findFlag(name: string): Flag | undefined {
+  return FLAGS.find((flag) => flag.name === name || `experimental-${flag.name}` === name)
+}
+
+/** The flag that sets the member's setting of this name: `listen-peer-urls` for `peer-url`. */
+export function flagOfSetting(name: string): string {
+  const aliases: readonly string[] =
+    MEMBER_SETTINGS.find((setting) => setting.name === name)?.aliases ?? []
+  return [name, ...aliases].find((spelling) => findFlag(spelling) !== undefined) ?? name
+}
+
+function typed(names: Names): readonly Pick<Flag, 'name' | 'type'>[] {
+  return Object.entries(names).flatMap(([type, list]) =>
+    words(list).map((name) => ({ name, type: type as FlagType })),
+  )
+}
+
+function words(text: string): readonly string[] {
+  return text.split(/\s+/)
+}

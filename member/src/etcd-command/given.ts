@@ -1,0 +1,64 @@
+// What the user of etcd's command line has given, from whichever source, and the form that each value must have. Also the two
+// things that come of it besides settings: notices for the log, and refusals. Pure.
+
+import { escapeControls, quoteGiven } from '../../../lib/config.ts'
+import { parseBoolean, parseDuration, splitList } from '../../../lib/typed-text.ts'
+import { FEATURE_GATES, type Flag } from './flags.ts'
+
+export interface GivenFlag {
+  readonly flag: Flag
+  /** Without spaces and quotes around it. Empty means what leaving it out means. */
+  readonly text: string
+  /** As the user wrote it: `--name`, `ETCD_NAME` or `etcd.yml: name`. */
+  readonly field: string
+}
+
+/** By the name of the flag. */
+export type Given = ReadonlyMap<string, GivenFlag>
+
+/** A warning for the log, which does not exist yet. */
+export interface Notice {
+  readonly message: string
+  readonly fields: Readonly<Record<string, string>>
+}
+
+/** What was found while reading. Any problem ends the start with exit code 1. */
+export interface Findings {
+  readonly notices: Notice[]
+  readonly problems: string[]
+}
+
+/** Why the value does not have the form of the flag; undefined if it has. */
+export function whyMalformed({ type }: Flag, text: string): string | undefined {
+  switch (type) {
+    case 'boolean':
+      return parseBoolean(text).ok ? undefined : 'write true or false'
+    case 'integer':
+      return /^[+-]?[0-9][0-9_]*$/.test(text) ? undefined : 'write a whole number without a unit'
+    case 'duration':
+      return text === '0' || parseDuration(text).ok ? undefined : 'write a duration like 5s or 10m'
+    case 'state':
+      return ['new', 'existing'].includes(text) ? undefined : 'write new or existing'
+    case 'urls':
+      return splitList(text).every(isUrl) ? undefined : 'write URLs like http://127.0.0.1:2379'
+    case 'gates':
+      return splitList(text).map(whyNoGate).find(Boolean)
+    default:
+      return undefined
+  }
+}
+
+/** One line, which begins as etcd's does. */
+export function invalidValue(text: string, field: string, why: string): string {
+  return escapeControls(`invalid value ${quoteGiven(text)} for ${field}: ${why}`)
+}
+
+function isUrl(text: string): boolean {
+  return /^(unixs?:.|https?:\/\/[^/]*:[0-9]+\/?$)/i.test(text)
+}
+
+function whyNoGate(pair: string): string | undefined {
+  const [name = '', value = ''] = pair.split('=').map((part) => part.trim())
+  if (!FEATURE_GATES.includes(name)) return `unrecognized feature gate: ${name}`
+  return parseBoolean(value).ok ? undefined : `write ${name}=true or ${name}=false`
+}

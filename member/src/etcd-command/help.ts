@@ -1,0 +1,63 @@
+// What `raftbase etcd` says for --help and --version. The help is made from the table of flags.
+
+import { ETCD_VERSION } from '../grpc/server.ts'
+import { VERSION } from '../version.ts'
+import { FLAGS, type Flag } from './flags.ts'
+
+const WIDTH = 100
+/** As Go names them. */
+const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' }
+
+/** The four lines of etcd; tools parse the first. */
+export function versionText(environment: NodeJS.ProcessEnv): string {
+  return `etcd Version: ${ETCD_VERSION}
+Git SHA: ${environment['RAFTBASE_GIT_SHA'] ?? 'unknown'}
+Go Version: none (raftbase ${VERSION} on Node.js ${process.versions.node})
+Go OS/Arch: ${process.platform}/${ARCHITECTURES[process.arch] ?? process.arch}
+`
+}
+
+export function helpText(): string {
+  return `raftbase etcd: run a member with the flags, environment and file of etcd ${ETCD_VERSION}
+
+Usage:
+  raftbase etcd [flags]
+  raftbase etcd --config-file FILE
+  raftbase etcd --version
+
+A link named etcd to raftbase does the same. Each flag has a variable: ETCD_DATA_DIR for
+--data-dir. With a file, other flags and ETCD_ variables do not count.
+
+Served:
+${names(FLAGS.filter(({ fate }) => fate === 'served'))}
+Beyond etcd's, as "raftbase --help" has them. Only --api-addr opens the REST API:
+${names(FLAGS.filter(({ fate }) => fate === 'own'))}
+Ignored, with a line in the log:
+${byReason('ignored')}
+Refused, unless empty or false:
+${byReason('refused')}
+Exit codes: 1 refused or failed, 2 malformed command line. After a stop in order it ends by the
+signal that asked for it, as etcd does.
+`
+}
+
+function byReason(fate: 'ignored' | 'refused'): string {
+  const flags = FLAGS.flatMap((flag) => (flag.fate === fate ? [flag] : []))
+  return [...Map.groupBy(flags, ({ reason }) => reason)]
+    .map(([reason, group]) => names(group) + wrapped(reason.split(' '), '      '))
+    .join('')
+}
+
+function names(flags: readonly Flag[]): string {
+  return wrapped(flags.map(({ name }) => `--${name}`).toSorted(), '  ')
+}
+
+function wrapped(words: readonly string[], indentation: string): string {
+  const lines: string[] = []
+  for (const word of words) {
+    const last = lines.at(-1)
+    if (last === undefined || last.length + 1 + word.length > WIDTH) lines.push(indentation + word)
+    else lines[lines.length - 1] = `${last} ${word}`
+  }
+  return `${lines.join('\n')}\n`
+}

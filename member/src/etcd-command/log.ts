@@ -1,0 +1,132 @@
+// The member's log in etcd's form: `level`, `ts` with microseconds, `caller`, `msg`, and a failure as text under `error`; as JSON
+// or in columns, to the places of --log-outputs. Each line of the member's logger is written anew; there are few of them.
+
+import { openSync, writeSync } from 'node:fs'
+import { getCallSites } from 'node:util'
+import { systemTimers } from '../../../lib/clock.ts'
+import { LOG_LEVELS, type LogLevel } from '../../../lib/log-level.ts'
+import { LogWriter, standardErrorWriter } from '../../../lib/log-writer.ts'
+import { createLogger, type Logger } from '../../../lib/logger.ts'
+import { whyUnwritable } from '../../../lib/text-file.ts'
+import { splitList } from '../../../lib/typed-text.ts'
+import { flagOfSetting } from './flags.ts'
+import { type Findings, type Given, invalidValue } from './given.ts'
+
+export interface EtcdLog {
+  readonly log: Logger
+  /** Gives a slow reader a moment for the last lines. */
+  readonly flush: () => void
+}
+
+const FORMATS = ['json', 'console'] as const
+type Format = (typeof FORMATS)[number]
+
+/** Under systemd standard error is the journal. */
+const STANDARD_ERROR = ['default', 'stderr', 'systemd/journal']
+const STDOUT_FD = 1
+const OUTPUTS_MAX = 8
+/** From the frame that writes a line up to the one that has logged it. */
+const FRAMES_MAX = 8
+
+/** Messages that tools look for, by ours. */
+const MESSAGES: ReadonlyMap<unknown, string> = new Map([['start failed', 'discovery failed']])
+
+/** What is wrong with the flags of the log is added to `found`; their defaults stand in. */
+export function openLog(given: Given, found: Findings): EtcdLog {
+  const word = <T extends string>(name: string, words: readonly T[], fallback: T): T => {
+    const { text = '', field = '' } = given.get(name) ?? {}
+    const known = words.find((one) => one === text.toLowerCase())
+    if (known === undefined && text !== '') {
+      found.problems.push(invalidValue(text, field, `write one of ${words.join(', ')}`))
+    }
+    return known ?? fallback
+  }
+  const typed = word('log-level', [...LOG_LEVELS, 'dpanic', 'panic'], 'info')
+  const level: LogLevel = typed === 'panic' || typed === 'dpanic' ? 'fatal' : typed
+  const format = word<Format>('log-format', FORMATS, 'json')
+  const writers = openOutputs(given, found)
+  const write = (line: string): void => {
+    const text = etcdLine(line, { format, caller: callerOfLog() })
+    for (const writer of writers) writer.write(text)
+  }
+  const flush = (): void => writers.forEach((writer) => writer.flushSync())
+  return { log: createLogger({ level, destination: { write } }), flush }
+}
+
+/** `line` is one of lib/logger.ts. */
+export function etcdLine(
+  line: string,
+  { format, caller }: { readonly format: Format; readonly caller: string },
+): string {
+  const { level, ts, msg, err, remoteAddress, ...rest } = JSON.parse(line) as Line
+  const head = { level, ts: ts.replace(/Z$/, '000Z'), caller, msg: MESSAGES.get(msg) ?? msg }
+  const fields = {
+    ...rest,
+    ...(remoteAddress === undefined ? {} : { 'remote-addr': remoteAddress }),
+    ...(msg.startsWith('rejected connection') ? { error: rest['detail'] ?? rest['reason'] } : {}),
+    ...(err === undefined ? {} : errorFields(err)),
+  }
+  if (format === 'json') return `${JSON.stringify({ ...head, ...fields })}\n`
+  const tail = Object.keys(fields).length === 0 ? [] : [JSON.stringify(fields)]
+  return `${[head.ts, level, caller, head.msg, ...tail].join('\t')}\n`
+}
+
+/** The member names its own flags in what it says: `-peer-url` is `--listen-peer-urls` here. */
+export function withEtcdNames(text: string): string {
+  return text.replaceAll(/(?<=^|[ (])-([a-z]+(?:-[a-z]+)*)(?![\w=-])/g, (_, name: string) => {
+    return `--${flagOfSetting(name)}`
+  })
+}
+
+interface Line extends Record<string, unknown> {
+  readonly level: string
+  readonly ts: string
+  readonly msg: string
+}
+
+function errorFields(err: unknown): Readonly<Record<string, unknown>> {
+  if (typeof err !== 'object' || err === null || !('message' in err)) {
+    return { error: typeof err === 'string' ? err : JSON.stringify(err) }
+  }
+  const { message, code, details, cause, stack } = err as Record<string, unknown>
+  return { error: withEtcdNames(String(message)), code, details, cause, stacktrace: stack }
+}
+
+/** `folder/file:line` of the code that logs. */
+function callerOfLog(): string {
+  const [own, ...above] = getCallSites(FRAMES_MAX)
+  const isOutside = ({ scriptName }: { readonly scriptName: string }): boolean =>
+    scriptName !== own!.scriptName && !/[\\/]node_modules[\\/]pino[\\/]/.test(scriptName)
+  const { scriptName, lineNumber } = above.find(isOutside) ?? own!
+  return `${scriptName.split('/').slice(-2).join('/')}:${lineNumber}`
+}
+
+function openOutputs(given: Given, found: Findings): readonly LogWriter[] {
+  const { text = '', field = '' } = given.get('log-outputs') ?? {}
+  const named = splitList(text).map((one) => (STANDARD_ERROR.includes(one) ? 'stderr' : one))
+  const outputs = [...new Set(named)]
+  if (outputs.length > OUTPUTS_MAX) {
+    found.problems.push(invalidValue(text, field, `name at most ${OUTPUTS_MAX} outputs`))
+  }
+  const problemCount = found.problems.length
+  const writers = outputs.slice(0, OUTPUTS_MAX).flatMap((output) => {
+    if (output === 'stderr') return [standardErrorWriter()]
+    try {
+      const fd = output === 'stdout' ? standardOutput() : openSync(output, 'a', 0o644)
+      return [new LogWriter((bytes) => writeSync(fd, bytes), systemTimers)]
+    } catch (error) {
+      const why = whyUnwritable((error as NodeJS.ErrnoException).code)
+      found.problems.push(invalidValue(output, field, why))
+      return []
+    }
+  })
+  return writers.length === 0 || found.problems.length > problemCount
+    ? [standardErrorWriter()]
+    : writers
+}
+
+function standardOutput(): number {
+  // Node.js then has a pipe refuse what its reader has no room for, instead of waiting.
+  void process.stdout
+  return STDOUT_FD
+}

@@ -1,0 +1,96 @@
+// `raftbase etcd`: runs a member from etcd's flags, environment or file, and behaves as a process of etcd does: its log lines, its
+// exit codes, and its end by the signal that stopped it.
+
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import { serveMember } from '../cli/serve-member.ts'
+import type { MemberConfig } from '../config.ts'
+import { VERSION } from '../version.ts'
+import { readCommandLine } from './command-line.ts'
+import { configure, gather } from './configure.ts'
+import type { Findings, Given } from './given.ts'
+import { openLog } from './log.ts'
+import { logReady, whenReady } from './ready.ts'
+
+/** What etcd finds only when it starts, and not when it reads its flags. */
+const FOUND_AT_START =
+  /couldn't find local name|but missing from --|has duplicate url|error setting up initial|TLS key\/cert/
+const FILE_LOADED =
+  'loaded server configuration, other configuration command line flags and environment variables will be ignored if provided'
+
+/** Returns the exit code. Does not return before the member has stopped, and not at all if a signal has stopped it. */
+export async function runEtcd(argv: readonly string[]): Promise<number> {
+  const line = readCommandLine(argv)
+  switch (line.kind) {
+    case 'help':
+    case 'version': {
+      const { helpText, versionText } = await import('./help.ts')
+      process.stdout.write(line.kind === 'help' ? helpText() : versionText(process.env))
+      return EXIT_CLEAN
+    }
+    case 'malformed':
+      process.stderr.write(`${line.problem}\nUsage: "raftbase etcd --help" lists the flags.\n`)
+      return EXIT_USAGE
+    case 'stray':
+      return refuse(
+        openLog(new Map(), { notices: [], problems: [] }).log,
+        [line.problem],
+        new Map(),
+      )
+    default:
+      return start(line.given)
+  }
+}
+
+async function start(flags: Given): Promise<number> {
+  const place = { environment: process.env, workingDirectory: process.cwd() }
+  const found: Findings = { notices: [], problems: [] }
+  const { given, file } = await gather(flags, place, found)
+  const { log, flush } = openLog(given, found)
+  process.once('exit', flush)
+  const { config, isInitialized } = await configure(given, place, found)
+  if (file !== undefined && config !== undefined) log.info({ path: file }, FILE_LOADED)
+  if (config !== undefined) log.info({ args: argumentsOf(given), raftbase: VERSION }, 'Running: ')
+  for (const { message, fields } of found.notices) log.warn(fields, message)
+  if (config === undefined) return refuse(log, found.problems, given)
+  if (isInitialized) log.info({ 'data-dir': config.dataDir }, 'server has already been initialized')
+  const { code, signal } = await serve(config, log)
+  // The kernel spares process 1 a signal that it sends itself.
+  if (code !== EXIT_CLEAN || signal === undefined || process.pid === 1) return code
+  flush()
+  process.removeAllListeners(signal)
+  process.kill(process.pid, signal)
+  return code
+}
+
+async function serve(
+  config: MemberConfig,
+  log: Logger,
+): Promise<{ readonly code: number; readonly signal: NodeJS.Signals | undefined }> {
+  let signal: NodeJS.Signals | undefined
+  for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => (signal ??= name))
+  const code = await serveMember(config, log, async (stopping) => {
+    const { startMember } = await import('../server.ts')
+    const member = await startMember(config, { log, signal: stopping })
+    const ready = whenReady(member.node, config)
+    return { ...member, serving: ready.then(() => logReady(log, config, member.clientPorts)) }
+  })
+  return { code, signal }
+}
+
+/** What counts, from whichever source. Flags that may hold a password are refused before. */
+function argumentsOf(given: Given): readonly string[] {
+  return [...given].map(([name, { text }]) => `--${name}=${text}`)
+}
+
+function refuse(log: Logger, problems: readonly string[], given: Given): number {
+  for (const error of problems) {
+    log.fatal({ error }, FOUND_AT_START.test(error) ? 'discovery failed' : 'failed to verify flags')
+  }
+  const message = terminationMessage(new RaftbaseError('CONFIG_INVALID', problems.join('; ')))
+  const failed = writeTerminationMessage(message, given.get('termination-log')?.text || undefined)
+  if (failed !== undefined) log.error(failed, 'termination message not written')
+  return EXIT_FAILED
+}

@@ -1,0 +1,102 @@
+// Makes the settings of a member of the flags that were given: etcd's defaults, and a value of the same meaning where etcd takes
+// one that the member does not. The member judges the result (config.ts). Pure.
+
+import { parseBoolean, parseDuration, splitList } from '../../../lib/typed-text.ts'
+import { STREAMS_MAX, WATCH_PROGRESS_MS_MIN } from '../limits.ts'
+import { CIPHER_SUITES } from '../tls-settings.ts'
+import type { Findings, Given, GivenFlag } from './given.ts'
+
+/** Texts by the names of etcd's flags, which the member knows too. */
+export type Settings = ReadonlyMap<string, string>
+
+/** Where the member's own differ. The data directory and the advertised peer URL follow from other flags. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  name: 'default',
+  'listen-client-urls': 'http://localhost:2379',
+  'advertise-client-urls': 'http://localhost:2379',
+  'listen-peer-urls': 'http://localhost:2380',
+  'initial-cluster-token': 'etcd-cluster',
+  'max-concurrent-streams': String(STREAMS_MAX),
+  cors: '*',
+  'sticky-alarms': 'true',
+  'trust-data-dir': 'true',
+}
+
+/** The command serves these itself. */
+const NOT_OF_THE_MEMBER = ['config-file', 'log-level', 'log-format', 'log-outputs']
+const ADVERTISED = ['advertise-client-urls', 'initial-advertise-peer-urls', 'initial-cluster']
+/** Suites without forward secrecy or with CBC, which are not spoken here, and those of TLS 1.3, which always are. */
+const OTHER_SUITE = /^TLS_(RSA_WITH_\w+|ECDHE_\w+_(CBC|RC4)_\w+|AES_\w+|CHACHA20_\w+)$/
+
+export function translate(given: Given, found: Findings): Settings {
+  const settings = new Map(Object.entries(DEFAULTS))
+  for (const one of given.values()) {
+    const { flag, text, field } = one
+    if (text === '' || NOT_OF_THE_MEMBER.includes(flag.name)) continue
+    if (flag.fate === 'ignored') {
+      found.notices.push({ message: 'flag is ignored', fields: { field, reason: flag.reason } })
+    } else if (flag.fate === 'refused') {
+      if (!isOff(one)) found.problems.push(`${field} is not served by raftbase: ${flag.reason}`)
+    } else {
+      const value = valueOf(one, found)
+      if (value !== undefined) settings.set(flag.name, value)
+    }
+  }
+  if (!settings.has('data-dir')) {
+    const fields = { 'data-dir': `${settings.get('name')}.etcd` }
+    settings.set('data-dir', fields['data-dir'])
+    found.notices.push({ message: "'data-dir' was empty; using default", fields })
+  }
+  return settings
+}
+
+function isOff({ flag, text }: GivenFlag): boolean {
+  const parsed = parseBoolean(text)
+  return flag.type === 'boolean' && parsed.ok && !parsed.value
+}
+
+/** Undefined: the default. */
+function valueOf(given: GivenFlag, found: Findings): string | undefined {
+  const { flag, text } = given
+  const reachable = ADVERTISED.includes(flag.name) ? withLoopback(given, found) : text
+  if (flag.type === 'urls') return [...new Set(splitList(reachable))].join(',')
+  switch (flag.name) {
+    case 'cipher-suites':
+      return spokenSuites(given, found)
+    case 'watch-progress-notify-interval':
+      return progressInterval(text)
+    case 'self-signed-cert-validity':
+    case 'max-concurrent-streams':
+      return Number(text) === 0 ? undefined : text
+    default:
+      return reachable
+  }
+}
+
+/** Recipes for one container advertise 0.0.0.0. Who dials that reaches the own machine. */
+function withLoopback({ text, field }: GivenFlag, found: Findings): string {
+  const advertised = text.replaceAll('//0.0.0.0:', '//127.0.0.1:').replaceAll('//[::]:', '//[::1]:')
+  if (advertised !== text) {
+    const message = 'no other machine can dial an address that means every address'
+    found.notices.push({ message, fields: { field, advertised } })
+  }
+  return advertised
+}
+
+/** A list allows suites: the shorter one allows nothing that the user did not. The member refuses one with nothing left. */
+function spokenSuites({ text, field }: GivenFlag, found: Findings): string {
+  const names = splitList(text)
+  const kept = names.filter((name) => !OTHER_SUITE.test(name))
+  if (kept.length === names.length || !kept.some((name) => CIPHER_SUITES.has(name))) return text
+  const suites = names.filter((name) => !kept.includes(name)).join(',')
+  const message = 'cipher suites are not offered with TLS 1.2'
+  found.notices.push({ message, fields: { field, suites } })
+  return kept.join(',')
+}
+
+/** For etcd 0 is the default, and what is too short is the shortest. */
+function progressInterval(text: string): string | undefined {
+  const parsed = parseDuration(text)
+  if (!parsed.ok || parsed.value === 0) return undefined
+  return parsed.value < WATCH_PROGRESS_MS_MIN ? `${WATCH_PROGRESS_MS_MIN}ms` : text
+}
