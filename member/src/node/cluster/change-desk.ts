@@ -11,6 +11,7 @@ import type { MemberAsk, MemberTold } from '../../transport/transport.ts'
 import type { Identity } from '../identity.ts'
 import type { MemberRequests } from '../member-node.ts'
 import type { NodeSettings } from '../settings.ts'
+import type { FirstLevel } from './first-level.ts'
 import type { Membership, MembershipChange } from './membership.ts'
 
 type Verdict = MemberTold['verdict']
@@ -26,6 +27,7 @@ export interface ChangeDeskOptions {
     readonly leader: MemberId | undefined
     readonly stateMachine: StateMachine
     readonly membership: Membership
+    readonly firstLevel: FirstLevel
     readonly transferLeader: MemberRequests['transferLeader']
   }
   readonly isRunning: () => boolean
@@ -53,6 +55,8 @@ export class ChangeDesk {
     try {
       if (this.#mustHandOver(ask)) return await this.#handOver()
       await member.membership.change(changeOf(ask), call)
+      // A founder that never started has kept the new cluster below its first level.
+      if (ask.action === 'remove') member.firstLevel.changed()
       return 'done'
     } catch (err) {
       const fields = { err, action: ask.action, member: ask.id }

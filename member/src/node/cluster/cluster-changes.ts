@@ -72,8 +72,9 @@ export class ClusterChanges {
   /** Whether clients see this member as a learner. */
   get isLearner(): boolean {
     const { stateMachine, identity } = this.#options.member
-    const { learners } = stateMachine.confState
-    return learners.length > 0 && !this.#wasAddedAsVoter && learners.includes(identity.memberId)
+    const { voters, learners } = stateMachine.confState
+    // A member that joins knows no voters until its first snapshot has come.
+    return !this.#wasAddedAsVoter && (voters.length === 0 || learners.includes(identity.memberId))
   }
 
   /** As clients see them, sorted by id. */
