@@ -253,15 +253,26 @@ export class Machine<State, Command, Result> {
   }
 
   async #save(): Promise<void> {
-    const definition = this.#definition
-    const state =
-      definition.snapshot === undefined ? (this.#state as Json) : definition.snapshot(this.#state)
     // Before anything waits: the state goes on.
-    const saved = { revision: this.#applied, version: this.#version, state: structuredClone(state) }
+    const copy = this.#copyOfState()
+    if (copy === undefined) return
     try {
-      await this.#log.save(saved)
+      await this.#log.save({ revision: this.#applied, version: this.#version, ...copy })
     } catch {
       // Another program was quicker, or the next snapshot replaces it.
+    }
+  }
+
+  /** A state that cannot be kept ends the machine, whose log would grow for ever, and not the program. */
+  #copyOfState(): { readonly state: Json } | undefined {
+    const definition = this.#definition
+    try {
+      const state =
+        definition.snapshot === undefined ? (this.#state as Json) : definition.snapshot(this.#state)
+      return { state: structuredClone(state) }
+    } catch (cause) {
+      this.#end({ error: noSnapshot(definition.name, cause) })
+      return undefined
     }
   }
 
@@ -281,6 +292,12 @@ export class Machine<State, Command, Result> {
 function resultLost(): RaftbaseError {
   const message = 'the command has been applied, and its result is known to other programs only'
   return new RaftbaseError('OUTCOME_UNKNOWN', message)
+}
+
+function noSnapshot(machine: string, cause: unknown): RaftbaseError {
+  const message =
+    'the state cannot be copied for a snapshot: let snapshot return JSON, and throw nothing'
+  return new RaftbaseError('INTERNAL', message, { details: { field: 'snapshot', machine }, cause })
 }
 
 /** The command stands in the log, and every program applies it once its `apply` can. */

@@ -75,3 +75,21 @@ test('a transaction that is always overtaken is given up after a hundred attempt
   await expect(overtaken).rejects.toMatchObject({ code: 'CONDITION_FAILED' })
   expect((await keys.get('a')).value).toBe('100')
 })
+
+test('a snapshot that throws ends its machine, and not the program', async () => {
+  const { caller, keys } = await connected()
+  const cause = new Error('no snapshot today')
+  const definition = {
+    name: 'sum',
+    version: 1,
+    initial: () => 0,
+    apply: () => 0,
+    snapshot: (): number => {
+      throw cause
+    },
+    restore: Number,
+  }
+  const machine = await Machine.open(caller, keys, definition, 1)
+  await Promise.allSettled([machine.propose(undefined)])
+  await expect(machine.closed).rejects.toMatchObject({ details: { field: 'snapshot' }, cause })
+})
