@@ -3,6 +3,7 @@
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
 import { parseAdvertiseUrl } from '../address.ts'
 import { listOf, oneOf } from '../setting-values.ts'
+import { type ClientLogin, LOGIN_SETTINGS, readClientLogin } from './client-login.ts'
 import { type ClientTls, readClientTls, TLS_CLIENT_SETTINGS } from './client-tls.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
@@ -39,6 +40,7 @@ export const CLIENT_SETTINGS: readonly CommandSetting[] = [
     accepted: 'a duration like 500ms, 10s or 5m, from 100ms to 10m',
   },
   ...TLS_CLIENT_SETTINGS,
+  ...LOGIN_SETTINGS,
   OUTPUT_SETTING,
 ]
 
@@ -47,6 +49,7 @@ export interface ClientFlags {
   readonly timeoutMs: number
   readonly output: (typeof OUTPUTS)[number]
   readonly tls: ClientTls
+  readonly login?: ClientLogin | undefined
 }
 
 export function readClientFlags(flags: CommandFlags): ClientFlags {
@@ -55,6 +58,7 @@ export function readClientFlags(flags: CommandFlags): ClientFlags {
     timeoutMs: flags.read('timeout', 10_000, parseTimeout),
     output: readOutput(flags),
     tls: readClientTls(flags),
+    login: readClientLogin(flags),
   }
 }
 

@@ -9,6 +9,7 @@ import type { Membership, Nodes, Problem } from '../rest/contract.ts'
 import type { ClientFlags } from './client-settings.ts'
 import { isRefused } from './connection-errors.ts'
 import {
+  isOfUser,
   MemberClient,
   type MemberRequest,
   ProblemError,
@@ -52,8 +53,8 @@ export class ClusterClient {
   readonly #deadlineMs: number
   #knownNodes: KnownNodes = []
 
-  constructor({ endpoints, timeoutMs, tls }: Pick<ClientFlags, 'endpoints' | 'timeoutMs' | 'tls'>) {
-    this.#client = new MemberClient({ timeoutMs: Math.min(timeoutMs, READ_MS), tls })
+  constructor({ endpoints, timeoutMs, tls, login }: Omit<ClientFlags, 'output'>) {
+    this.#client = new MemberClient({ timeoutMs: Math.min(timeoutMs, READ_MS), tls, login })
     this.#endpoints = endpoints
     this.#deadlineMs = systemClock.monotonicMs() + timeoutMs
   }
@@ -199,6 +200,7 @@ export class ClusterClient {
       try {
         return await ask(url)
       } catch (error) {
+        if (isOfUser(error)) throw error
         failed.push({ url, error })
       }
     }

@@ -3,6 +3,7 @@
 import {
   type ConfigProblem,
   describeProblem,
+  type GatheredSettings,
   gatherSettings,
   quoteGiven,
   variable,
@@ -44,9 +45,11 @@ export function readCommandFlags(
   return { flags: new CommandFlags({ command, values, switches, words, problems }) }
 }
 
+type GivenValues = GatheredSettings['values']
+
 export class CommandFlags {
   readonly #command: Command
-  readonly #values: ReadonlyMap<string, { readonly text: string; readonly field: string }>
+  readonly #values: GivenValues
   readonly #switches: ReadonlySet<string>
   readonly #problems: ConfigProblem[]
   /** The arguments, as many as the command takes. */
@@ -54,7 +57,7 @@ export class CommandFlags {
 
   constructor(options: {
     readonly command: Command
-    readonly values: ReadonlyMap<string, { readonly text: string; readonly field: string }>
+    readonly values: GivenValues
     readonly switches: ReadonlySet<string>
     readonly words: readonly string[]
     readonly problems: readonly ConfigProblem[]
@@ -77,6 +80,11 @@ export class CommandFlags {
     const { reason } = parsed
     this.#problems.push({ kind: 'usage', field: given.field, given: given.text, reason, accepted })
     return fallback
+  }
+
+  /** A value with its source, for one that must be neither tidied nor shown in a message. */
+  given(name: string): ReturnType<GivenValues['get']> {
+    return this.#values.get(name)
   }
 
   /** The argument at `position`, which names a file, as an absolute path. */

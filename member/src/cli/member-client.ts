@@ -6,6 +6,7 @@ import { reasonOf } from '../../../lib/connection-reason.ts'
 import { Agent, request } from '../../../lib/node-http.ts'
 import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import type { Nodes, Problem, Status } from '../rest/contract.ts'
+import { authorizationOf, type ClientLogin, withLoginFlags } from './client-login.ts'
 import { type ClientTls, explainTls, withFlags } from './client-tls.ts'
 import { isCut, speaksTls } from './connection-errors.ts'
 
@@ -41,11 +42,17 @@ export class ProblemError extends Error {
   readonly problem: Problem
 
   constructor(problem: Problem) {
-    const said = withFlags(problem)
+    const said = withLoginFlags(withFlags(problem))
     super(said.detail)
     this.name = 'ProblemError'
     this.problem = said
   }
+}
+
+/** Whether the user is refused: every member has the same users, so asking another one is no use. */
+export function isOfUser(error: unknown): error is ProblemError {
+  if (!(error instanceof ProblemError)) return false
+  return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
 }
 
 /** No member took the request: nothing was sent, or what answered is no member. */
@@ -62,8 +69,14 @@ export class MemberClient {
   #secureAgent: HttpAgent | undefined
   readonly #timeoutMs: number
   readonly #tls: ClientTls | undefined
+  readonly #login: ClientLogin | undefined
 
-  constructor(options: { readonly timeoutMs: number; readonly tls?: ClientTls }) {
+  constructor(options: {
+    readonly timeoutMs: number
+    readonly tls?: ClientTls
+    readonly login?: ClientLogin | undefined
+  }) {
+    this.#login = options.login
     this.#timeoutMs = options.timeoutMs
     this.#tls = options.tls
   }
@@ -159,8 +172,12 @@ export class MemberClient {
   ): Promise<IncomingMessage> {
     const sentBytes = body === undefined ? value : Buffer.from(JSON.stringify(body))
     const type = body === undefined ? 'application/octet-stream' : 'application/json'
-    const headers =
-      sentBytes === undefined ? {} : { 'content-type': type, 'content-length': sentBytes.length }
+    const headers = {
+      ...(sentBytes === undefined
+        ? {}
+        : { 'content-type': type, 'content-length': sentBytes.length }),
+      ...(this.#login === undefined ? {} : { authorization: authorizationOf(this.#login) }),
+    }
     return new Promise((resolve, reject) => {
       let isConnected = false
       const url = new URL(path, apiUrl)

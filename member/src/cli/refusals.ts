@@ -57,6 +57,9 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
   },
   // Its words have the certificate in them already.
   CERTIFICATE_REFUSED: ({ detail }) => detail,
+  // Theirs name the flags already.
+  UNAUTHENTICATED: ({ detail }) => detail,
+  PERMISSION_DENIED: ({ detail }) => detail,
   REVISION_FUTURE: ({ revision }) => `the store has only come to revision ${show(revision)}`,
   DATA_DIR_UNUSABLE: ({ detail, directory, found }) => {
     if (!Array.isArray(found)) return undefined

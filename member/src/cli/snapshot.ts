@@ -12,7 +12,7 @@ import { CommandError, type Printed, runClientCommand } from './client-command.t
 import { ANSWER_GRACE_MS, type ClusterClient } from './cluster-client.ts'
 import type { Command } from './command.ts'
 import { runLocalCommand } from './local-command.ts'
-import { type Download, ProblemError } from './member-client.ts'
+import { type Download, isOfUser, ProblemError } from './member-client.ts'
 import { withKind } from './snapshot-kind.ts'
 import { renderPairs } from './table.ts'
 
@@ -73,7 +73,7 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
       const saved = await attempt(cluster, { ...request, apiUrl, signal: interrupted.signal })
       if ('file' in saved) return describeSaved(request.path, apiUrl, saved)
       interrupted.signal.throwIfAborted()
-      if (!saved.isOfMember) throw saved.error
+      if (!saved.isOfMember || isOfUser(saved.error)) throw saved.error
       reasons.push(`${apiUrl}: ${reasonOf(saved.error)}`)
       const code = saved.error instanceof ProblemError ? saved.error.problem.code : undefined
       isUnconfirmed ||= code === 'TIMEOUT' || code === 'NO_LEADER'

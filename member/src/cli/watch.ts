@@ -10,7 +10,7 @@ import { ClusterClient } from './cluster-client.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { shown, shownKey } from './key-text.ts'
-import { ProblemError } from './member-client.ts'
+import { isOfUser, ProblemError } from './member-client.ts'
 
 interface Watched {
   readonly cluster: ClusterClient
@@ -69,7 +69,7 @@ async function watch(watched: Watched): Promise<void> {
         await follow(apiUrl, watched, state)
       } catch (error) {
         if (signal.aborted) return
-        if (error instanceof CommandError) throw error
+        if (error instanceof CommandError || isOfUser(error)) throw error
         reasons.push(`${apiUrl}: ${reasonOf(error)}`)
       }
     }

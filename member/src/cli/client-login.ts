@@ -1,0 +1,118 @@
+// Who a command is once authentication is on: --user, --password and --password-file, and what to change when a member refuses.
+// No message here ever shows a password.
+
+import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import type { Parsed } from '../../../lib/typed-text.ts'
+import { parsePath } from '../setting-values.ts'
+import type { CommandFlags } from './command-flags.ts'
+import type { CommandSetting } from './command.ts'
+
+const PASSWORD_FILE_BYTES_MAX = 4096
+const GIVE_PASSWORD = 'write NAME:PASSWORD, or give -password-file or RAFTBASE_PASSWORD'
+
+export interface ClientLogin {
+  readonly user: string
+  readonly password: string
+}
+
+export const LOGIN_SETTINGS: readonly CommandSetting[] = [
+  {
+    name: 'user',
+    aliases: [],
+    help: 'who asks, where authentication is on',
+    fallback: 'the common name of --cert',
+    accepted: 'NAME or NAME:PASSWORD',
+    isInEnvironment: true,
+  },
+  {
+    name: 'password',
+    aliases: [],
+    help: 'password of --user; others on this machine can read a command line',
+    fallback: 'none',
+    accepted: 'any text',
+    isInEnvironment: true,
+  },
+  {
+    name: 'password-file',
+    aliases: [],
+    help: 'file with the password of --user',
+    fallback: 'none',
+    accepted: 'a file with one line',
+    isInEnvironment: true,
+  },
+]
+
+/** Undefined without a user, and where a problem was filed. Of several passwords, a flag's wins over the environment's. */
+export function readClientLogin(flags: CommandFlags): ClientLogin | undefined {
+  const [user, typed, file] = LOGIN_SETTINGS.map(({ name }) => flags.given(name))
+  if (user === undefined) {
+    const stray = typed ?? file
+    if (stray !== undefined) flags.refuse({ field: stray.field, reason: 'needs -user as well' })
+    return undefined
+  }
+  const colon = user.text.indexOf(':')
+  const name = colon === -1 ? user.text : user.text.slice(0, colon)
+  const sources = [colon === -1 ? undefined : user, typed, file].filter((one) => one !== undefined)
+  const ofFlags = sources.filter(({ source }) => source === 'flag')
+  const [chosen, second] = ofFlags.length > 0 ? ofFlags : sources
+  if (name === '') {
+    flags.refuse({ field: user.field, reason: 'has no name', accepted: 'NAME or NAME:PASSWORD' })
+  } else if (chosen === undefined) {
+    flags.refuse({ field: user.field, reason: `needs a password: ${GIVE_PASSWORD}` })
+  } else if (second !== undefined) {
+    const reason = `gives a password, and so does ${chosen.field}: leave one of them out`
+    flags.refuse({ field: second.field, reason })
+  } else if (chosen === file) {
+    return { user: name, password: flags.read('password-file', '', readPasswordFile) }
+  } else {
+    // As it was typed: quotes and spaces may be part of a password.
+    const text = chosen.typed ?? chosen.text
+    const isWrapped = chosen === user && !text.startsWith(`${name}:`)
+    const whole = isWrapped ? chosen.text : text
+    return { user: name, password: chosen === user ? whole.slice(colon + 1) : whole }
+  }
+  return undefined
+}
+
+/** Line ends behind the password are the editor's. */
+function readPasswordFile(text: string): Parsed<string> {
+  const path = parsePath(text, process.cwd())
+  if (!path.ok) return path
+  try {
+    const password = readTextFile(path.value, PASSWORD_FILE_BYTES_MAX).replace(/[\r\n]+$/, '')
+    if (password === '') return { ok: false, reason: 'is empty: write the password into it' }
+    if (/[\r\n]/.test(password)) return { ok: false, reason: 'has more than one line' }
+    return { ok: true, value: password }
+  } catch (error) {
+    if (error instanceof UnreadableFile) return { ok: false, reason: error.message }
+    throw error
+  }
+}
+
+export function authorizationOf({ user, password }: ClientLogin): string {
+  return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
+}
+
+interface RefusedProblem {
+  readonly code: string
+  readonly detail: string
+  readonly reason?: unknown
+}
+
+const CURES: Readonly<Record<string, string>> = {
+  userEmpty:
+    'authentication is on: give -user NAME with -password-file FILE, or set RAFTBASE_USER and RAFTBASE_PASSWORD',
+  authFailed:
+    'the user or the password is wrong: check both; root sets a new password with "etcdctl user passwd NAME"',
+  noPassword: 'the user has no password: give its certificate with -cert and -key, without -user',
+  userNotFound:
+    'no user has the common name of -cert: give -user, or have root add it with "etcdctl user add NAME --no-password"',
+}
+
+/** A member's words about credentials, for a reader who gives them as flags. */
+export function withLoginFlags<T extends RefusedProblem>(problem: T): T {
+  const { code, reason } = problem
+  if (code !== 'UNAUTHENTICATED' && code !== 'PERMISSION_DENIED') return problem
+  if (typeof reason !== 'string' || !Object.hasOwn(CURES, reason)) return problem
+  return { ...problem, detail: CURES[reason] }
+}
