@@ -3,7 +3,8 @@
 
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Status } from '../grpc/status.ts'
+import { status, type Status } from '../grpc/status.ts'
+import { newRangeRequest } from '../wire/kv.gen.ts'
 import { type Event, EventType } from '../wire/mvcc.gen.ts'
 import {
   decodeWatchResponse,
@@ -16,7 +17,7 @@ import type { LastingCall } from './channel.ts'
 import { Entry, type Key, keyBytes } from './entry.ts'
 import { errorOf, isWorthRepeating } from './failures.ts'
 import type { Keys } from './keys.ts'
-import { WATCH_PATH } from './methods.ts'
+import { RANGE, WATCH_PATH } from './methods.ts'
 import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from './options.ts'
 
 /** Changes that wait for their reader before no more are asked for, and after that. */
@@ -63,12 +64,15 @@ export async function* changesOf(
   let { since } = options
   if (options.isComplete === true) {
     const { signal } = options
-    const prefix = options.key ?? options.prefix
-    for await (const page of keys.pages({ prefix, signal })) {
+    // One key is read alone: its user may have no right to the others that begin like it.
+    const pages =
+      options.key === undefined
+        ? keys.pages({ prefix: options.prefix, signal })
+        : [await caller.call(RANGE, newRangeRequest(range), { signal })]
+    for await (const page of pages) {
       since ??= page.header?.revision
       for (const kv of page.kvs) {
         const entry = new Entry(kv)
-        if (options.key !== undefined && !isSame(kv.key, range.key)) continue
         yield { type: 'put', key: entry.key, revision: entry.revision, entry }
       }
     }
@@ -90,10 +94,6 @@ function rangeOf({ key, prefix }: WatchOptions): Range {
   if (prefix === undefined || prefix.length === 0) return { key: FIRST_KEY, rangeEnd: FIRST_KEY }
   const bytes = keyBytes(prefix)
   return { key: bytes, rangeEnd: prefixEnd(bytes) }
-}
-
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0
 }
 
 class ChangeReader {
@@ -147,14 +147,14 @@ class ChangeReader {
     this.#isFlowing = true
     this.#call = this.#caller.listen(WATCH_PATH, request, {
       message: (bytes) => this.#receive(decodeWatchResponse(bytes)),
-      ended: (ending) => void this.#ended(ending),
+      ended: (ending) => this.#ended(ending),
     })
   }
 
   #receive(answer: WatchResponse): void {
     if (this.#isOver) return
     if (answer.canceled) {
-      this.fail(refusalOf(answer))
+      this.#cancelled(answer)
       return
     }
     const revision = answer.header?.revision ?? 0
@@ -169,15 +169,26 @@ class ChangeReader {
     this.#wake?.()
   }
 
-  async #ended(ending: Status): Promise<void> {
+  #cancelled(answer: WatchResponse): void {
+    const call = this.#call!
+    const error = refusalOf(answer)
+    if (call.maybeRenewToken?.(answer.cancelReason) === true || isWorthRepeating(error, false)) {
+      call.cancel()
+      void this.#beginAgain()
+    } else this.fail(error)
+  }
+
+  #ended(ending: Status): void {
     if (this.#isOver) return
     const error = errorOf({ status: ending })
     if (this.#caller.isClosed) this.fail(closedError())
     else if (!isWorthRepeating(error, true)) this.fail(error)
-    else {
-      await this.#caller.pause(PAUSE_MS)
-      if (!this.#isOver) this.#begin()
-    }
+    else void this.#beginAgain()
+  }
+
+  async #beginAgain(): Promise<void> {
+    await this.#caller.pause(PAUSE_MS)
+    if (!this.#isOver) this.#begin()
   }
 
   #flow(isWanted: boolean): void {
@@ -196,7 +207,7 @@ function changeOf({ type, kv }: Event): Change {
 }
 
 function refusalOf({ compactRevision, cancelReason }: WatchResponse): RaftbaseError {
-  if (compactRevision === 0) return new RaftbaseError('INVALID_ARGUMENT', cancelReason)
+  if (compactRevision === 0) return errorOf({ status: status('invalidArgument', cancelReason) })
   return new RaftbaseError('REVISION_COMPACTED', 'changes since then have been compacted', {
     details: { compactRevision },
   })

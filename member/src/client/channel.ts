@@ -8,6 +8,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface SendOptions extends CallOptions {
+  /** Of a login. */
+  readonly token?: string | undefined
+}
+
 /** How a call with one answer has ended. */
 export interface Reply {
   readonly status: Status
@@ -30,14 +35,16 @@ export interface LastingCall {
   /** Whether messages shall come; those under way still do. */
   flow(isWanted: boolean): void
   cancel(): void
+  /** For a refusal that came inside a message. Returns whether it is one of the token, which the next call has renewed. */
+  maybeRenewToken?(refusal: string): boolean
 }
 
 export interface Channel {
   /** Whether no call can succeed any more. */
   readonly isClosed: boolean
   /** Never rejects. */
-  call(path: string, request: Uint8Array, options: CallOptions): Promise<Reply>
+  call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply>
   /** Sends one message and then listens. */
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall
   close(): void
 }

@@ -9,11 +9,12 @@ import { Caller, SYSTEM_WORLD } from './caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, readTls } from './credentials.ts'
 import { Http2Channel } from './http2-channel.ts'
+import { accountOf, LOGIN_KINDS, type LoginOptions, withLogin } from './login.ts'
 import { checkOptions, type Kinds } from './options.ts'
 
 const GIVEN_LENGTH_MAX = 200
 
-export interface ConnectOptions {
+export interface ConnectOptions extends LoginOptions {
   /** Client URLs of some or all members. */
   readonly endpoints: string | readonly string[]
   /** For members with https. */
@@ -42,12 +43,14 @@ export class ConnectedCluster extends Cluster {
 const CONNECT_KINDS: Kinds<ConnectOptions> = {
   endpoints: { accepted: 'the client URLs of members', isIt: () => true },
   tls: { accepted: '{ ca, cert, key }', isIt: (value) => typeof value === 'object' },
+  ...LOGIN_KINDS,
 }
 
 /** Connects with the first request. Throws INVALID_ARGUMENT where an endpoint is no URL, or `tls` cannot be used. */
 export function connect(options: ConnectOptions): ConnectedCluster {
   checkOptions('connect', options, CONNECT_KINDS)
   const { endpoints, tls = {} } = options
+  const account = accountOf('connect', options)
   const credentials = readTls(tls)
   const urls = urlsOf(endpoints, Object.keys(credentials).length > 0)
   const channel = new Http2Channel({
@@ -57,7 +60,7 @@ export function connect(options: ConnectOptions): ConnectedCluster {
     // Many programs spread over the members.
     first: systemPrng().next(urls.length),
   })
-  return new ConnectedCluster(new Caller(channel, SYSTEM_WORLD))
+  return new ConnectedCluster(new Caller(withLogin(channel, account, SYSTEM_WORLD), SYSTEM_WORLD))
 }
 
 /** Also several in one text, as a variable of the environment has them. */
@@ -68,6 +71,7 @@ function urlsOf(endpoints: ConnectOptions['endpoints'], isSecure: boolean): read
   const urls = (given as readonly string[])
     .flatMap((text) => splitList(unwrap(text)))
     .map((endpoint) => {
+      if (endpoint.includes('@')) throw credentialsInUrl()
       const parsed = parseAsMeant(endpoint, (text) => urlOf(text, isSecure))
       if (!parsed.ok) throw invalid(endpoint)
       return parsed.value
@@ -81,6 +85,12 @@ function urlOf(text: string, isSecure: boolean): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `${isSecure ? 'https' : 'http'}://${text}`)
   if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is no URL' }
   return { ok: true, value: url.origin }
+}
+
+/** The URL is not shown: it may have a password in it. */
+function credentialsInUrl(): RaftbaseError {
+  const message = 'endpoints: a URL has @ in it: give who logs in as user and password'
+  return new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'endpoints' } })
 }
 
 function invalid(given: string): RaftbaseError {

@@ -30,6 +30,24 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
     'rpc not supported for learner',
     ['NOT_READY', 'the member has no vote yet: give the client URLs of others'],
   ],
+  ['user name is empty', ['UNAUTHENTICATED', 'authentication is on: give user and password']],
+  [
+    'authentication failed, invalid user ID or password',
+    ['UNAUTHENTICATED', 'the user or the password is wrong'],
+  ],
+  [
+    'auth: authentication failed, password was given for no password user',
+    [
+      'UNAUTHENTICATED',
+      'the user has no password: give its certificate, without user and password',
+    ],
+  ],
+  [
+    'permission denied',
+    ['PERMISSION_DENIED', 'no role of the user allows this: root can grant the keys to one'],
+  ],
+  // Nothing was done, and the next attempt is judged anew.
+  ['revision of auth store is old', ['TIMEOUT', 'users or roles changed during each attempt']],
 ])
 
 const LATE = 'no answer came in time'
@@ -39,8 +57,8 @@ const CODE_OF_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [CODES.invalidArgument, 'INVALID_ARGUMENT'],
   [CODES.unimplemented, 'LEVEL_UNSUPPORTED'],
   [CODES.failedPrecondition, 'LEVEL_UNSUPPORTED'],
-  [CODES.permissionDenied, 'INVALID_ARGUMENT'],
-  [CODES.unauthenticated, 'INVALID_ARGUMENT'],
+  [CODES.permissionDenied, 'PERMISSION_DENIED'],
+  [CODES.unauthenticated, 'UNAUTHENTICATED'],
   [CODES.resourceExhausted, 'REQUEST_TOO_LARGE'],
   [CODES.internal, 'INTERNAL'],
 ])
@@ -48,7 +66,7 @@ const CODE_OF_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
 export function errorOf({ status, isUnsent = false }: Reply): RaftbaseError {
   const { code: grpcCode, hint, isLasting } = status
   const details = { ...status.details, grpcCode, ...(isLasting === true ? { isLasting } : {}) }
-  const sentence = status.message.replace(/^etcdserver: (mvcc: )?/, '')
+  const sentence = sentenceOf(status.message)
   const isLate = /^(request timed out|context deadline exceeded)$/.test(sentence)
   const message = isLate ? LATE : sentence
   if (isUnsent || isLasting === true)
@@ -59,6 +77,11 @@ export function errorOf({ status, isUnsent = false }: Reply): RaftbaseError {
     message,
   ]
   return new RaftbaseError(code, hint ?? meaning, { details })
+}
+
+/** Without what etcd puts in front. The reason of a cancelled watch is a whole status, as Go prints it. */
+export function sentenceOf(message: string): string {
+  return message.replace(/^(rpc error: code = \w+ desc = )?(etcdserver: )?(mvcc: )?/, '')
 }
 
 /** Codes after which another try may find what this one missed: a leader, a place, or a member that has come back. */

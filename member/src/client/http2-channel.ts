@@ -14,7 +14,7 @@ import { ADDRESS_TIMEOUT_MS } from '../../../lib/far-hosts.ts'
 import { NOT_LET_IN } from '../../../lib/http2-farewell.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
-import type { CallOptions, Channel, LastingCall, Listener, Reply } from './channel.ts'
+import type { Channel, LastingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { troubleAt } from './endpoint-trouble.ts'
 
@@ -54,12 +54,16 @@ export class Http2Channel implements Channel {
     this.#next = options.first
   }
 
-  call(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Reply> {
+  call(
+    path: string,
+    request: Uint8Array,
+    { timeoutMs, signal, token }: SendOptions,
+  ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: CLOSED, isUnsent: true })
     const connection = this.#connected()
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
-      const call = connection.begin(path, request, timeoutMs)
+      const call = connection.begin(path, request, { timeoutMs, token })
       const limit =
         timeoutMs === undefined
           ? undefined
@@ -85,13 +89,13 @@ export class Http2Channel implements Channel {
     })
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall {
     if (this.isClosed) {
       queueMicrotask(() => listener.ended(CLOSED))
       return { flow: () => undefined, cancel: () => undefined }
     }
     const connection = this.#connected()
-    const call = connection.begin(path, request, undefined)
+    const call = connection.begin(path, request, { token })
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {
@@ -199,13 +203,14 @@ class Connection {
     })
   }
 
-  begin(path: string, request: Uint8Array, timeoutMs: number | undefined): Http2Call {
+  begin(path: string, request: Uint8Array, { timeoutMs, token }: SendOptions): Http2Call {
     const stream = this.#session.request({
       ':method': 'POST',
       ':path': path,
       'content-type': GRPC,
       te: 'trailers',
       hasleader: 'true',
+      ...(token === undefined ? {} : { token }),
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${Math.ceil(timeoutMs)}m` }),
     })
     // It hears of what ends the connection before the connection says so; its own `close` follows.

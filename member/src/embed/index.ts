@@ -16,6 +16,7 @@ export {
   type Written,
 } from '../client/keys.ts'
 export type { ClientTls } from '../client/credentials.ts'
+export type { LoginOptions } from '../client/login.ts'
 export type { Machine } from '../client/machine.ts'
 export type { MachineDefinition } from '../client/machine-definition.ts'
 export type { Held, TenureOptions, Work } from '../client/tenure.ts'

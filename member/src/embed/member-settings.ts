@@ -51,6 +51,7 @@ export function configOf(settings: MemberSettings): MemberConfig {
 }
 
 function whyUnknown(field: string): string {
+  if (/^user_?name$/i.test(field)) return 'is no setting: did you mean user?'
   const names = new SpelledNames(MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS)
   const flag = field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   if (names.isUnsupported(flag)) return 'is a setting of etcd that raftbase does not support yet'

@@ -6,6 +6,7 @@ import { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Caller, SYSTEM_WORLD } from '../client/caller.ts'
 import { Cluster } from '../client/cluster.ts'
+import { type Account, accountOf, type LoginOptions, withLogin } from '../client/login.ts'
 import { CALL_KINDS, checkArgument } from '../client/options.ts'
 import { configOf } from './member-settings.ts'
 import { PortChannel } from './port-channel.ts'
@@ -22,7 +23,7 @@ export interface MemberLogger {
   error(fields: object, message: string): void
 }
 
-export interface MemberOptions extends MemberSettings {
+export interface MemberOptions extends MemberSettings, LoginOptions {
   /** Without one, nothing is logged. */
   readonly logger?: MemberLogger | undefined
   /** Gives up a start that is under way. */
@@ -48,7 +49,8 @@ const THREAD = new URL(import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.j
  */
 export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
   mustBeObject(options)
-  const { logger, signal, ...settings } = options
+  const { logger, signal, user, password, ...settings } = options
+  const account = accountOf('startMember', { user, password })
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
   signal?.throwIfAborted()
   if (logger !== undefined) mustLog(logger)
@@ -60,7 +62,7 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
     execArgv: [],
     name: `raftbase ${config.name}`,
   })
-  const member = new EmbeddedMember(worker, { name: config.name, logger })
+  const member = new EmbeddedMember(worker, { name: config.name, logger, account })
   const onAbort = (): void => void member.close()
   signal?.addEventListener('abort', onAbort, { once: true })
   try {
@@ -110,10 +112,15 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   constructor(
     worker: Worker,
-    options: { readonly name: string; readonly logger: MemberLogger | undefined },
+    options: {
+      readonly name: string
+      readonly logger: MemberLogger | undefined
+      readonly account: Account | undefined
+    },
   ) {
     const channel = new PortChannel(worker)
-    super(new Caller(channel, SYSTEM_WORLD), options.name)
+    const asUser = withLogin(channel, options.account, SYSTEM_WORLD)
+    super(new Caller(asUser, SYSTEM_WORLD), options.name)
     this.name = options.name
     this.#channel = channel
     this.#logger = options.logger

@@ -57,6 +57,7 @@ class PortCall implements Call {
   readonly path: string
   readonly #id: number
   readonly #timeoutMs: number | undefined
+  readonly #token: string | undefined
   readonly #outbox: PortOptions['outbox']
   readonly #onClose: () => void
   #handler: CallHandler | undefined
@@ -64,13 +65,14 @@ class PortCall implements Call {
   #isOver = false
 
   constructor(
-    { id, path, timeoutMs }: Extract<ToMember, { type: 'call' }>,
+    { id, path, timeoutMs, token }: Extract<ToMember, { type: 'call' }>,
     outbox: PortOptions['outbox'],
     onClose: () => void,
   ) {
     this.#id = id
     this.path = path
     this.#timeoutMs = timeoutMs
+    this.#token = token
     this.#outbox = outbox
     this.#onClose = onClose
   }
@@ -86,6 +88,7 @@ class PortCall implements Call {
   }
 
   header(name: string): string | undefined {
+    if (name === 'token') return this.#token
     if (name !== 'grpc-timeout' || this.#timeoutMs === undefined) return undefined
     return `${Math.ceil(this.#timeoutMs)}m`
   }

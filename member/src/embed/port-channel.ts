@@ -2,7 +2,7 @@
 // for anybody else.
 
 import type { Worker } from 'node:worker_threads'
-import type { CallOptions, Channel, LastingCall, Listener, Reply } from '../client/channel.ts'
+import type { Channel, LastingCall, Listener, Reply, SendOptions } from '../client/channel.ts'
 import { status, type Status } from '../grpc/status.ts'
 import { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
@@ -28,7 +28,11 @@ export class PortChannel implements Channel {
     this.#outbox = new Outbox(worker)
   }
 
-  call(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Reply> {
+  call(
+    path: string,
+    request: Uint8Array,
+    { timeoutMs, signal, token }: SendOptions,
+  ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: STOPPED })
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
@@ -44,7 +48,7 @@ export class PortChannel implements Channel {
         },
         ended: () => undefined,
       }
-      const id = this.#begin({ path, request, timeoutMs }, listener, finish)
+      const id = this.#begin({ path, request, timeoutMs, token }, listener, finish)
       const onAbort = (): void => {
         this.#cancel(id)
         finish(CANCELLED, undefined)
@@ -53,13 +57,13 @@ export class PortChannel implements Channel {
     })
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall {
     if (this.isClosed) {
       queueMicrotask(() => listener.ended(STOPPED))
       return { flow: () => undefined, cancel: () => undefined }
     }
     const finish = (ending: Status): void => listener.ended(ending)
-    const id = this.#begin({ path, request, timeoutMs: undefined }, listener, finish)
+    const id = this.#begin({ path, request, timeoutMs: undefined, token }, listener, finish)
     return { flow: (isWanted) => this.#flow(id, isWanted), cancel: () => this.#cancel(id) }
   }
 
@@ -93,6 +97,7 @@ export class PortChannel implements Channel {
       readonly path: string
       readonly request: Uint8Array
       readonly timeoutMs: number | undefined
+      readonly token: string | undefined
     },
     listener: Listener,
     ended: Waiting['ended'],

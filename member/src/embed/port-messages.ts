@@ -19,6 +19,8 @@ export type ToMember =
       readonly path: string
       readonly request: Uint8Array
       readonly timeoutMs: number | undefined
+      /** Of a login. */
+      readonly token?: string | undefined
     }
   /** So many messages of a call have been read. */
   | { readonly type: 'read'; readonly id: number; readonly count: number }

@@ -1,0 +1,196 @@
+// A channel whose calls are made as a user. It logs in before the first call, and again when a member no longer takes its token.
+// A member refuses a token before it does anything, so the refusal is passed on as "not done" and the caller sends the call again.
+
+import { CODES, status, type Status } from '../grpc/status.ts'
+import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
+import type { ClientWorld } from './caller.ts'
+import type { CallOptions, Channel, LastingCall, Listener, Reply } from './channel.ts'
+import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
+import { checkArgument, type Kind, type Kinds, NAME } from './options.ts'
+
+const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
+/** Of one attempt, which all waiting calls share. */
+const LOGIN_MS = 10_000
+/**
+ * Sent while authentication is off, where tokens are ignored. Once it is on, this one is refused and the client logs in. With no
+ * token at all, calls would be made as the user of the client's certificate.
+ */
+const PLACEHOLDER_TOKEN = 'none'
+/** What etcd says when a new token helps. */
+const TOKEN_REFUSALS: ReadonlySet<string> = new Set([
+  'invalid auth token',
+  'revision of auth store is old',
+  'user name is empty',
+])
+const TOKEN_REFUSED = undone('the member did not take the token of the last login')
+const LOGIN_LATE = undone('no answer to the login came in time')
+
+export interface LoginOptions {
+  /** Who makes the calls once authentication is on. */
+  readonly user?: string | undefined
+  /** Of `user`. */
+  readonly password?: string | undefined
+}
+
+export interface Account {
+  readonly name: string
+  readonly password: string
+}
+
+export const LOGIN_KINDS: Kinds<LoginOptions> = {
+  user: NAME,
+  password: { accepted: 'text', isIt: (value) => typeof value === 'string' },
+}
+
+/** Undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
+export function accountOf(call: string, { user, password }: LoginOptions): Account | undefined {
+  if (user === undefined && password === undefined) return undefined
+  checkArgument(call, 'user', user, beside('password', LOGIN_KINDS.user))
+  checkArgument(call, 'password', password, beside('user', LOGIN_KINDS.password))
+  return { name: user!, password: password! }
+}
+
+function beside(other: string, { accepted, isIt }: Kind): Kind {
+  return { accepted: `${accepted}, together with ${other}`, isIt }
+}
+
+export function withLogin(
+  channel: Channel,
+  account: Account | undefined,
+  world: ClientWorld,
+): Channel {
+  return account === undefined ? channel : new LoginChannel(channel, account, world)
+}
+
+/** A token, or the end of the call that needed one. */
+type Login = string | Reply
+
+class LoginChannel implements Channel {
+  readonly #channel: Channel
+  readonly #account: Account
+  readonly #world: ClientWorld
+  #token: string | undefined
+  /** Defined while a login is under way. */
+  #waiting: Set<(login: Login) => void> | undefined
+
+  constructor(channel: Channel, account: Account, world: ClientWorld) {
+    this.#channel = channel
+    this.#account = account
+    this.#world = world
+  }
+
+  get isClosed(): boolean {
+    return this.#channel.isClosed
+  }
+
+  async call(path: string, request: Uint8Array, options: CallOptions): Promise<Reply> {
+    const { clock } = this.#world
+    const begunMs = clock.monotonicMs()
+    const token = this.#token ?? (await this.#waitForLogin(options))
+    if (typeof token !== 'string') return token
+    const { timeoutMs, signal } = options
+    if (signal?.aborted === true) return { status: LOGIN_LATE }
+    const waitedMs = clock.monotonicMs() - begunMs
+    const leftMs = timeoutMs === undefined ? undefined : Math.max(1, timeoutMs - waitedMs)
+    const reply = await this.#channel.call(path, request, { timeoutMs: leftMs, signal, token })
+    return this.#maybeForget(token, reply.status.message) ? { status: TOKEN_REFUSED } : reply
+  }
+
+  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+    const cancelled = new AbortController()
+    let begun: { readonly call: LastingCall; readonly token: string } | undefined
+    const begin = (token: Login): void => {
+      if (cancelled.signal.aborted) return
+      if (typeof token !== 'string') return listener.ended(token.status)
+      const heard: Listener = {
+        message: (bytes) => listener.message(bytes),
+        ended: (ending) => {
+          listener.ended(this.#maybeForget(token, ending.message) ? TOKEN_REFUSED : ending)
+        },
+      }
+      begun = { call: this.#channel.listen(path, request, heard, token), token }
+    }
+    if (this.#token !== undefined) begin(this.#token)
+    else void this.#waitForLogin({ signal: cancelled.signal }).then(begin)
+    return {
+      // No message has come before the call has begun, so nobody has asked for a pause.
+      flow: (isWanted) => begun?.call.flow(isWanted),
+      cancel: () => {
+        cancelled.abort()
+        begun?.call.cancel()
+      },
+      maybeRenewToken: (refusal) => begun !== undefined && this.#maybeForget(begun.token, refusal),
+    }
+  }
+
+  close(): void {
+    this.#channel.close()
+  }
+
+  /** Whether the refusal is one of the token. Calls that were refused together cause one login. */
+  #maybeForget(token: string, refusal: string): boolean {
+    if (refusal === '' || !TOKEN_REFUSALS.has(sentenceOf(refusal))) return false
+    if (this.#token === token) this.#token = undefined
+    return true
+  }
+
+  /** The login goes on for the others when this call gives up. */
+  #waitForLogin({ timeoutMs, signal }: CallOptions): Promise<Login> {
+    const waiting = this.#waiting ?? this.#beginLogin()
+    return new Promise((resolve) => {
+      const finish = (login: Login): void => {
+        limit?.cancel()
+        signal?.removeEventListener('abort', giveUp)
+        waiting.delete(finish)
+        resolve(login)
+      }
+      const giveUp = (): void => finish({ status: LOGIN_LATE })
+      const { timers } = this.#world
+      const limit = timeoutMs === undefined ? undefined : timers.after(timeoutMs, giveUp)
+      signal?.addEventListener('abort', giveUp, { once: true })
+      waiting.add(finish)
+    })
+  }
+
+  #beginLogin(): Set<(login: Login) => void> {
+    const waiting = new Set<(login: Login) => void>()
+    this.#waiting = waiting
+    void this.#logIn(waiting)
+    return waiting
+  }
+
+  /** Never rejects. */
+  async #logIn(waiting: ReadonlySet<(login: Login) => void>): Promise<void> {
+    const request = encodeAuthenticateRequest(this.#account)
+    const reply = await this.#channel.call(AUTHENTICATE_PATH, request, { timeoutMs: LOGIN_MS })
+    const login = loginOf(reply)
+    if (typeof login === 'string') this.#token = login
+    this.#waiting = undefined
+    for (const finish of waiting) finish(login)
+  }
+}
+
+/** Whatever became of a login that failed, the call that waited for it was not sent. */
+function loginOf(reply: Reply): Login {
+  const { code, message } = reply.status
+  if (code === CODES.ok) return tokenIn(reply.message ?? new Uint8Array(0))
+  const isOff =
+    code === CODES.unimplemented || sentenceOf(message) === 'authentication is not enabled'
+  if (isOff) return PLACEHOLDER_TOKEN
+  if (mayHaveHappened(errorOf(reply))) return { status: undone(`the login failed: ${message}`) }
+  return { status: reply.status, isUnsent: reply.isUnsent === true }
+}
+
+function tokenIn(answer: Uint8Array): Login {
+  try {
+    const { token } = decodeAuthenticateResponse(answer)
+    if (/^[!-~]+$/.test(token)) return token
+  } catch {
+    // Said below.
+  }
+  return { status: undone('the answer to the login has no token in it') }
+}
+
+function undone(message: string): Status {
+  return { ...status('unavailable', message), isUndone: true }
+}

@@ -1,0 +1,87 @@
+// When a client logs in, and what a program is told when that fails, against a member that answers as the test says.
+
+import { expect, test } from 'vitest'
+import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
+import type { Channel, Reply } from '../../../member/src/client/channel.ts'
+import { connect } from '../../../member/src/client/connect.ts'
+import { withLogin } from '../../../member/src/client/login.ts'
+import { LEASE_KEEP_ALIVE, PUT } from '../../../member/src/client/methods.ts'
+import { OK, status } from '../../../member/src/grpc/status.ts'
+import { encodeAuthenticateResponse } from '../../../member/src/wire/auth.gen.ts'
+import { newPutRequest } from '../../../member/src/wire/kv.gen.ts'
+
+const WRITE = newPutRequest({ key: Buffer.from('a') })
+
+/** Gives the tokens t1, t2, …, and answers other calls by their token. */
+function member(answer: (token: string) => Reply, login?: () => Promise<Reply>) {
+  const seen = { logins: 0, tokens: [] as string[] }
+  const call: Channel['call'] = (path, _, { token = '' }) => {
+    if (!path.endsWith('/Authenticate')) {
+      seen.tokens.push(token)
+      return Promise.resolve(answer(token))
+    }
+    const message = encodeAuthenticateResponse({ header: undefined, token: `t${++seen.logins}` })
+    return login?.() ?? Promise.resolve({ status: OK, message })
+  }
+  const channel = { call, isClosed: false } as Channel
+  const asUser = withLogin(channel, { name: 'shop', password: 'x' }, SYSTEM_WORLD)
+  return { seen, caller: new Caller(asUser, SYSTEM_WORLD) }
+}
+
+test.each([
+  status('unauthenticated', 'etcdserver: invalid auth token'),
+  status('invalidArgument', 'etcdserver: revision of auth store is old'),
+  status('invalidArgument', 'etcdserver: user name is empty'),
+])('writes and renewals of leases that meet "$message" share one new login', async (refusal) => {
+  const { seen, caller } = member((token) => ({ status: token === 't1' ? refusal : OK }))
+  await Promise.all([caller.call(PUT, WRITE), caller.call(LEASE_KEEP_ALIVE, { ID: 1n })])
+  expect(seen).toEqual({ logins: 2, tokens: ['t1', 't1', 't2', 't2'] })
+})
+
+test.each([
+  [status('unavailable', 'etcdserver: request timed out'), 'OUTCOME_UNKNOWN'],
+  [status('permissionDenied', 'etcdserver: permission denied'), 'PERMISSION_DENIED'],
+])('a write that meets $message is not sent again', async (ending, code) => {
+  const { seen, caller } = member(() => ({ status: ending }))
+  await expect(caller.call(PUT, WRITE)).rejects.toMatchObject({ code })
+  expect(seen).toEqual({ logins: 1, tokens: ['t1'] })
+})
+
+test.each<[string, () => Promise<Reply>]>([
+  ['is never answered', () => new Promise(() => undefined)],
+  ['is cut off', () => Promise.resolve({ status: status('unavailable', ''), isUnanswered: true })],
+  ['gives no token', () => Promise.resolve({ status: OK })],
+])('a write whose login %s has certainly not happened', async (_, login) => {
+  const { seen, caller } = member(() => ({ status: OK }), login)
+  await expect(caller.call(PUT, WRITE, { timeoutMs: 100 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+  })
+  expect(seen.tokens).toEqual([])
+})
+
+test('a call that is given up leaves the login to the others', async () => {
+  const login = Promise.withResolvers<Reply>()
+  const { seen, caller } = member(
+    () => ({ status: OK }),
+    () => login.promise,
+  )
+  const aborter = new AbortController()
+  const [first, second] = [aborter.signal, undefined].map((signal) =>
+    caller.call(PUT, WRITE, { signal }),
+  )
+  aborter.abort(new Error('given up'))
+  await expect(first).rejects.toThrow('given up')
+  const message = encodeAuthenticateResponse({ header: undefined, token: 'late' })
+  login.resolve({ status: OK, message })
+  await second
+  expect(seen).toEqual({ logins: 1, tokens: ['late'] })
+})
+
+test.each([
+  [{ user: 'shop' }, /password of connect takes text, together with user/],
+  [{ password: 'x' }, /user of connect takes text that is not empty, together with password/],
+  [{ username: 'shop' }, /did you mean user/],
+  [{ endpoints: 'http://shop:hidden@h:2379' }, /^(?!.*hidden).*as user and password/],
+])('connect refuses %j', (options, message) => {
+  expect(() => connect({ endpoints: 'h:2379', ...options })).toThrow(message)
+})
