@@ -45,14 +45,19 @@ export const TLS_CLIENT_SETTINGS: readonly CommandSetting[] = [
   },
 ]
 
-/** Reads the files as a member reads its own: in any form that has what is needed, or with what to do about them. */
-export function readClientTls(flags: CommandFlags): ClientTls {
+/**
+ * Reads the files as a member reads its own: in any form that has what is needed, or with what to do about them. The names of the
+ * flags begin with `prefix`.
+ */
+export function readClientTls(flags: CommandFlags, prefix = ''): ClientTls {
   const [authorities, certificate, key] = FLAGS.map((name) =>
-    flags.read<string | undefined>(name, undefined, (path) => parsePath(path, process.cwd())),
+    flags.read<string | undefined>(prefix + name, undefined, (path) =>
+      parsePath(path, process.cwd()),
+    ),
   )
   for (const [name, other] of [
-    ['cert', 'key'],
-    ['key', 'cert'],
+    [`${prefix}cert`, `${prefix}key`],
+    [`${prefix}key`, `${prefix}cert`],
   ] as const) {
     if (!flags.isGiven(name) || flags.isGiven(other)) continue
     flags.refuse({ field: `-${name}`, reason: `needs -${other} as well` })
@@ -61,7 +66,7 @@ export function readClientTls(flags: CommandFlags): ClientTls {
   if (!read.ok) {
     for (const { role, reason } of read.problems) {
       // Read once more, so that it is refused under the name that the user gave it.
-      flags.read(NAMES[role]!, undefined, () => ({ ok: false, reason }))
+      flags.read(prefix + NAMES[role]!, undefined, () => ({ ok: false, reason }))
     }
     return { ca: undefined, cert: undefined, key: undefined }
   }
