@@ -2,6 +2,7 @@
 // of etcd's texts.
 
 import { describe, expect, test } from 'vitest'
+import { unnamedIdOf } from '../../../lib/identity.ts'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
 import {
   type FoundCluster,
@@ -9,6 +10,7 @@ import {
   planJoin,
 } from '../../../member/src/node/start/join-plan.ts'
 import type { ConfiguredStart } from '../../../member/src/node/start/start-plan.ts'
+import type { MemberId } from '../../../member/src/raft/types.ts'
 
 const TOKEN = 'demo'
 const CLUSTER_ID = 'c'.repeat(16)
@@ -81,6 +83,31 @@ test('of several answers the newest counts', () => {
   const old = cluster({ epoch: 3, members: FOUNDERS })
   expect(join([old, cluster(), old]).type).toBe('start')
   expect(refusal(join([old]))).toMatch(/^CONFIG_INVALID/)
+})
+
+describe('a member that was added without a name', () => {
+  const id = unnamedIdOf(TOKEN, 'voter', 1) as MemberId
+  const waiting = cluster({ members: [...FOUNDERS, { ...NEW, id, name: '' }], token: TOKEN })
+
+  test.each([TOKEN, 'raftbase'])(
+    'starts with the token of the cluster when it is given %s',
+    (token) => {
+      expect(join([waiting], { token })).toMatchObject({
+        type: 'start',
+        identity: { memberId: id, name: 'n4', token: TOKEN },
+        asks: 'aMajority',
+      })
+    },
+  )
+
+  test('is refused with the token of another cluster', () => {
+    expect(refusal(join([waiting], { token: 'other' }))).toMatch(/another cluster token/)
+  })
+
+  test('is refused under the name of another member', () => {
+    const plan = join([waiting], { name: 'n3', peerUrl: url('n4') })
+    expect(refusal(plan)).toMatch(/^CONFIG_INVALID: the name n3 is that of the member/)
+  })
 })
 
 describe('is refused', () => {

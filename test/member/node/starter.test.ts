@@ -6,6 +6,7 @@ import type { RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/logger.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { KnownBy } from '../../../member/src/node/start/founding.ts'
+import type { FoundCluster } from '../../../member/src/node/start/join-plan.ts'
 import { MemberHost } from '../../../member/src/node/host.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
 import { Member } from '../../../member/src/node/member.ts'
@@ -31,6 +32,7 @@ const CONFIGURED: ConfiguredStart = {
 async function setUp(options: {
   readonly configured?: Partial<ConfiguredStart>
   readonly answers?: readonly KnownBy[]
+  readonly cluster?: FoundCluster
 }) {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory(DIRECTORY)
@@ -52,7 +54,7 @@ async function setUp(options: {
     log,
     membership: undefined,
     askPeers: () => Promise.resolve(options.answers ?? []),
-    askForCluster: () => Promise.resolve([]),
+    askForCluster: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
     openMember: ({ directory, plan, ...told }) =>
       Member.open({
         directory,
@@ -130,4 +132,21 @@ test('a member that is stopped while it starts, or once it has, gives the direct
   gate.resolve()
   await starting
   expect([await isFree(), timers.count]).toEqual([true, 0])
+})
+
+test('a voter that answers a blank member at two URLs counts once', async () => {
+  const members = ['a', 'b', 'c', 'd'].map((name) => ({
+    id: of(name).memberId,
+    name,
+    role: name === 'a' ? ('learner' as const) : ('voter' as const),
+    peerUrls: [`http://${name}:2380`],
+    hasStarted: name !== 'a',
+  }))
+  const answer = { ...KNOWS, takenPart: false }
+  const { starter } = await setUp({
+    configured: { initialClusterState: 'existing', initialCluster: members },
+    cluster: { clusterId: KNOWS.clusterId, epoch: 1, members },
+    answers: [answer, answer],
+  })
+  await expect(starter.start()).rejects.toThrow('1 of the 2 members that have to be asked answered')
 })
