@@ -53,6 +53,12 @@ async function lastWords(machine: Machine): Promise<string> {
   return machine.output
 }
 
+async function etcdctl({ clientUrl }: Machine, line: string): Promise<string> {
+  const { code, out, complaints } = await new Session(clientUrl, line.split(' ')).ended()
+  expect([line, code, complaints]).toEqual([line, 0, expect.any(String)])
+  return out
+}
+
 async function post(url: string, body: object): Promise<readonly [number, unknown]> {
   const answer = await ask(url, { method: 'POST', body: JSON.stringify(body) })
   return [answer.status, JSON.parse(answer.body)]
@@ -118,8 +124,8 @@ describe.each([
     const other = leader === m1 ? m2 : m1
     const leaderId = await leader.id()
     const last = cluster.despite([UNHEALTHY], () => leader.remove(leaderId))
-    if (isEtcd) await last.catch(unlessRefused)
-    else expect(namesOf((await last).members)).toEqual([other.name])
+    const answer = await (isEtcd ? last.catch(unlessRefused) : last)
+    expect(answer === undefined ? [other.name] : namesOf(answer.members)).toEqual([other.name])
     expect(await leader.ended).toBe(0)
     await cluster.started(other, other)
     expect(namesOf(await other.list())).toEqual([other.name])
@@ -184,11 +190,6 @@ describe.each([
   test('a member joins with what etcdctl prints', withEtcdctl, async (context) => {
     const { cluster, machines } = await create(system, context)
     const [m1, m2, m3, m4] = machines
-    const etcdctl = async ({ clientUrl }: Machine, line: string): Promise<string> => {
-      const { code, out, complaints } = await new Session(clientUrl, line.split(' ')).ended()
-      expect([line, code, complaints]).toEqual([line, 0, expect.any(String)])
-      return out
-    }
     const add = async (machine: Machine, more: string): Promise<string> => {
       const printed = await etcdctl(m1, `member add ${machine.name} ${more}`)
       expect(printed).toContain('ETCD_INITIAL_CLUSTER_STATE="existing"')
