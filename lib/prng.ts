@@ -1,6 +1,6 @@
 // Randomness arrives as a Prng, so that a simulation replays from its seed. The real one is seeded once from the system.
 
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 
 export interface Prng {
   /** A uniform integer in [0, bound). `bound` is a positive integer up to 2^32. */
@@ -44,4 +44,11 @@ export function systemPrng(): Prng {
 /** Sixteen lower-case hex digits from the system's entropy: an identifier that is never reused. */
 export function randomId(): string {
   return randomBytes(8).toString('hex')
+}
+
+const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
+
+/** From the system's entropy: a secret. */
+export function randomLetters(count: number): string {
+  return Array.from({ length: count }, () => LETTERS[randomInt(LETTERS.length)]).join('')
 }

@@ -54,6 +54,7 @@ import {
   WATCH_PROGRESS_MS_MAX,
   WATCH_PROGRESS_MS_MIN,
 } from './limits.ts'
+import { type AuthConfig, readAuth } from './login/auth-settings.ts'
 import type { AutoCompaction } from './node/member-node.ts'
 import {
   bytesIn,
@@ -123,6 +124,7 @@ export interface MemberConfig {
   /** What speaks HTTP/2 with clients without TLS. */
   readonly clientHttp2: (typeof HTTP2_KINDS)[number]
   readonly grpc: GrpcConfig
+  readonly auth: AuthConfig
   readonly logLevel: LogLevel
   readonly tls: MemberTls
   /** As {@link ConfigSources.isEtcd}. */
@@ -271,6 +273,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ),
     clientHttp2: reader.read('client-http2', 'node', oneOf(HTTP2_KINDS)),
     grpc: readGrpc(reader),
+    auth: readAuth(reader, workingDirectory),
     logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),
     tls,
     ...(isEtcd ? { isEtcd } : {}),

@@ -22,6 +22,7 @@ import type { Accept } from './grpc/connection.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from './limits.ts'
 import { closeServer, removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
+import { type Logins, openLogins } from './login/logins.ts'
 import { MemberHost } from './node/host.ts'
 import { identityOf, isIdOf } from './node/identity.ts'
 import { describeCluster } from './node/start/join-plan.ts'
@@ -112,13 +113,8 @@ async function openAll(
   const startedAtMs = systemClock.wallMs() - process.uptime() * 1000
   const stopSampling = registerProcessMetrics(registry, { version: VERSION, startedAtMs })
   const { name, electionMs } = config
-  const host = new MemberHost({
-    name,
-    version: VERSION,
-    electionMs,
-    clock: systemClock,
-    timers: systemTimers,
-  })
+  const times = { clock: systemClock, timers: systemTimers }
+  const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
   const unsubscribe = host.onChange(() => {
     if (!host.isReady()) return
     unsubscribe()
@@ -135,7 +131,8 @@ async function openAll(
     close: async (opened) => opened.stop(),
   })
   if (security.status !== undefined) host.reportTls(security.status)
-  const starter = createStarter({ ...options, host, metrics, security })
+  const logins = await startLogins(config, lifecycle)
+  const starter = createStarter({ ...options, host, metrics, security, logins })
   const probeMetrics = registerProbeMetrics(registry)
   const opening = { config, live, host, log, registry, security, probeMetrics }
   for (const address of config.listenMetrics) {
@@ -181,6 +178,11 @@ async function checkPlace(config: MemberConfig): Promise<void> {
   await refuseMisplaced(new DiskFileSystem(), dataDir, identityOf({ token, name, members }))
 }
 
+function startLogins({ auth }: MemberConfig, lifecycle: Lifecycle): Promise<Logins> {
+  const open = (): Promise<Logins> => openLogins(auth)
+  return lifecycle.start({ name: 'logins', open, close: (opened) => opened.close() })
+}
+
 function followConfig(live: LiveConfig, host: MemberHost, lifecycle: Lifecycle): Promise<void> {
   host.reportConfigFile(() => live.status)
   live.onStatus(() => host.changed())
@@ -213,6 +215,7 @@ function createStarter(
     readonly host: MemberHost
     readonly metrics: NodeMetrics
     readonly security: MemberSecurity
+    readonly logins: Logins
   },
 ): Starter {
   const { config, log, host } = options
@@ -275,6 +278,7 @@ async function openMember(
     readonly log: Logger
     readonly metrics: NodeMetrics
     readonly network: PeerNetwork
+    readonly logins: Logins
   },
 ): Promise<Member> {
   const { config, metrics, network, live, directory, plan, ...told } = options

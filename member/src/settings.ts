@@ -27,6 +27,7 @@ import {
   TXN_OPS_DEFAULT,
   TXN_OPS_MAX,
 } from './limits.ts'
+import { AUTH_SETTINGS } from './login/setting-rows.ts'
 import { TLS_SETTINGS } from './tls-settings.ts'
 
 export const ENVIRONMENT_PREFIX = 'RAFTBASE_'
@@ -356,6 +357,7 @@ export const MEMBER_SETTINGS = [
     fallback: 'none',
     accepted: 'a file with one JSON object whose keys are the names of settings',
   },
+  ...AUTH_SETTINGS,
   ...TLS_SETTINGS,
 ] as const satisfies readonly Setting[]
 
@@ -363,8 +365,8 @@ export type MemberSettingName = (typeof MEMBER_SETTINGS)[number]['name']
 
 /** Flags of etcd whose code does not exist here yet: each is refused by name rather than accepted and ignored. */
 export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
-  `auth-token auth-token-ttl backend-batch-interval backend-batch-limit backend-bbolt-freelist-type
-  bcrypt-cost bootstrap-defrag-threshold-megabytes client-cert-file client-key-file
+  `backend-batch-interval backend-batch-limit backend-bbolt-freelist-type
+  bootstrap-defrag-threshold-megabytes client-cert-file client-key-file
   compact-hash-check-time compaction-batch-limit compaction-sleep-interval corrupt-check-time
   discovery discovery-cert discovery-dial-timeout discovery-endpoints
   discovery-insecure-skip-tls-verify discovery-insecure-transport discovery-keepalive-time

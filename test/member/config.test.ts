@@ -38,6 +38,7 @@ function refuse(argv: readonly string[], given: Given = {}): string[] {
 const CLUSTER = 'n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384'
 
 test('all flags unset are one member on the addresses of the example (design 4)', () => {
+  const pings = { intervalMs: 7_200_000, timeoutMs: 20_000, spacingMs: 0 }
   expect(accept([])).toEqual({
     name: 'n1',
     dataDir: '/srv/none/data/n1',
@@ -58,11 +59,8 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     hasStickyAlarms: false,
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'node',
-    grpc: {
-      txnOpsMax: 128,
-      callsMax: 10_000,
-      pings: { intervalMs: 7_200_000, timeoutMs: 20_000, spacingMs: 0 },
-    },
+    grpc: { txnOpsMax: 128, callsMax: 10_000, pings },
+    auth: { jwt: undefined, tokenTtlSeconds: 300, bcryptCost: 10 },
     corsOrigins: [],
     hostWhitelist: ['*'],
     membershipFile: undefined,
@@ -453,12 +451,12 @@ describe('two listeners on one port', () => {
 
 test('every problem is reported together, under the name its user wrote', () => {
   const problems = refuse(['-nmae=n1', '--listen-client-urls=http://a:1', '-election-timeout=1'], {
-    environment: { RAFTBASE_PEER_URLS: 'nowhere', RAFTBASE_BCRYPT_COST: 'x' },
+    environment: { RAFTBASE_PEER_URLS: 'nowhere', RAFTBASE_DISCOVERY_SRV: 'x' },
     file: '{"log-level": "loud", "quota": 1}',
   })
   expect(problems.map((problem) => problem.split(': ').slice(0, -1)[0])).toEqual([
     '-nmae',
-    'RAFTBASE_BCRYPT_COST',
+    'RAFTBASE_DISCOVERY_SRV',
     'n.json',
     '-listen-client-urls',
     'RAFTBASE_PEER_URLS',

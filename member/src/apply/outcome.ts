@@ -1,12 +1,15 @@
 // What becomes of a request when it is applied. It is the same on all members.
 
+import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteResult, PutResult, RefusalReason, TxnResult } from '../mvcc/store.ts'
 import type { ConfState } from '../raft/types.ts'
 import type { RaisedAlarm } from './alarms.ts'
+import type { Login } from './request.ts'
 
 export type ApplyRefusal =
   | RefusalReason
+  | AuthRefusal
   /** Over the quota the request carries; nothing changed. */
   | 'noSpace'
   /** A key or value longer than any store can hold. */
@@ -43,6 +46,10 @@ export type ApplyOutcome =
   | { readonly type: 'leaseRevoke'; readonly id: string; readonly revision: number }
   /** What was raised or ended. */
   | { readonly type: 'alarm'; readonly alarms: readonly RaisedAlarm[] }
+  /** Users, roles or whether they are asked for. */
+  | { readonly type: 'auth' }
+  /** With the index of its entry. */
+  | ({ readonly type: 'login'; readonly index: number; readonly caller: Caller } & Login)
   /** Nothing changed. The store's revisions at the time. */
   | {
       readonly type: 'refused'

@@ -3,6 +3,7 @@
 // of the log alone.
 
 import { Buffer } from 'node:buffer'
+import type { AuthChange, Caller } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteRequest, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
@@ -10,8 +11,10 @@ import * as wire from '../wire/request.gen.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
 import { type AlarmChange, fromAlarmChange, toAlarmChange } from './alarms.ts'
+import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
 import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
 
+export { fromPermission, toPermission } from './auth-convert.ts'
 export { fromLease, toDelete, toLease, toPut, toRange, toSafe, toTxn } from './kv-convert.ts'
 
 /**
@@ -26,6 +29,8 @@ export const FEATURE_LEVEL = 1
 export const LEASE_LEVEL = 1
 
 export const ALARM_LEVEL = 1
+
+export const AUTH_LEVEL = 1
 
 export const RAISE_LEVEL = 1
 
@@ -67,6 +72,12 @@ export interface LeaseRevoke {
   readonly id: string
 }
 
+/** Of a simple token. */
+export interface Login {
+  readonly digest: Uint8Array
+  readonly ttlSeconds: number
+}
+
 export type RequestBody =
   | ({ readonly type: 'put' } & PutRequest)
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
@@ -78,6 +89,8 @@ export type RequestBody =
   | ({ readonly type: 'leaseGrant' } & LeaseGrant)
   | ({ readonly type: 'leaseRevoke' } & LeaseRevoke)
   | ({ readonly type: 'alarm' } & AlarmChange)
+  | { readonly type: 'auth'; readonly change: AuthChange }
+  | ({ readonly type: 'login' } & Login)
 
 interface ReplicatedRequest {
   /** The process that waits for the result: 16 hex digits. */
@@ -85,6 +98,8 @@ interface ReplicatedRequest {
   readonly sequence: number
   /** Absent: 2 GiB. Infinity: no quota. */
   readonly quotaBytes?: number
+  /** Absent: nobody, who is refused while authentication is on. */
+  readonly caller?: Caller | undefined
   readonly request: RequestBody
 }
 
@@ -94,6 +109,7 @@ export interface DecodedRequest {
   readonly sequence: number
   readonly quotaBytes: number
   readonly level: number
+  readonly caller: Caller | undefined
   /** Undefined: none that this version knows. */
   readonly request: RequestBody | undefined
 }
@@ -114,6 +130,8 @@ export interface ConfChangeContext {
 
 /** Room for everything of a put beside key and value. */
 const PUT_OVERHEAD_BYTES = 64
+/** The same of a caller, beside a name of up to three bytes a character. */
+const CALLER_OVERHEAD_BYTES = 32
 
 /** Of the memory that requests share: a larger one has memory of its own. */
 const SHARED_BYTES = 64 * 1024
@@ -149,9 +167,10 @@ export class RequestEncoder {
 }
 
 /** Enough for all of a put; of others nobody knows before they are written. */
-function capacityFor({ request }: ReplicatedRequest): number | undefined {
+function capacityFor({ request, caller }: ReplicatedRequest): number | undefined {
   if (request.type !== 'put') return undefined
-  return PUT_OVERHEAD_BYTES + request.key.length + request.value.length
+  const callerBytes = caller === undefined ? 0 : CALLER_OVERHEAD_BYTES + 3 * caller.user.length
+  return PUT_OVERHEAD_BYTES + callerBytes + request.key.length + request.value.length
 }
 
 function writeRequest(w: Writer, request: ReplicatedRequest): void {
@@ -163,6 +182,7 @@ function writeRequest(w: Writer, request: ReplicatedRequest): void {
       quotaBytes === DEFAULT_QUOTA_BYTES ? 0 : Math.min(quotaBytes, Number.MAX_SAFE_INTEGER),
     level: levelOf(body),
     op: toWire(body),
+    caller: request.caller === undefined ? undefined : fromCaller(request.caller),
   })
 }
 
@@ -180,6 +200,9 @@ export function levelOf(body: RequestBody): number {
       return LEASE_LEVEL
     case 'alarm':
       return ALARM_LEVEL
+    case 'auth':
+    case 'login':
+      return AUTH_LEVEL
     default:
       return 0
   }
@@ -202,12 +225,13 @@ function branchPutsWithLease(ops: TxnRequest['success']): boolean {
 
 /** Throws WIRE_MALFORMED. Keys and values are views into `bytes`. */
 export function decodeRequest(bytes: Uint8Array): DecodedRequest {
-  const { origin, sequence, quotaBytes, level, op } = wire.decodeRequest(bytes)
+  const { origin, sequence, quotaBytes, level, op, caller } = wire.decodeRequest(bytes)
   return {
     origin,
     sequence,
     quotaBytes: quotaBytes === 0 ? DEFAULT_QUOTA_BYTES : quotaBytes,
     level,
+    caller,
     request: op === undefined ? undefined : fromWire(op),
   }
 }
@@ -310,12 +334,16 @@ function toWire(body: RequestBody): wire.Request['op'] {
       return { type: 'leaseRevoke', value: body }
     case 'alarm':
       return { type: 'alarm', value: fromAlarmChange(body) }
+    case 'auth':
+      return { type: 'auth', value: fromAuthChange(body.change) }
+    case 'login':
+      return { type: 'login', value: body }
     default:
       return { type: 'memberAttributes', value: body }
   }
 }
 
-function fromWire(op: NonNullable<wire.Request['op']>): RequestBody {
+function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined {
   switch (op.type) {
     case 'put': {
       // Written out: spreading would cost more than all the rest of decoding a put.
@@ -340,6 +368,12 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody {
       return { type: 'leaseRevoke', ...op.value }
     case 'alarm':
       return { type: 'alarm', ...toAlarmChange(op.value) }
+    case 'auth': {
+      const change = toAuthChange(op.value)
+      return change === undefined ? undefined : { type: 'auth', change }
+    }
+    case 'login':
+      return { type: 'login', ...op.value }
     default:
       return { type: 'memberAttributes', ...toMemberRecord(op.value) }
   }

@@ -5,11 +5,13 @@
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { type AuthState, AuthStore } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import { type Refusal, type SlicedTxn, Store, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
+import { type JudgedState, refusalOfRequest } from './needs.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { Quota } from './quota.ts'
 import {
@@ -30,6 +32,7 @@ import { hasTooLarge, isTooLarge } from './sizes.ts'
 import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
+export { type JudgedState, type Need, refusalOfNeed, refusalOfRequest } from './needs.ts'
 export type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
@@ -53,6 +56,7 @@ interface RestoredPosition {
   readonly level: number
   readonly leases: readonly LeaseGrant[]
   readonly alarms?: readonly RaisedAlarm[]
+  readonly auth?: AuthState | undefined
 }
 
 /** What every snapshot carries in its header. */
@@ -62,6 +66,7 @@ export class StateMachine {
   readonly #store: Store
   readonly #quota: Quota
   readonly #alarms: Alarms
+  readonly #auth: AuthStore
   readonly #members = new Map<MemberId, MemberRecord>()
   /** By id: the seconds that each was granted for. In the order of their grants, which is the same on all members. */
   readonly #leases: Map<string, number>
@@ -84,6 +89,7 @@ export class StateMachine {
     this.#leases = new Map(restored?.leases.map(({ id, ttlSeconds }) => [id, ttlSeconds]))
     this.#quota = new Quota(this.#store, this.#leases)
     this.#alarms = new Alarms(restored?.alarms)
+    this.#auth = new AuthStore(restored?.auth)
     this.#appliedIndex = restored?.index ?? 0
     this.#appliedTerm = restored?.term ?? 0
     this.#membershipEpoch = restored?.membershipEpoch ?? 0
@@ -128,6 +134,10 @@ export class StateMachine {
 
   get alarms(): Pick<Alarms, 'all' | 'has'> {
     return this.#alarms
+  }
+
+  get auth(): JudgedState['auth'] {
+    return this.#auth
   }
 
   /** What counts against the quota. */
@@ -193,14 +203,15 @@ export class StateMachine {
       this.#checkKnown(this.#level)
       return undefined
     }
-    const { origin, sequence, level, request } = decoded
+    const { origin, sequence, level, caller, request } = decoded
     this.#checkKnown(level)
     if (level > this.#level || request === undefined) {
       return { origin, sequence, outcome: this.#refused('unsupported') }
     }
-    const refusal = this.#refuse(request, decoded.quotaBytes)
+    const refusal =
+      refusalOfRequest(this, caller, request) ?? this.#refuse(request, decoded.quotaBytes)
     const outcome =
-      refusal === undefined ? this.#execute(request, level, sliced) : this.#refused(refusal)
+      refusal === undefined ? this.#execute(request, decoded, sliced) : this.#refused(refusal)
     return { origin, sequence, outcome }
   }
 
@@ -246,8 +257,8 @@ export class StateMachine {
   }
 
   /**
-   * The state with which a new cluster of these members begins: the same key space at the same position, its membership as
-   * made, nobody removed, no alarm raised. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
+   * The state with which a new cluster of these members begins: the same key space and users at the same position, its
+   * membership as made, nobody removed, no alarm raised. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
    * INVALID_ARGUMENT if the revision cannot be raised by so much.
    */
   refound(options: {
@@ -267,8 +278,8 @@ export class StateMachine {
     }
     const position = { index: this.#appliedIndex, term: this.#appliedTerm }
     const level = this.#level
-    const { leases } = this.#header()
-    const restored = { ...position, store, membershipEpoch: 0, removed: [], level, leases }
+    const { leases, auth } = this.#header()
+    const restored = { ...position, store, membershipEpoch: 0, removed: [], level, leases, auth }
     return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
   }
 
@@ -285,6 +296,7 @@ export class StateMachine {
       level: this.#level,
       leases,
       alarms: this.#alarms.all,
+      auth: this.#auth.state,
     }
   }
 
@@ -311,7 +323,11 @@ export class StateMachine {
     return validateTxn(request, { opsMax: Number.MAX_SAFE_INTEGER })
   }
 
-  #execute(request: RequestBody, level: number, sliced: SlicedTxn | undefined): ApplyOutcome {
+  #execute(
+    request: RequestBody,
+    { level, caller }: DecodedRequest,
+    sliced?: SlicedTxn,
+  ): ApplyOutcome {
     const store = this.#store
     switch (request.type) {
       case 'put': {
@@ -346,6 +362,13 @@ export class StateMachine {
         return this.#finalize(request)
       case 'alarm':
         return this.#changeAlarm(request)
+      case 'auth': {
+        const refusal = this.#auth.apply(request.change)
+        return refusal === undefined ? { type: 'auth' } : this.#refused(refusal)
+      }
+      case 'login':
+        if (!this.#auth.isEnabled || caller === undefined) return this.#refused('authNotEnabled')
+        return { ...request, index: this.#appliedIndex, caller }
       case 'leaseGrant':
         return this.#grantLease(request)
       case 'leaseRevoke': {

@@ -8,11 +8,12 @@ import type { MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { type StateHeader as WireHeader, decodeStateHeader } from '../wire/state.gen.ts'
 import { toAlarm } from './alarms.ts'
+import { toAuthState } from './auth-convert.ts'
 import { FEATURE_LEVEL, toMemberRecord } from './request.ts'
 import { StateMachine } from './state-machine.ts'
 import { HEADER_LENGTH_BYTES, STATE_FORMAT, type StateHeader } from './state-snapshot.ts'
 
-/** Above what any membership and all leases need: a longer header is damage, and is not collected. */
+/** Above what any membership, all leases and all users need: a longer header is damage, and is not collected. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024
 
 /** What a state machine is built from. */
@@ -77,7 +78,8 @@ class StateReader {
 }
 
 function readHeader(bytes: Uint8Array): StateHeader {
-  const { format, meta, members, membershipEpoch, removed, level, leases, alarms } = decode(bytes)
+  const header = decode(bytes)
+  const { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth } = header
   if (format > STATE_FORMAT) {
     throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {
       details: { formatVersion: format, formatVersionMax: STATE_FORMAT },
@@ -93,6 +95,7 @@ function readHeader(bytes: Uint8Array): StateHeader {
     level,
     leases,
     alarms: alarms.map(toAlarm),
+    auth: auth && toAuthState(auth),
   }
 }
 

@@ -4,11 +4,13 @@
 //   header (StateHeader in member/proto/state.proto): position, membership, members by id
 //   the stream of the key space (mvcc/snapshot.ts), to the end
 
+import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { StoreSnapshot } from '../mvcc/store.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
 import { encodeStateHeader } from '../wire/state.gen.ts'
 import { fromAlarm, type RaisedAlarm } from './alarms.ts'
+import { fromAuthState } from './auth-convert.ts'
 import type { MemberRecord } from './request.ts'
 
 /** Of everything in the stream but the key space, which names its own. */
@@ -27,6 +29,8 @@ export interface StateHeader {
   /** In the order in which they were granted. */
   readonly leases: readonly LeaseGrant[]
   readonly alarms: readonly RaisedAlarm[]
+  /** Undefined until the cluster has had a user or a role. */
+  readonly auth: AuthState | undefined
 }
 
 export class StateSnapshot {
@@ -76,5 +80,6 @@ function encoded(header: StateHeader): Uint8Array {
     format: STATE_FORMAT,
     ...header,
     alarms: header.alarms.map(fromAlarm),
+    auth: header.auth && fromAuthState(header.auth),
   })
 }

@@ -9,6 +9,7 @@ import { answeringServer, type Question, type ShortAnswer } from '../../../lib/a
 import { systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
+import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
 import type { GrpcServer } from '../grpc/server.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
@@ -26,7 +27,7 @@ const HEADER_BYTES_MAX = 16 * 1024
 const KEEP_ALIVE_MS = 60_000
 
 interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
-  readonly grpc: Pick<GrpcServer, 'serve' | 'accept' | 'messageBytesMax' | 'room'>
+  readonly grpc: Pick<GrpcServer, 'serve' | 'accept' | 'messageBytesMax' | 'room' | 'isAuthEnabled'>
   /** Where the REST API of this member is. */
   readonly apiUrls: readonly string[]
   /** Beside the bound of its own. */
@@ -70,9 +71,10 @@ export function createClientServer(options: ClientServerOptions): Server {
         return
       }
       socket.setKeepAlive(true, KEEP_ALIVE_MS)
+      const commonName = verifiedCommonName(socket)
       const answerPlainly: Parameters<typeof grpc.serve>[1] = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
-        if (isSecure(socket)) void answerHttp2(stream, headers, options)
+        if (isSecure(socket)) void answerHttp2(stream, { headers, commonName }, options)
         else refuseHttp2(stream, headers)
       }
       grpc.serve(socket, answerPlainly, !isSecure(socket))
@@ -117,7 +119,7 @@ function refuseHttp2(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): v
 /** What `serveHttp1` and `answer` do, over HTTP/2: clients choose it by themselves where there is TLS. Never rejects. */
 async function answerHttp2(
   stream: ServerHttp2Stream,
-  headers: IncomingHttpHeaders,
+  { headers, commonName }: { headers: IncomingHttpHeaders; commonName: string | undefined },
   options: ClientServerOptions,
 ): Promise<void> {
   const method = headers[':method'] ?? ''
@@ -134,7 +136,7 @@ async function answerHttp2(
       if (stream.destroyed || stream.closed) return
       stream.respond({ ':status': status, ...invitation, ...fields })
     }
-    const exchange = { headers, body: stream, answer: stream, begin }
+    const exchange = { headers, commonName, body: stream, answer: stream, begin }
     if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
     send(await answer({ method, ...target }, options), invitation)
@@ -175,7 +177,8 @@ function serveHttp1(
     if (isWhole) socket.setTimeout(IDLE_TIMEOUT_MS)
     response.writeHead(status, fields)
   }
-  const exchange = { headers, body: request, answer: response, begin }
+  const commonName = verifiedCommonName(socket)
+  const exchange = { headers, commonName, body: request, answer: response, begin }
   if (!serveAsJson(target, exchange, options)) return false
   // A watch may have nothing to say for hours, and a lock be held as long.
   if (!isWhole) socket.setTimeout(0)

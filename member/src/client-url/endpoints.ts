@@ -3,6 +3,7 @@
 import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { ETCD_VERSION, failureStatus } from '../grpc/server.ts'
+import { OWN_WORK } from '../node/auth-node.ts'
 import type { Consistency, MemberNode, NodeStatus } from '../node/member-node.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'
 
@@ -137,7 +138,8 @@ async function readFails(
   consistency: Consistency,
 ): Promise<string | undefined> {
   try {
-    await node.mustServe().get({ key: PROBE_KEY, consistency }, { timeoutMs: healthTimeoutMs })
+    const options = { timeoutMs: healthTimeoutMs, caller: OWN_WORK }
+    await node.mustServe().get({ key: PROBE_KEY, consistency }, options)
     return undefined
   } catch (error) {
     const known = failureStatus(error)

@@ -17,6 +17,8 @@ import type { JsonRoute } from './json-routes.ts'
 /** One HTTP request, of whichever version. */
 export interface Exchange {
   readonly headers: IncomingHttpHeaders
+  /** Of the client's certificate. It names no user here. */
+  readonly commonName?: string | undefined
   readonly body: Readable
   readonly answer: Writable
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void

@@ -9,10 +9,13 @@ import { isJsonPath, type JsonTarget, refusalOf, routeOf } from './json-routes.t
 import type { Pages } from './pages.ts'
 
 export interface JsonGatewayOptions {
-  readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'room'>
+  readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'room' | 'isAuthEnabled'>
   readonly log: Pick<Logger, 'error'>
   readonly pages: Pages
 }
+
+const COMMON_NAME_IGNORED =
+  'CommonName of client sending a request against gateway will be ignored and not used as expected\n'
 
 /** Serves the request to its end, and returns whether it is one of these. */
 export function serveAsJson(
@@ -21,6 +24,13 @@ export function serveAsJson(
   { grpc, log, pages }: JsonGatewayOptions,
 ): boolean {
   if (!isJsonPath(target.path)) return false
+  if (exchange.commonName !== undefined && grpc.isAuthEnabled) {
+    exchange.body.resume()
+    const length = String(COMMON_NAME_IGNORED.length)
+    exchange.begin(400, { 'content-type': 'text/plain; charset=utf-8', 'content-length': length })
+    exchange.answer.end(COMMON_NAME_IGNORED)
+    return true
+  }
   const route = routeOf(target)
   if (route === undefined) {
     answerError(exchange, refusalOf(target))

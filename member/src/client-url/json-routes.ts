@@ -1,6 +1,5 @@
 // Which path of the JSON gateway leads to which method, and what the method takes and gives.
 
-import { unknownMethod } from '../grpc/methods.ts'
 import { status, type Status } from '../grpc/status.ts'
 
 export interface JsonRoute {
@@ -26,6 +25,7 @@ const KV = 'etcdserverpb.KV'
 const LEASE = 'etcdserverpb.Lease'
 const CLUSTER = 'etcdserverpb.Cluster'
 const MAINTENANCE = 'etcdserverpb.Maintenance'
+const AUTH = 'etcdserverpb.Auth'
 const ELECTION = 'v3electionpb.Election'
 const LOCK = 'v3lockpb.Lock'
 
@@ -57,6 +57,23 @@ const ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
   ['/v3/maintenance/defragment', route(MAINTENANCE, 'Defragment')],
   ['/v3/maintenance/snapshot', route(MAINTENANCE, 'Snapshot', 'answers')],
   ['/v3/maintenance/downgrade', route(MAINTENANCE, 'Downgrade')],
+  ['/v3/auth/enable', route(AUTH, 'AuthEnable')],
+  ['/v3/auth/disable', route(AUTH, 'AuthDisable')],
+  ['/v3/auth/status', route(AUTH, 'AuthStatus')],
+  ['/v3/auth/authenticate', route(AUTH, 'Authenticate')],
+  ['/v3/auth/user/add', route(AUTH, 'UserAdd', 'one', 'AuthUserAdd')],
+  ['/v3/auth/user/get', route(AUTH, 'UserGet', 'one', 'AuthUserGet')],
+  ['/v3/auth/user/list', route(AUTH, 'UserList', 'one', 'AuthUserList')],
+  ['/v3/auth/user/delete', route(AUTH, 'UserDelete', 'one', 'AuthUserDelete')],
+  ['/v3/auth/user/changepw', route(AUTH, 'UserChangePassword', 'one', 'AuthUserChangePassword')],
+  ['/v3/auth/user/grant', route(AUTH, 'UserGrantRole', 'one', 'AuthUserGrantRole')],
+  ['/v3/auth/user/revoke', route(AUTH, 'UserRevokeRole', 'one', 'AuthUserRevokeRole')],
+  ['/v3/auth/role/add', route(AUTH, 'RoleAdd', 'one', 'AuthRoleAdd')],
+  ['/v3/auth/role/get', route(AUTH, 'RoleGet', 'one', 'AuthRoleGet')],
+  ['/v3/auth/role/list', route(AUTH, 'RoleList', 'one', 'AuthRoleList')],
+  ['/v3/auth/role/delete', route(AUTH, 'RoleDelete', 'one', 'AuthRoleDelete')],
+  ['/v3/auth/role/grant', route(AUTH, 'RoleGrantPermission', 'one', 'AuthRoleGrantPermission')],
+  ['/v3/auth/role/revoke', route(AUTH, 'RoleRevokePermission', 'one', 'AuthRoleRevokePermission')],
   ['/v3/lock/lock', route(LOCK, 'Lock')],
   ['/v3/lock/unlock', route(LOCK, 'Unlock')],
   ['/v3/election/campaign', route(ELECTION, 'Campaign')],
@@ -90,7 +107,6 @@ export function routeOf({ method, path }: JsonTarget): JsonRoute | undefined {
 /** Why nothing serves a path of the gateway. */
 export function refusalOf({ path }: JsonTarget): Status {
   if (ROUTES.has(plain(path))) return status('unimplemented', 'Method Not Allowed')
-  if (plain(path).startsWith('/v3/auth/')) return unknownMethod('/etcdserverpb.Auth/')
   return status('notFound', 'Not Found')
 }
 

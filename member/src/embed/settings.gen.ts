@@ -145,6 +145,15 @@ export interface MemberSettings {
    * certificate or several. Default: none.
    */
   readonly trustedCaFile?: string | undefined
+  /**
+   * The kind of token that a login gives. Takes simple, or
+   * jwt,sign-method=METHOD,priv-key=FILE[,pub-key=FILE][,ttl=5m]. Default: simple.
+   */
+  readonly authToken?: string | undefined
+  /** Seconds that a simple token lasts without being used. Takes 1 to 315360000. Default: 300. */
+  readonly authTokenTtl?: number | string | undefined
+  /** Cost of new password hashes; each step doubles the time of a login. Takes 4 to 31. Default: 10. */
+  readonly bcryptCost?: number | string | undefined
   /** Demand a certificate of each client; needs trustedCaFile, which alone does the same. Default: false. */
   readonly clientCertAuth?: boolean | undefined
   /**

@@ -4,6 +4,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { ALARM_LEVEL } from '../apply/request.ts'
 import type { RaisedAlarm } from '../apply/state-machine.ts'
+import { ROOT } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
   AlarmRequestAlarmAction as Action,
@@ -41,6 +42,7 @@ export const alarm = unary<AlarmRequest>({
   },
   confirmed(call, member) {
     const { action, memberID } = call.request
+    if (action !== Action.GET && !call.has(ROOT)) return
     const name = NAMES.find((one) => AlarmType[one] === call.request.alarm)
     const memberId = memberID.toString(16).padStart(16, '0') as RaisedAlarm['memberId']
     if (action === Action.GET) {

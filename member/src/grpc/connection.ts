@@ -11,6 +11,8 @@ export interface Call {
   readonly path: string
   /** Of the request, by its lower-case name. */
   header(name: string): string | undefined
+  /** Of the client's certificate, if that was verified. */
+  readonly commonName?: string | undefined
   /**
    * Sends one message, whose first PREFIX_BYTES are free for the connection to fill in. Returns whether the client keeps up:
    * if not, a caller with more to send waits for `ready`.

@@ -3,6 +3,7 @@
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
+import type { AuthRefusal } from '../auth/auth-store.ts'
 import { type Status, type StatusDetails, status } from './status.ts'
 
 export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
@@ -31,7 +32,42 @@ export const LEASES_NEED_LEVEL = status(
 )
 const NOT_CAPABLE = status('failedPrecondition', 'etcdserver: not capable')
 
+const AUTH_REFUSALS: Readonly<Record<AuthRefusal, Status>> = {
+  userEmpty: status('invalidArgument', 'etcdserver: user name is empty'),
+  invalidToken: status('unauthenticated', 'etcdserver: invalid auth token'),
+  authFailed: status(
+    'invalidArgument',
+    'etcdserver: authentication failed, invalid user ID or password',
+  ),
+  noPassword: status(
+    'unknown',
+    'auth: authentication failed, password was given for no password user',
+  ),
+  oldRevision: status('invalidArgument', 'etcdserver: revision of auth store is old'),
+  permissionDenied: status('permissionDenied', 'etcdserver: permission denied'),
+  authNotEnabled: status('failedPrecondition', 'etcdserver: authentication is not enabled'),
+  cannotSign: status('unknown', 'auth: token signing attempted with verify-only key'),
+  rootUserMissing: status('failedPrecondition', 'etcdserver: root user does not exist'),
+  rootRoleMissing: status('failedPrecondition', 'etcdserver: root user does not have root role'),
+  userExists: status('failedPrecondition', 'etcdserver: user name already exists'),
+  userNotFound: status('failedPrecondition', 'etcdserver: user name not found'),
+  roleEmpty: status('invalidArgument', 'etcdserver: role name is empty'),
+  roleExists: status('failedPrecondition', 'etcdserver: role name already exists'),
+  roleNotFound: status('failedPrecondition', 'etcdserver: role name not found'),
+  roleNotGranted: status('failedPrecondition', 'etcdserver: role is not granted to the user'),
+  permissionNotGranted: status(
+    'failedPrecondition',
+    'etcdserver: permission is not granted to the role',
+  ),
+  invalidAuthChange: status('invalidArgument', 'etcdserver: invalid auth management'),
+  authFull: status(
+    'resourceExhausted',
+    'users, roles and permissions fill their 8 MiB: delete some that are not needed',
+  ),
+}
+
 const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
+  ...AUTH_REFUSALS,
   keyNotProvided: status('invalidArgument', 'etcdserver: key is not provided'),
   keyNotFound: status('invalidArgument', 'etcdserver: key not found'),
   valueProvided: status('invalidArgument', 'etcdserver: value is provided'),
@@ -126,6 +162,9 @@ export function failureStatus(error: unknown): Status | undefined {
   if (!(error instanceof RaftbaseError)) return undefined
   if (error.code === 'WIRE_MALFORMED') {
     return status('internal', `grpc: error unmarshalling request: ${error.message}`)
+  }
+  if (error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED') {
+    return AUTH_REFUSALS[error.details['reason'] as AuthRefusal]
   }
   const known = FAILURES[error.code]
   if (known === undefined) return undefined

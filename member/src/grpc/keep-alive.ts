@@ -5,8 +5,15 @@ import type { Remaining } from '../lease/lessor.ts'
 import type { WaitingLease } from '../node/requests/leases.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { decodeLeaseKeepAliveRequest } from '../wire/lease.gen.ts'
+import { CallRights } from './call-rights.ts'
 import type { Call, CallHandler } from './connection.ts'
-import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, TOO_MANY_REQUESTS } from './error-map.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalStatus,
+  TOO_MANY_REQUESTS,
+} from './error-map.ts'
 import { leaseAsked, writeNumber } from './lease.ts'
 import type { LastingCall, Services } from './services.ts'
 import { OK, status, type Status } from './status.ts'
@@ -60,6 +67,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
       this.#end(TOO_MANY_REQUESTS)
       return
     }
+    if (this.#member!.access.isEnabled && !this.#mayRenew(id)) return
     const renewal = new Renewal(id, (error) => {
       if (error === undefined) this.#flush()
       else this.#fail(error)
@@ -87,6 +95,14 @@ class KeepAliveCall implements CallHandler, LastingCall {
   }
 
   tellPeriodically(): void {}
+
+  /** If not, the call has ended. Each renewal shows the token anew, and so keeps it from expiring. */
+  #mayRenew(id: bigint): boolean {
+    const need = { type: 'leases', use: 'write', ids: [leaseAsked(id)] } as const
+    const refusal = new CallRights(this.#call, this.#member!).refusalOf(need)
+    if (refusal !== undefined) this.#end(refusalStatus(refusal))
+    return refusal === undefined
+  }
 
   /** Sends what is answered, up to the first that is not. */
   #flush(): void {

@@ -66,6 +66,7 @@ export const range = unary<RangeRequest>({
   confirmed(call, member) {
     const { store } = member.stateMachine
     const query = toRange(call.request)
+    if (!mayRead(call, member)) return
     if (store.isCostlyRange(query)) {
       call.inSlices(costlyRange(call, member))
       return
@@ -145,6 +146,7 @@ export const txn = unary<TxnCall>({
   },
   confirmed(call, member) {
     const { store } = member.stateMachine
+    if (!mayReadTxn(call, member)) return
     if (store.isCostlyTxn(call.request.txn)) call.inSlices(costlyTxn(call, member))
     else answerTxn(call, store.readTxn(call.request.txn))
   },
@@ -167,13 +169,25 @@ export const compact = unary<CompactionRequest>({
   },
 })
 
+function mayRead(call: UnaryCall<RangeRequest>, { access }: ServingMember): boolean {
+  const { key, rangeEnd } = call.request
+  return !access.isEnabled || call.has({ type: 'read', key, rangeEnd })
+}
+
+function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolean {
+  return !access.isEnabled || call.has({ type: 'txn', txn: call.request.txn })
+}
+
+/** It has waited in line, and so is judged again. */
 function* costlyRange(call: UnaryCall<RangeRequest>, member: ServingMember): Slices<void> {
+  if (!mayRead(call, member)) return
   const result = yield* member.stateMachine.store.rangeInSlices(toRange(call.request))
   if (result.ok) call.answerLong(result.revision, yield* rangeParts(result))
   else call.turnDown(result.reason, result)
 }
 
 function* costlyTxn(call: UnaryCall<TxnCall>, member: ServingMember): Slices<void> {
+  if (!mayReadTxn(call, member)) return
   const result = yield* member.stateMachine.store.readTxnInSlices(call.request.txn)
   if (result.ok) call.answerLong(result.revision, yield* txnParts(result))
   else call.turnDown(result.reason, result)

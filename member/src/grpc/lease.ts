@@ -81,6 +81,7 @@ export const leaseLeases = unary<LeaseLeasesRequest>({
       call.end(NOT_FOR_LEARNERS)
       return
     }
+    if (!call.has({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })) return
     const w = call.begun(member.stateMachine.store.revision)
     for (const id of member.leases.list()) {
       w.byte(LEASES)
@@ -111,6 +112,7 @@ class TimeToLive implements WaitingLease {
   told(remaining: Remaining | undefined): void {
     const { store } = this.#member.stateMachine
     const { ID: id, keys: wantsKeys } = this.#call.request
+    if (wantsKeys && !this.#call.has({ type: 'leases', use: 'read', ids: [this.lease] })) return
     const w = this.#call.begun(store.revision)
     writeNumber(w, ID, id)
     writeNumber(w, TTL, remaining === undefined ? -1n : BigInt(wholeSeconds(remaining)))

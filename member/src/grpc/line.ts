@@ -38,14 +38,16 @@ export interface Change {
   readonly record: KeyValue
 }
 
+type LineCall = Pick<
+  LongRequest<unknown>,
+  'member' | 'signal' | 'timeoutMs' | 'caller' | 'mustHave'
+>
+
 export class Line {
-  readonly #long: Pick<LongRequest<unknown>, 'member' | 'signal' | 'timeoutMs'>
+  readonly #long: LineCall
   readonly #interval: Required<Interval>
 
-  constructor(
-    long: Pick<LongRequest<unknown>, 'member' | 'signal' | 'timeoutMs'>,
-    name: Uint8Array,
-  ) {
+  constructor(long: LineCall, name: Uint8Array) {
     this.#long = long
     const key = Buffer.concat([name, Buffer.of(SLASH)])
     this.#interval = { key, rangeEnd: Buffer.concat([name, Buffer.of(SLASH + 1)]) }
@@ -53,6 +55,11 @@ export class Line {
 
   /** Stands at the end of the line, or where this lease stands already. */
   async enter(givenLease: string, value: Uint8Array): Promise<Place> {
+    const { member, timeoutMs } = this.#long
+    if (member.access.isEnabled) {
+      await member.requests.confirm('linearizable', { timeoutMs })
+      this.#mustRead()
+    }
     const lease = givenLease === '' ? await this.#grant() : givenLease
     const name = fromLease(lease).toString(16)
     const key = Buffer.concat([this.#interval.key, Buffer.from(name)])
@@ -118,6 +125,7 @@ export class Line {
     const { member, timeoutMs, signal } = this.#long
     await member.requests.confirm('linearizable', { timeoutMs })
     if (signal.aborted) throw new Ended(CANCELED)
+    this.#mustRead()
     const result = member.stateMachine.store.range({ ...this.#interval, ...query })
     if (!result.ok) throw refused(result.reason)
     return result
@@ -131,15 +139,28 @@ export class Line {
   ): Promise<Change | undefined> {
     const { member, signal } = this.#long
     return new Promise((resolve, reject) => {
-      const done = (change: Change | undefined): void => {
+      this.#mustRead()
+      const leave = (): void => {
         signal.removeEventListener('abort', gone)
+        unsubscribe()
         member.watching.cancel(watcher)
+      }
+      const done = (change: Change | undefined): void => {
+        leave()
         resolve(change)
       }
       const gone = (): void => {
-        member.watching.cancel(watcher)
+        leave()
         reject(new Ended(CANCELED))
       }
+      const unsubscribe = member.access.onChange(() => {
+        try {
+          this.#mustRead()
+        } catch (error) {
+          leave()
+          reject(error)
+        }
+      })
       const watcher = member.watching.watch(
         { ...(interval ?? this.#interval), startRevision: revision },
         {
@@ -165,6 +186,10 @@ export class Line {
     return outcome.txn
   }
 
+  #mustRead(): void {
+    this.#long.mustHave({ type: 'read', ...this.#interval })
+  }
+
   async #grant(): Promise<string> {
     const id = freshId()
     await this.#propose({ type: 'leaseGrant', id, ttlSeconds: TTL_SECONDS })
@@ -172,8 +197,8 @@ export class Line {
   }
 
   async #propose(request: RequestBody): Promise<ApplyOutcome> {
-    const { member, timeoutMs } = this.#long
-    return member.requests.propose(request, { timeoutMs }, ({ outcome }) => {
+    const { member, timeoutMs, caller } = this.#long
+    return member.requests.propose(request, { timeoutMs, caller }, ({ outcome }) => {
       if (outcome.type === 'refused') throw refused(outcome.reason)
       return outcome
     })

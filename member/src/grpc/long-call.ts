@@ -2,11 +2,20 @@
 // Few, and each written as one async function; calls that are many have unary.ts.
 
 import type { TimerHandle } from '../../../lib/clock.ts'
+import type { Need } from '../apply/state-machine.ts'
+import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import type { Slices } from '../mvcc/store.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Writer } from '../wire/writer.ts'
+import { CallRights } from './call-rights.ts'
 import type { Call, CallHandler } from './connection.ts'
-import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, TOO_MANY_REQUESTS } from './error-map.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalStatus,
+  TOO_MANY_REQUESTS,
+} from './error-map.ts'
 import type { LastingCall, Method, Services } from './services.ts'
 import { FAILURE, OK, status, type Status } from './status.ts'
 import { newMessage } from './unary.ts'
@@ -35,6 +44,10 @@ export interface LongRequest<Request> {
   readonly signal: AbortSignal
   /** For each step that goes through the log. */
   readonly timeoutMs: number
+  /** What its writes carry. */
+  readonly caller: Caller | undefined
+  /** Throws unless the caller has it, by the state here. */
+  mustHave(need: Need): void
   /** As a costly read. Rejects if it is refused or the call is over. */
   inSlices<Result>(work: Slices<Result>): Promise<Result>
   /** Begins a message with its header. */
@@ -57,6 +70,10 @@ interface LongMethod<Request> {
 
 export function long<Request>(method: LongMethod<Request>): Method {
   return (call, services) => new LongCall(call, method, services)
+}
+
+function mustPass(refusal: AuthRefusal | undefined): void {
+  if (refusal !== undefined) throw new Ended(refusalStatus(refusal))
 }
 
 class LongCall<Request> implements CallHandler, LastingCall {
@@ -121,12 +138,18 @@ class LongCall<Request> implements CallHandler, LastingCall {
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
       if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
+      const rights = new CallRights(this.#call, member)
+      mustPass(rights.refusalOfMethod())
       const header = this.#services.headerOf(member)
       const last = await this.#method.answer({
         request,
         member,
         signal: this.#aborter.signal,
         timeoutMs: this.#services.requestTimeoutMs,
+        get caller() {
+          return rights.caller
+        },
+        mustHave: (need) => mustPass(rights.refusalOf(need)),
         inSlices: (work) => this.#services.costlyReads.resultOf(work, this.#aborter.signal),
         begun: (revision) => {
           const w = newMessage()

@@ -1,6 +1,7 @@
-// Which method serves which path, and what to do instead where none does.
+// Which method serves which path. What each needs of its caller is in needs.ts.
 
 import { alarm } from './alarm.ts'
+import { AUTH_METHODS } from './auth.ts'
 import { memberAdd, memberList, memberPromote, memberRemove, memberUpdate } from './cluster.ts'
 import { downgrade } from './downgrade.ts'
 import { campaign, leader, observe, proclaim, resign } from './election.ts'
@@ -44,6 +45,9 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/etcdserverpb.Maintenance/Defragment', defragment],
   ['/etcdserverpb.Maintenance/Snapshot', snapshot],
   ['/etcdserverpb.Maintenance/Downgrade', downgrade],
+  ...Object.entries(AUTH_METHODS).map(
+    ([name, method]) => [`/etcdserverpb.Auth/${name}`, method] as const,
+  ),
   ['/v3lockpb.Lock/Lock', lock],
   ['/v3lockpb.Lock/Unlock', unlock],
   ['/v3electionpb.Election/Campaign', campaign],
@@ -56,15 +60,10 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/grpc.health.v1.Health/Watch', watchHealth],
 ])
 
-const AUTH = '/etcdserverpb.Auth/'
-const NO_USERS =
-  'there are no users and roles: leave --user out, and let certificates say who may come in'
-
 /** How a call ends that nothing serves. */
 export function unknownMethod(path: string): Status {
   const [, service = '', method = ''] = path.split('/')
   const isKnown = [...METHODS.keys()].some((known) => known.startsWith(`/${service}/`))
   const what = isKnown ? `method ${method} for service ${service}` : `service ${service}`
-  const instead = path.startsWith(AUTH) ? NO_USERS : undefined
-  return status('unimplemented', `unknown ${what}${instead === undefined ? '' : `: ${instead}`}`)
+  return status('unimplemented', `unknown ${what}`)
 }

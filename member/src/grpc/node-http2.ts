@@ -11,6 +11,7 @@ import {
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
 import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
@@ -31,7 +32,10 @@ interface Http2Options {
   readonly onClose: (connection: NodeConnection) => void
 }
 
-type CallOptions = Http2Options & { readonly calls: Set<Http2Call> }
+type CallOptions = Http2Options & {
+  readonly calls: Set<Http2Call>
+  readonly commonName: string | undefined
+}
 
 const GRPC_TYPE = 'application/grpc'
 /** Bytes a client may have on the way to us: of one call, and of all calls of a connection. */
@@ -73,7 +77,7 @@ export class NodeConnection {
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
     this.#socket = socket
-    this.#options = { ...options, calls: this.#calls }
+    this.#options = { ...options, calls: this.#calls, commonName: verifiedCommonName(socket) }
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
       settings: {
@@ -239,6 +243,10 @@ class Http2Call implements Call {
 
   get path(): string {
     return this.#headers[':path'] ?? ''
+  }
+
+  get commonName(): string | undefined {
+    return this.#options.commonName
   }
 
   header(name: string): string | undefined {

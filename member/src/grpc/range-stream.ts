@@ -72,9 +72,13 @@ function refusalOf(query: RangeQuery): Status | undefined {
 /** What was compacted away between two pieces ends the call. */
 async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<RangeResult> {
   const { store } = call.member.stateMachine
+  const need = { type: 'read', key: query.key, rangeEnd: query.rangeEnd } as const
+  call.mustHave(need)
   const result = store.isCostlyRange(query)
     ? await call.inSlices(store.rangeInSlices(query))
     : store.range(query)
+  // A costly read has waited in line.
+  call.mustHave(need)
   if (!result.ok) throw new Ended(refusalStatus(result.reason))
   return result
 }

@@ -6,14 +6,16 @@ import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { STREAMS_DEFAULT } from '../limits.ts'
+import type { ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
+import { throughDoorway } from './doorway.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
 import { type AnswerPlainly, NodeConnection } from './node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
 import { type ByteCounts, Pings, type PingTimes } from './pings.ts'
 import { Room } from './room.ts'
-import { Services, type ServicesOptions } from './services.ts'
+import { type Method, Services, type ServicesOptions } from './services.ts'
 import { status, type Status } from './status.ts'
 
 export { registerCallMetrics } from './call-metrics.ts'
@@ -89,6 +91,10 @@ export class GrpcServer {
     return this.#limits.room
   }
 
+  get isAuthEnabled(): boolean {
+    return this.#services.member?.access.isEnabled === true
+  }
+
   start(): void {
     const { timers, electionMs, progressMs } = this.#options
     const { intervalMs, timeoutMs } = this.#options.pings ?? NO_PINGS
@@ -158,8 +164,19 @@ export class GrpcServer {
     if (this.#isStopping) return refused(call, STOPPED)
     if (!isText(call.header('client-api-version'))) return refused(call, INVALID_API_VERSION)
     const needsLeader = call.header('hasleader') === 'true'
-    if (needsLeader && this.#services.member?.leader === undefined) return refused(call, NO_LEADER)
-    return method(call, this.#services)
+    const { member } = this.#services
+    if (needsLeader && member?.leader === undefined) return refused(call, NO_LEADER)
+    if (member?.access.isEnabled !== true) return method(call, this.#services)
+    return this.#judge(call, method, member)
+  }
+
+  #judge(call: Call, method: Method, member: ServingMember): CallHandler {
+    return throughDoorway(call, {
+      member,
+      room: this.room,
+      serve: () => (this.#isStopping ? refused(call, STOPPED) : method(call, this.#services)),
+      onFailure: (err) => this.#options.log.error({ err, method: call.path }, 'call failed'),
+    })
   }
 
   #pingSilent(tickMs: number): void {

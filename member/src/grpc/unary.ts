@@ -4,12 +4,13 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { NotBegun, Waiter } from '../node/requests/admission.ts'
 import type { RequestBody } from '../apply/request.ts'
-import type { ApplyOutcome, ApplyRefusal, ApplyResult } from '../apply/state-machine.ts'
+import type { ApplyOutcome, ApplyRefusal, ApplyResult, Need } from '../apply/state-machine.ts'
 import type { Slices } from '../mvcc/store.ts'
 import type { PendingProposal } from '../node/requests/proposals.ts'
 import type { WaitingRead } from '../node/requests/reads.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { Writer } from '../wire/writer.ts'
+import { CallRights } from './call-rights.ts'
 import type { Call, CallHandler } from './connection.ts'
 import {
   DEADLINE_EXCEEDED,
@@ -65,6 +66,8 @@ export class UnaryCall<Request>
   readonly #services: Services
   #request: Request | undefined
   #member: ServingMember | undefined
+  /** Only while authentication is on. */
+  #rights: CallRights | undefined
   /** Whether a place has to be given back. */
   #hasPlace = false
   #isOver = false
@@ -118,10 +121,16 @@ export class UnaryCall<Request>
     this.#givePlaceBack()
   }
 
+  /** Whether the caller has what is needed, by the state here. If not, the call has ended. */
+  has(need: Need): boolean {
+    if (!this.#member!.access.isEnabled) return true
+    return this.#passes(this.#ownRights.refusalOf(need))
+  }
+
   /** Proposes it; `applied` of the method follows. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
-    else this.#member!.requests.enterWrite(request, this, this.timeoutMs)
+    else this.#member!.requests.enterWrite(request, this, this.timeoutMs, this.#rights?.caller)
   }
 
   /** Makes sure that the state here is new enough; `confirmed` of the method follows. */
@@ -220,7 +229,7 @@ export class UnaryCall<Request>
     }
     this.#member = member
     try {
-      this.#method.begin(this, member)
+      if (this.#mayCall()) this.#method.begin(this, member)
     } catch (error) {
       this.failed(error)
     }
@@ -234,7 +243,7 @@ export class UnaryCall<Request>
 
   confirmed(): void {
     try {
-      this.#method.confirmed!(this, this.#member!)
+      if (this.#mayCall()) this.#method.confirmed!(this, this.#member!)
     } catch (error) {
       this.failed(error)
     }
@@ -266,6 +275,20 @@ export class UnaryCall<Request>
     // Whether a write may have happened stays as it was told: the client's deadline says nothing about that.
     const { code, message } = DEADLINE_EXCEEDED
     this.#finish({ ...known, code, message })
+  }
+
+  get #ownRights(): CallRights {
+    return (this.#rights ??= new CallRights(this.#call, this.#member!))
+  }
+
+  /** Asked again after each wait: the rights may be others by then. */
+  #mayCall(): boolean {
+    return !this.#member!.access.isEnabled || this.#passes(this.#ownRights.refusalOfMethod())
+  }
+
+  #passes(refusal: ApplyRefusal | undefined): boolean {
+    if (refusal !== undefined) this.turnDown(refusal)
+    return refusal === undefined
   }
 
   #sendPiece(): void {

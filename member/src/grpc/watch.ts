@@ -1,6 +1,6 @@
 // etcd's Watch service. One call carries any number of watchers; the events of all of them, and the notices of progress, leave
 // in the order in which they came about. A client that reads slowly is sent nothing more until it has read: its watchers go
-// on from history then.
+// on from history then. A watcher whose user may no longer read its range is canceled before it hears of another write.
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import { toSafe } from '../apply/request.ts'
@@ -12,11 +12,18 @@ import {
   type WatchRequest,
 } from '../wire/watch.gen.ts'
 import type { Writer } from '../wire/writer.ts'
+import { CallRights } from './call-rights.ts'
 import type { Call, CallHandler } from './connection.ts'
-import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, TOO_MANY_REQUESTS } from './error-map.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalStatus,
+  TOO_MANY_REQUESTS,
+} from './error-map.ts'
 import { RECORD_OVERHEAD_BYTES, writeEvent } from './records.ts'
 import type { LastingCall, Services } from './services.ts'
-import { status, type Status } from './status.ts'
+import { CODES, status, type Status } from './status.ts'
 import { newMessage } from './unary.ts'
 
 const WATCH_ID = 2 << 3
@@ -63,6 +70,7 @@ class WatchCall implements CallHandler, LastingCall {
   /** Whether it has asked for its progress meanwhile. */
   #owesProgress = false
   #isOver = false
+  readonly #unsubscribe: (() => void) | undefined
 
   constructor(call: Call, services: Services) {
     this.#call = call
@@ -73,6 +81,7 @@ class WatchCall implements CallHandler, LastingCall {
     else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
     else this.#member = member
     if (!this.#isOver) services.lasting.add(this)
+    this.#unsubscribe = this.#member?.access.onChange(() => this.#judgeAgain())
   }
 
   message(bytes: Uint8Array): void {
@@ -153,7 +162,8 @@ class WatchCall implements CallHandler, LastingCall {
     const member = this.#member!
     const interval = intervalOf(request)
     const startRevision = toSafe(request.startRevision)
-    const refusal = this.#whyNot(request, interval)
+    const rights = new CallRights(this.#call, member)
+    const refusal = whyNotAllowed(rights, interval) ?? this.#whyNot(request, interval)
     if (refusal !== undefined) {
       const w = this.begun(this.#revision)
       writeId(w, NO_WATCH)
@@ -169,7 +179,7 @@ class WatchCall implements CallHandler, LastingCall {
     writeId(w, id)
     writeFlag(w, CREATED)
     this.send(w)
-    const one = new OneWatch({ call: this, member, id, request })
+    const one = new OneWatch({ call: this, member, id, request, rights })
     this.#watches.set(id, one)
     one.begin({
       ...interval,
@@ -193,13 +203,24 @@ class WatchCall implements CallHandler, LastingCall {
     return this.#nextId++
   }
 
-  #cancel(id: bigint): void {
+  #judgeAgain(): void {
+    for (const [id, one] of this.#watches) {
+      const refusal = one.whyNotAllowed()
+      if (refusal !== undefined) this.#cancel(id, refusal)
+    }
+  }
+
+  #cancel(id: bigint, reason?: string): void {
     const one = this.#watches.get(id)
     if (one === undefined) return
     one.end()
     const w = this.begun(this.#revision)
     writeId(w, id)
     writeFlag(w, CANCELED)
+    if (reason !== undefined) {
+      w.byte(CANCEL_REASON)
+      w.string(reason)
+    }
     this.send(w)
   }
 
@@ -229,6 +250,7 @@ class WatchCall implements CallHandler, LastingCall {
   #leave(): void {
     this.#isOver = true
     this.#services.lasting.delete(this)
+    this.#unsubscribe?.()
     for (const one of this.#watches.values()) one.end()
   }
 }
@@ -238,6 +260,7 @@ class OneWatch implements WatchOwner {
   readonly #member: ServingMember
   readonly #id: bigint
   readonly #request: WatchCreateRequest
+  readonly #rights: CallRights
   #watcher: Watcher | undefined
   #hasHeard = false
 
@@ -246,11 +269,13 @@ class OneWatch implements WatchOwner {
     member: ServingMember
     id: bigint
     request: WatchCreateRequest
+    rights: CallRights
   }) {
     this.#call = options.call
     this.#member = options.member
     this.#id = options.id
     this.#request = options.request
+    this.#rights = options.rights
   }
 
   get watcher(): Watcher {
@@ -266,6 +291,10 @@ class OneWatch implements WatchOwner {
 
   get isReady(): boolean {
     return this.#call.isReady
+  }
+
+  whyNotAllowed(): string | undefined {
+    return whyNotAllowed(this.#rights, intervalOf(this.#request))
   }
 
   begin(range: WatchedRange): void {
@@ -329,6 +358,15 @@ class OneWatch implements WatchOwner {
     writeId(w, this.#id)
     return w
   }
+}
+
+/** As Go prints a status: etcd's client compares the whole text, and logs in again after some. */
+function whyNotAllowed(rights: CallRights, { key, rangeEnd }: WatchedRange): string | undefined {
+  const refusal = rights.refusalOf({ type: 'read', key, rangeEnd })
+  if (refusal === undefined) return undefined
+  const { code, message } = refusalStatus(refusal)
+  const [name = ''] = Object.entries(CODES).find(([, number]) => number === code) ?? []
+  return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`
 }
 
 /** No key means from the first one on. */

@@ -7,6 +7,7 @@ import { admissionLimits } from '../limits.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import { STORAGE_FORMAT_VERSION } from '../wal/metadata.ts'
 import { Admission } from './requests/admission.ts'
+import { type AuthNode, OWN_WORK } from './auth-node.ts'
 import type { Identity } from './identity.ts'
 import type { KeyNode } from './key-node.ts'
 import { Keys } from './requests/keys.ts'
@@ -94,6 +95,11 @@ export class MemberHost implements MemberNode {
   /** Ranges of keys, conditional writes and changes as they come. */
   get keys(): KeyNode {
     return this.#keys
+  }
+
+  /** Undefined while no member has read its log: nobody knows the users then. */
+  get access(): AuthNode | undefined {
+    return this.#member?.access
   }
 
   /** Requests of this process that wait for their outcome. */
@@ -226,7 +232,8 @@ export class MemberHost implements MemberNode {
   // Inside
 
   async #probe(timeoutMs: number): Promise<void> {
-    await this.mustServe().get({ key: PROBE_KEY, consistency: 'linearizable' }, { timeoutMs })
+    const options = { timeoutMs, caller: OWN_WORK }
+    await this.mustServe().get({ key: PROBE_KEY, consistency: 'linearizable' }, options)
   }
 
   #detach(): void {

@@ -2,6 +2,7 @@
 // come.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { Caller } from './auth-node.ts'
 import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './member-node.ts'
 
 export interface ListRequest {
@@ -47,8 +48,8 @@ export interface KeyListener {
   changed(changes: readonly KeyChange[]): boolean
   /** What comes next is compacted: the present has to be read anew. Nothing follows. */
   compacted(compactRevision: number): void
-  /** The member takes part no more. Nothing follows. */
-  ended(): void
+  /** The member takes part no more or, with an error, the caller may read no more. Nothing follows. */
+  ended(error?: RaftbaseError): void
 }
 
 export interface KeyWatch {
@@ -75,9 +76,13 @@ export interface KeyNode {
     request: { readonly key: Uint8Array; readonly condition: KeyCondition },
     options: CallOptions,
   ): Promise<DeleteResult>
-  /** Changes after `since`, or from now on. Throws NOT_READY, and REVISION_COMPACTED when some of them are gone. */
+  /** Changes after `since`, or from now on. Throws NOT_READY, as `get` for a caller who may not, and REVISION_COMPACTED. */
   watch(
-    request: { readonly prefix: Uint8Array; readonly since?: number },
+    request: {
+      readonly prefix: Uint8Array
+      readonly since?: number
+      readonly caller?: Caller | undefined
+    },
     listener: KeyListener,
   ): KeyWatch
 }

@@ -2,6 +2,7 @@
 // and watches are in key-node.ts; etcd's services see a member through serving-member.ts.
 
 import type { TlsStatus } from '../../../lib/tls/holder.ts'
+import type { Caller } from '../auth/auth-store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 
 export type { AutoCompaction } from './cluster/compaction-schedule.ts'
@@ -91,6 +92,8 @@ export interface CallOptions {
   /** Milliseconds from now, 1 to 60,000. At the end: TIMEOUT (certainly not done) or OUTCOME_UNKNOWN. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
+  /** Of auth-node.ts. While authentication is on, keys and snapshots are refused without one. */
+  readonly caller?: Caller | undefined
 }
 
 /** Whether an answer has everything that was acknowledged before, anywhere, or is from the state as it is here. */

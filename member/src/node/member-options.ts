@@ -6,6 +6,7 @@ import type { Logger } from '../../../lib/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { PeerAddress, Transport } from '../transport/transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'
+import type { LoginOptions } from './auth-node.ts'
 import type { DataDirectory } from './start/data-directory.ts'
 import type { Founder, KnownBy } from './start/founding.ts'
 import type { NodeObserver } from './member-node.ts'
@@ -31,6 +32,8 @@ export interface MemberOptions {
     readonly version: string
   }
   readonly settings: NodeSettings
+  /** Absent where nobody logs in with a password, as in a benchmark. */
+  readonly logins?: LoginOptions
   readonly fs: FileSystem
   readonly transport: Transport
   readonly clock: Clock

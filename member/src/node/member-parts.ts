@@ -2,13 +2,16 @@
 
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
+import { OWN_WORK } from './auth-node.ts'
+import { type InitialState, RawNode } from '../raft/raw-node.ts'
+import { Breather } from './breather.ts'
 import { Contacts } from './start/contacts.ts'
-import type { Driver } from './loop/driver.ts'
+import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
 import { FounderGate } from './start/founder-gate.ts'
 import type { CallOptions } from './member-node.ts'
 import type { MemberOptions } from './member-options.ts'
-import { record, type Recovered } from './start/recovery.ts'
+import { record, type Recovered, restoreState } from './start/recovery.ts'
 import { Proposals } from './requests/proposals.ts'
 import { Publisher } from './cluster/publisher.ts'
 import { Reads } from './requests/reads.ts'
@@ -32,6 +35,42 @@ export function createQueues({ clock, settings, origin, metrics }: MemberOptions
     }),
     reads: new Reads({ clock, readsMax, retryMs, origin }),
   }
+}
+
+type DriverSurroundings =
+  | 'id'
+  | 'origin'
+  | 'raft'
+  | 'transport'
+  | 'clock'
+  | 'timers'
+  | 'log'
+  | 'batchBytesMax'
+  | 'flushSlowMs'
+  | 'flushHungMs'
+  | 'restore'
+
+export function createDriver(
+  { directory, origin, settings, transport, clock, timers, log, prng }: MemberOptions,
+  initial: InitialState,
+  member: Omit<DriverOptions, DriverSurroundings>,
+): Driver {
+  const id = directory.identity.memberId
+  const { batchBytesMax, flushSlowMs, flushHungMs } = settings
+  return new Driver({
+    ...member,
+    id,
+    origin,
+    raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
+    transport,
+    clock,
+    timers,
+    log,
+    batchBytesMax,
+    flushSlowMs,
+    flushHungMs,
+    restore: (chunks) => restoreState(chunks, new Breather(clock, timers), settings.knownLevel),
+  })
 }
 
 /** What stands between the transport and the core. */
@@ -125,7 +164,7 @@ export function createFirstLevel(
     readonly propose: (request: RequestBody, call: CallOptions) => Promise<unknown>
   },
 ): FirstLevel {
-  const call = { timeoutMs: settings.publishTimeoutMs }
+  const call = { timeoutMs: settings.publishTimeoutMs, caller: OWN_WORK }
   return new FirstLevel({
     ...member,
     settings,

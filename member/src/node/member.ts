@@ -3,13 +3,14 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyOutcome, StateMachine } from '../apply/state-machine.ts'
+import { ROOT } from './auth-node.ts'
 import type { HardState, MemberId, SoftState, Term } from '../raft/types.ts'
-import { type InitialState, RawNode } from '../raft/raw-node.ts'
+import type { InitialState } from '../raft/raw-node.ts'
+import { Access } from './auth/access.ts'
 import { Applier } from './loop/applier.ts'
 import { AutoCompactor } from './cluster/auto-compactor.ts'
-import { Breather } from './breather.ts'
 import { ClusterChanges } from './cluster/cluster-changes.ts'
-import { Driver } from './loop/driver.ts'
+import type { Driver } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
 import type { Contacts } from './start/contacts.ts'
 import { type FounderGate, mustAskFounders } from './start/founder-gate.ts'
@@ -47,6 +48,7 @@ import {
 import { LeaderWatch } from './cluster/leader-watch.ts'
 import { Leases } from './requests/leases.ts'
 import {
+  createDriver,
   createFirstLevel,
   createGate,
   createPublisher,
@@ -56,7 +58,7 @@ import {
 } from './member-parts.ts'
 import { Membership, type MembershipCall } from './cluster/membership.ts'
 import type { Publisher } from './cluster/publisher.ts'
-import { type Recovered, recover, restoreState } from './start/recovery.ts'
+import { type Recovered, recover } from './start/recovery.ts'
 import { Requests } from './requests/requests.ts'
 import type { ServingMember } from './serving-member.ts'
 import type { Snapshotter } from './snapshots/snapshotter.ts'
@@ -72,6 +74,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   readonly #queues: Queues
   /** Where the writes and reads of clients begin. */
   readonly requests: Requests
+  readonly access: Access
   readonly watching: Watching
   readonly leases: Leases
   readonly firstLevel: FirstLevel
@@ -146,6 +149,10 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       onFailure: (error: unknown) => this.#fail(error),
     }
     this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
+    const startIndex = this.#driver.raft.status().lastIndex
+    const hasLeader = () => this.leader !== undefined
+    const { requests } = this
+    this.access = new Access({ ...options, ...parts, requests, hasLeader, startIndex })
     const { contacts, gate } = createGate(options, recovered, parts)
     this.contacts = contacts
     this.#gate = gate
@@ -298,6 +305,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
     options: CallOptions,
   ): Promise<GetResult> {
     await this.requests.confirm(request.consistency, options)
+    this.access.mustHave(options.caller, { type: 'read', key: request.key })
     return getResult(this.stateMachine, request)
   }
 
@@ -306,6 +314,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
     options: CallOptions,
   ): Promise<SnapshotExport> {
     await this.requests.confirm(request.consistency, options)
+    this.access.mustHave(options.caller, ROOT)
     return this.exporter.open()
   }
 
@@ -413,6 +422,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   #onOutcome(outcome: ApplyOutcome): void {
+    this.access.applied(outcome)
     if (outcome.type === 'memberAttributes') this.#setPeers()
     if (outcome.type === 'alarm') this.#changed()
     if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
@@ -422,6 +432,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   #onInstalled(): void {
+    this.access.changed()
     this.watching.installed(this.stateMachine.store)
     this.firstLevel.changed()
     this.leases.wake()
@@ -467,26 +478,12 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   #createDriver(initial: InitialState): Driver {
-    const { identity } = this
-    const { origin, settings, transport, clock, timers, log, prng } = this.#options
-    const config = { ...settings.raft, id: identity.memberId }
-    return new Driver({
-      id: identity.memberId,
-      origin,
-      raft: new RawNode({ config, prng, initial }),
+    return createDriver(this.#options, initial, {
       wal: this.#recovered.wal,
-      transport,
       applier: this.#applier,
       ...this.#queues,
       snapshotter: () => this.#snapshotter,
       ticker: this.#ticker,
-      clock,
-      timers,
-      log,
-      batchBytesMax: settings.batchBytesMax,
-      flushSlowMs: settings.flushSlowMs,
-      flushHungMs: settings.flushHungMs,
-      restore: (chunks) => restoreState(chunks, new Breather(clock, timers), settings.knownLevel),
       onSoftState: (state) => this.#onSoftState(state),
       onHardState: (state) => this.#onHardState(state),
       onConfChanged: () => this.#onConfChanged(),

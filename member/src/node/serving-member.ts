@@ -2,6 +2,7 @@
 
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
+import type { Access } from './auth/access.ts'
 import type { Exporter } from './snapshots/exporter.ts'
 import type { ClusterChanges } from './cluster/cluster-changes.ts'
 import type { FirstLevel } from './cluster/first-level.ts'
@@ -19,7 +20,8 @@ export interface ServingMember {
   readonly term: number
   readonly leader: MemberId | undefined
   readonly isLearner: boolean
-  readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level' | 'alarms'>
+  readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level' | 'alarms' | 'auth'>
+  readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
   status(): NodeStatus
   readonly transferLeader: MemberRequests['transferLeader']

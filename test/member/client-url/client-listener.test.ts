@@ -37,6 +37,7 @@ async function serve(
       accept,
       messageBytesMax: 1000,
       room: new Room(),
+      isAuthEnabled: false,
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
     metrics: { render: () => 'a_total 1\n' },
@@ -268,6 +269,7 @@ async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
     const limits = {
       messageBytesMax: 1000,
       room: new Room(),
+      isAuthEnabled: false,
       callsMax: 4,
       headerBytesMax: 8192,
       idleLooksMax: 2,
@@ -275,7 +277,13 @@ async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
     const log = { error() {}, debug() {} }
     void new NodeConnection(socket, { accept, answerPlainly, limits, log, onClose() {} })
   }
-  const grpc = { serve: serveHttp2, accept, messageBytesMax: 1000, room: new Room() }
+  const grpc = {
+    serve: serveHttp2,
+    accept,
+    messageBytesMax: 1000,
+    room: new Room(),
+    isAuthEnabled: false,
+  }
   const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs })
   // As behind a handshake.
   server.prependListener('connection', (socket) => Object.assign(socket, { encrypted: true }))

@@ -25,6 +25,7 @@ async function serve(
       accept,
       messageBytesMax: 1000,
       room: new Room(),
+      isAuthEnabled: false,
     },
     pages: new Pages(PAGES),
     metrics: { render: () => '' },

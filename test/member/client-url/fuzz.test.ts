@@ -78,6 +78,7 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
       accept,
       messageBytesMax: 4096,
       room: new Room(),
+      isAuthEnabled: false,
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
     metrics: { render: () => '' },

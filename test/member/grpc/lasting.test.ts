@@ -244,7 +244,7 @@ test('whoever waits in a line for long leaves no trace of what has passed', asyn
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
-  const line = new Line({ member, signal, timeoutMs: 1000 }, KEY)
+  const line = new Line({ caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 }, KEY)
   for (let i = 0; i < 20; i++) {
     const change = line.next(undefined, store.revision + 1, () => true)
     store.put({ key: Buffer.from('a/1'), value: KEY })
@@ -257,7 +257,10 @@ test('whoever waits in a line for long leaves no trace of what has passed', asyn
 
 test('whoever has gone already does not begin to wait in a line', async () => {
   const { member } = loneMember(new Store())
-  const line = new Line({ member, signal: AbortSignal.abort(), timeoutMs: 1000 }, KEY)
+  const line = new Line(
+    { caller: undefined, mustHave() {}, member, signal: AbortSignal.abort(), timeoutMs: 1000 },
+    KEY,
+  )
   await expect(line.next(undefined, 0, () => true)).rejects.toMatchObject({ status: { code: 1 } })
   expect(member.watching).toMatchObject({ count: 0 })
 })

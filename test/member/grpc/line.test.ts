@@ -7,6 +7,7 @@ import type { RequestBody } from '../../../member/src/apply/request.ts'
 import { Line } from '../../../member/src/grpc/line.ts'
 import type { LongRequest } from '../../../member/src/grpc/long-call.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
+import { openAccess } from '../../support/open-access.ts'
 import { loneMember } from './lone-member.ts'
 
 test('a call that cannot wait on leaves the line, and tells why it could not', async () => {
@@ -21,7 +22,7 @@ test('a call that cannot wait on leaves the line, and tells why it could not', a
     },
   }
   const { signal } = new AbortController()
-  const call = { member: { requests }, signal, timeoutMs: 1000 }
+  const call = { member: { requests, access: openAccess() }, signal, timeoutMs: 1000 }
   const line = new Line(call as unknown as LongRequest<unknown>, Buffer.from('lock'))
   const place = await line.enter('0000000000000007', Buffer.from(''))
   await expect(line.reachFront(place)).rejects.toBe(lost)
@@ -35,7 +36,10 @@ test('waits for everybody in front, also when the one right before it gives up',
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
-  const line = new Line({ member, signal, timeoutMs: 1000 }, Buffer.from('lock'))
+  const line = new Line(
+    { caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 },
+    Buffer.from('lock'),
+  )
   const places = ['1', '2', '3'].map((lease) => {
     const key = Buffer.from(`lock/${lease}`)
     store.put({ key, value: Buffer.from('') })

@@ -5,6 +5,7 @@ import type { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
+import { openAccess } from '../../support/open-access.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 interface LoneMember {
@@ -27,6 +28,7 @@ export function loneMember(store: Store): LoneMember {
     isLearner: false,
     stateMachine: { store },
     requests: { confirm: () => Promise.resolve() },
+    access: openAccess(store),
     watching,
   } as unknown as ServingMember
   const services = new Services({

@@ -9,6 +9,7 @@ import { unary, type UnaryCall, type UnaryMethod } from '../../../member/src/grp
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
+import { openAccess } from '../../support/open-access.ts'
 
 const PLACES = 2
 
@@ -35,7 +36,7 @@ function scene(
   })
   const errors: unknown[] = []
   const services = new Services({
-    member: () => member as ServingMember,
+    member: () => member && ({ access: openAccess(), ...member } as unknown as ServingMember),
     admission,
     clock: timers,
     timers,

@@ -7,13 +7,16 @@ import { Store } from '../../../member/src/mvcc/store.ts'
 import type { KeyChange, KeyWatch } from '../../../member/src/node/key-node.ts'
 import { Keys } from '../../../member/src/node/requests/keys.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import { openAccess } from '../../support/open-access.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 function scene() {
   const store = new Store()
   const watching = new Watching(new ManualTimers(), store)
-  const keys = new Keys(() => ({ stateMachine: { store }, watching }) as unknown as ServingMember)
+  const keys = new Keys(
+    () => ({ access: openAccess(), stateMachine: { store }, watching }) as unknown as ServingMember,
+  )
   const put = (key: string, value = 'x'): void => {
     store.put({ key: Buffer.from(key), value: Buffer.from(value) })
     watching.applied()

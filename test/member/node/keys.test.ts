@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { Keys } from '../../../member/src/node/requests/keys.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import { openAccess } from '../../support/open-access.ts'
 
 const VALUE = new Uint8Array(1_500_000)
 const NAMES = ['a', 'b', 'c', 'd', 'e']
@@ -12,7 +13,9 @@ test('a page at a past revision tells whether keys are behind it', async () => {
   const store = new Store()
   for (const name of NAMES) store.put({ key: Buffer.from(name), value: Buffer.from(name) })
   const requests = { confirm: () => Promise.resolve() }
-  const keys = new Keys(() => ({ requests, stateMachine: { store } }) as unknown as ServingMember)
+  const keys = new Keys(
+    () => ({ requests, access: openAccess(), stateMachine: { store } }) as unknown as ServingMember,
+  )
   const request = { prefix: new Uint8Array(0), revision: 5, consistency: 'linearizable' } as const
   for (const limit of [1, 3, 4]) {
     const { kvs, more } = await keys.list({ ...request, limit }, { timeoutMs: 1000 })
@@ -24,7 +27,9 @@ test('a list of large values comes in pages, of which only the last has nothing 
   const store = new Store()
   for (const name of NAMES) store.put({ key: Buffer.from(name), value: VALUE })
   const requests = { confirm: () => Promise.resolve() }
-  const keys = new Keys(() => ({ requests, stateMachine: { store } }) as unknown as ServingMember)
+  const keys = new Keys(
+    () => ({ requests, access: openAccess(), stateMachine: { store } }) as unknown as ServingMember,
+  )
   const pages: string[] = []
   let after = {}
   for (let more = true; more; ) {

@@ -10,6 +10,7 @@ import { type AutoCompaction, CompactionSchedule, lookAgainMs } from './compacti
 import type { Driver } from '../loop/driver.ts'
 import { compactionResult } from '../requests/outcomes.ts'
 import type { Proposals } from '../requests/proposals.ts'
+import { ownCaller } from '../requests/requests.ts'
 
 interface AutoCompactorOptions {
   readonly settings: { readonly autoCompaction: AutoCompaction; readonly publishTimeoutMs: number }
@@ -80,7 +81,8 @@ export class AutoCompactor {
       { timeoutMs: settings.publishTimeoutMs, read: compactionResult },
       (sequence) => {
         const request = { type: 'compaction', revision } as const
-        return driver.proposeHere(encodeRequest({ origin, sequence, request }))
+        const caller = ownCaller(this.#options.stateMachine())
+        return driver.proposeHere(encodeRequest({ origin, sequence, caller, request }))
       },
     )
     if ('answer' in proposed) await proposed.answer

@@ -42,7 +42,7 @@ const SWEEP_MS = 20
 /** What compaction leaves behind is removed so many records a turn. */
 const COMPACTION_RECORDS = 500
 
-interface DriverOptions {
+export interface DriverOptions {
   readonly id: MemberId
   readonly origin: string
   readonly raft: RawNode

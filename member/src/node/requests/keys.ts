@@ -5,6 +5,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import { compareBytes, prefixEnd } from '../../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { RequestBody } from '../../apply/request.ts'
+import type { Need } from '../../apply/state-machine.ts'
 import type { Compare, KeyValue, Told, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
 import {
   conditionFailed,
@@ -38,6 +39,7 @@ export class Keys implements KeyNode {
     await member.requests.confirm(consistency, options)
     const { store } = member.stateMachine
     const first = firstOf(prefix)
+    member.access.mustHave(options.caller, needOf(prefix))
     const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
     const at = revision === undefined ? {} : { revision, countMax: limit + 1 }
     const result = rangeResult(store.range({ key, rangeEnd: prefixEnd(prefix), limit, ...at }))
@@ -83,16 +85,25 @@ export class Keys implements KeyNode {
   }
 
   watch(
-    { prefix, since }: { readonly prefix: Uint8Array; readonly since?: number },
+    { prefix, since, caller }: Parameters<KeyNode['watch']>[0],
     listener: KeyListener,
   ): KeyWatch {
     const member = this.#member()
+    member.access.mustHave(caller, needOf(prefix))
     const { revision, compactRevision } = member.stateMachine.store
     if (since !== undefined && since < compactRevision) {
       const details = { revision, compactRevision }
       throw new RaftbaseError('REVISION_COMPACTED', 'the revision has been compacted', { details })
     }
-    const onOver = (): void => void this.#watches.delete(watch)
+    const reader = caller && { ...caller, isPinned: false }
+    const unsubscribe = member.access.onChange(() => {
+      const error = member.access.errorOf(reader, needOf(prefix))
+      if (error !== undefined) watch.end(error)
+    })
+    const onOver = (): void => {
+      unsubscribe()
+      this.#watches.delete(watch)
+    }
     const watch = new OneWatch({ member, listener, since: since ?? revision, onOver })
     this.#watches.add(watch)
     watch.begin(prefix)
@@ -177,10 +188,14 @@ class OneWatch implements WatchOwner, KeyWatch {
     if (this.#watcher !== undefined) this.#member.watching.cancel(this.#watcher)
   }
 
-  end(): void {
+  end(error?: RaftbaseError): void {
     this.close()
-    this.#listener.ended()
+    this.#listener.ended(error)
   }
+}
+
+function needOf(prefix: Uint8Array): Need {
+  return { type: 'read', key: firstOf(prefix), rangeEnd: prefixEnd(prefix) }
 }
 
 /** No key is empty. */

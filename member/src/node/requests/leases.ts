@@ -14,6 +14,7 @@ import type { LeaseAsk, LeaseTold, Transport } from '../../transport/transport.t
 import type { Driver } from '../loop/driver.ts'
 import type { Proposals } from './proposals.ts'
 import type { Reads } from './reads.ts'
+import { ownCaller } from './requests.ts'
 import type { NodeSettings } from '../settings.ts'
 
 /** How often the leader looks for leases that have run out, and everybody for questions without an answer. */
@@ -285,7 +286,8 @@ export class Leases {
         },
         (sequence) => {
           const request = { type: 'leaseRevoke', id } as const
-          return driver.proposeHere(encodeRequest({ origin, sequence, request }))
+          const caller = ownCaller(this.#options.stateMachine())
+          return driver.proposeHere(encodeRequest({ origin, sequence, caller, request }))
         },
       )
       // Whether it was in time is seen at the next look, when the lease is there or not.

@@ -8,6 +8,7 @@ import type {
   ApplyResult,
   StateMachine,
 } from '../../apply/state-machine.ts'
+import type { AuthRefusal } from '../../auth/auth-store.ts'
 import type { RangeResult, Refusal, TxnResult } from '../../mvcc/store.ts'
 import type { ForwardRefused } from '../../transport/transport.ts'
 import type {
@@ -18,7 +19,30 @@ import type {
   PutResult,
 } from '../member-node.ts'
 
+const AUTH_REFUSALS = {
+  userEmpty: ['UNAUTHENTICATED', 'authentication is on, and the request names no user'],
+  invalidToken: ['UNAUTHENTICATED', 'the token is unknown or has expired: log in again'],
+  authFailed: ['UNAUTHENTICATED', 'the user name or the password is wrong'],
+  noPassword: ['UNAUTHENTICATED', 'the user has no password, and is known by a certificate only'],
+  oldRevision: ['UNAUTHENTICATED', 'users or roles have changed since the login: log in again'],
+  authNotEnabled: ['UNAUTHENTICATED', 'authentication is off: nobody needs to log in'],
+  cannotSign: ['UNAUTHENTICATED', 'this member has no private key to sign a token with'],
+  permissionDenied: ['PERMISSION_DENIED', 'the roles of the user do not allow the request'],
+  userNotFound: ['PERMISSION_DENIED', 'there is no such user'],
+  rootUserMissing: ['INVALID_ARGUMENT', 'there is no user root'],
+  rootRoleMissing: ['INVALID_ARGUMENT', 'the user root does not have the role root'],
+  userExists: ['INVALID_ARGUMENT', 'there is a user of this name'],
+  roleEmpty: ['INVALID_ARGUMENT', 'the name of the role is empty'],
+  roleExists: ['INVALID_ARGUMENT', 'there is a role of this name'],
+  roleNotFound: ['INVALID_ARGUMENT', 'there is no such role'],
+  roleNotGranted: ['INVALID_ARGUMENT', 'the user does not have the role'],
+  permissionNotGranted: ['INVALID_ARGUMENT', 'the role does not have the permission'],
+  invalidAuthChange: ['INVALID_ARGUMENT', 'root must keep its rights, and a range must have a key'],
+  authFull: ['NO_SPACE', 'the cluster has as many users, roles and permissions as it can hold'],
+} as const satisfies Record<AuthRefusal, readonly [ErrorCode, string]>
+
 const REFUSALS = {
+  ...AUTH_REFUSALS,
   keyNotProvided: ['INVALID_ARGUMENT', 'the key is missing'],
   invalidSortOption: ['INVALID_ARGUMENT', 'the sort option is not known'],
   valueProvided: ['INVALID_ARGUMENT', 'a value is given, and the one that is there is to be kept'],
@@ -86,6 +110,21 @@ export function compactionResult({ outcome }: ApplyResult): CompactionResult {
   return { revision: outcome.revision }
 }
 
+/** The log index of a login. */
+export function loginIndex({ outcome }: ApplyResult): number {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'login', 'a login was answered as something else', {
+    type: outcome.type,
+  })
+  return outcome.index
+}
+
+/** Tells nothing about the store. */
+export function authError(reason: AuthRefusal): RaftbaseError {
+  const [code, message] = AUTH_REFUSALS[reason]
+  return new RaftbaseError(code, message, { details: { reason } })
+}
+
 /** The highest that all members understand. One that waits to be added does not know who they are. */
 export function commonLevel({ members, commonLevel: level }: StateMachine): number {
   if (members.size > 0) return level
@@ -147,6 +186,7 @@ function refused(
   reason: ApplyRefusal,
   { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
 ): RaftbaseError {
+  if (reason in AUTH_REFUSALS) return authError(reason as AuthRefusal)
   const [code, message] = REFUSALS[reason]
   return new RaftbaseError(code, message, {
     details: { reason, revision, compactRevision },

@@ -4,7 +4,9 @@
 
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
-import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
+import type { Caller } from '../../auth/auth-store.ts'
+import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../member-node.ts'
 import { historyFull } from './outcomes.ts'
@@ -26,6 +28,11 @@ interface RequestsOptions {
   readonly wake: () => void
 }
 
+/** The caller of an entry that a member proposes for itself. None before there are users: the entry stays as 0.1 wrote it. */
+export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefined {
+  return auth.isUsed ? OWN_WORK : undefined
+}
+
 export class Requests {
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
@@ -41,7 +48,7 @@ export class Requests {
     read: (result: ApplyResult) => Answer,
   ): Promise<Answer> {
     const { proposals, wake } = this.#options
-    const data = this.#encode(request)
+    const data = this.#encode(request, options.caller)
     if (!(data instanceof Uint8Array)) return Promise.reject(data)
     const { timeoutMs, signal } = options
     const outcome = proposals.add({ data, timeoutMs, signal, read })
@@ -50,9 +57,14 @@ export class Requests {
   }
 
   /** As `propose`, for a caller that brings the object which waits. */
-  enterWrite(request: RequestBody, waiting: PendingProposal<ApplyResult>, timeoutMs: number): void {
+  enterWrite(
+    request: RequestBody,
+    waiting: PendingProposal<ApplyResult>,
+    timeoutMs: number,
+    caller?: Caller,
+  ): void {
     const { proposals, wake } = this.#options
-    const data = this.#encode(request)
+    const data = this.#encode(request, caller)
     if (!(data instanceof Uint8Array)) {
       waiting.settled = true
       waiting.failed(data)
@@ -83,24 +95,27 @@ export class Requests {
     this.#options.proposals.abandon(waiting)
   }
 
-  #raisesAlarm(request: RequestBody): boolean {
-    const { quotaUsedBytes, store, level } = this.#options.stateMachine()
+  #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
+    const stateMachine = this.#options.stateMachine()
+    const { quotaUsedBytes, store, level } = stateMachine
     const costBytes = requestCost(request)
     const usedBytes = Math.max(quotaUsedBytes, store.usedBytes)
     return (
       level >= ALARM_LEVEL &&
       costBytes > 0 &&
-      usedBytes + costBytes >= this.#options.settings.quotaBytes
+      usedBytes + costBytes >= this.#options.settings.quotaBytes &&
+      refusalOfRequest(stateMachine, caller, request) === undefined
     )
   }
 
   /** The bytes of its entry, or why there will be none. */
-  #encode(request: RequestBody): Uint8Array | RaftbaseError {
+  #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
-    if (settings.hasStickyAlarms === true && this.#raisesAlarm(request)) {
+    if (settings.hasStickyAlarms === true && this.#raisesAlarm(request, caller)) {
       const memberId = this.#options.id
-      return this.#encode({ type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' })
+      const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const
+      return this.#encode(alarm, caller)
     }
     if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
       return historyFull(stateMachine.store)
@@ -109,6 +124,7 @@ export class Requests {
       origin,
       sequence: proposals.nextSequence(),
       quotaBytes: settings.quotaBytes,
+      caller: caller === OWN_WORK ? ownCaller(stateMachine) : caller,
       request,
     })
     return whyTooLarge(data.length, settings, stateMachine.members) ?? data

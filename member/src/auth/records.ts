@@ -1,0 +1,92 @@
+// Users, roles and the changes to them, as data. A record never changes once it is made, so that a snapshot can hold on to it.
+
+import type { Permission } from './permissions.ts'
+
+/** The user that must exist before authentication is turned on, and the role that may do everything. */
+export const ROOT_NAME = 'root'
+
+export interface User {
+  readonly name: string
+  /** Of bcrypt. Empty: no password is right. */
+  readonly passwordHash: Uint8Array
+  /** Such a user is known by a certificate only. */
+  readonly hasNoPassword: boolean
+  /** The auth revision at which the user was added or the password changed. Older logins are void. */
+  readonly passwordRevision: number
+  /** Sorted. */
+  readonly roles: readonly string[]
+}
+
+export interface Role {
+  readonly name: string
+  /** Sorted by key. */
+  readonly permissions: readonly Permission[]
+}
+
+export interface AuthState {
+  readonly isEnabled: boolean
+  readonly revision: number
+  /** The auth revision at which authentication was last turned off. Older logins are void. */
+  readonly disabledRevision: number
+  /** Both in the order in which they were added, which is the same on all members. */
+  readonly users: readonly User[]
+  readonly roles: readonly Role[]
+}
+
+/** Who makes a request. */
+export interface Caller {
+  readonly user: string
+  /** The auth revision at which the password was checked; 0 for a certificate. */
+  readonly revision: number
+  /** Keys are refused once the auth revision is a later one: etcd's rule for a JWT. */
+  readonly isPinned?: boolean
+  /** The member itself, which may do everything. */
+  readonly isOwn?: boolean
+}
+
+export type UserChange =
+  | {
+      readonly action: 'addUser'
+      readonly user: string
+      readonly passwordHash: Uint8Array
+      readonly hasNoPassword: boolean
+    }
+  | { readonly action: 'deleteUser'; readonly user: string }
+  | { readonly action: 'changePassword'; readonly user: string; readonly passwordHash: Uint8Array }
+  | { readonly action: 'grantRole' | 'revokeRole'; readonly user: string; readonly role: string }
+
+export type RoleChange =
+  | { readonly action: 'addRole' | 'deleteRole'; readonly role: string }
+  | {
+      /** The type of a permission that is revoked does not matter. */
+      readonly action: 'grantPermission' | 'revokePermission'
+      readonly role: string
+      readonly permission: Permission
+    }
+
+export type AuthChange = { readonly action: 'enable' | 'disable' } | UserChange | RoleChange
+
+export type AuthRefusal =
+  // Of a caller
+  | 'userEmpty'
+  | 'invalidToken'
+  | 'authFailed'
+  | 'noPassword'
+  | 'oldRevision'
+  | 'permissionDenied'
+  | 'authNotEnabled'
+  /** This member has no private key for tokens. */
+  | 'cannotSign'
+  // Of a change
+  | 'rootUserMissing'
+  | 'rootRoleMissing'
+  | 'userExists'
+  | 'userNotFound'
+  | 'roleEmpty'
+  | 'roleExists'
+  | 'roleNotFound'
+  | 'roleNotGranted'
+  | 'permissionNotGranted'
+  | 'invalidAuthChange'
+  /** Users and roles take all the room that they have. */
+  | 'authFull'

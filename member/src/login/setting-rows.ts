@@ -1,0 +1,33 @@
+// The rows of settings.ts that are about logins, and their bounds.
+
+export const TOKEN_TTL_SECONDS_DEFAULT = 300
+/** Ten years. */
+export const TOKEN_TTL_SECONDS_MAX = 315_360_000
+/** As in etcd. */
+export const BCRYPT_COST_DEFAULT = 10
+export const BCRYPT_COST_MIN = 4
+export const BCRYPT_COST_MAX = 31
+
+export const AUTH_SETTINGS = [
+  {
+    name: 'auth-token',
+    aliases: [],
+    help: 'the kind of token that a login gives',
+    fallback: 'simple',
+    accepted: 'simple, or jwt,sign-method=METHOD,priv-key=FILE[,pub-key=FILE][,ttl=5m]',
+  },
+  {
+    name: 'auth-token-ttl',
+    aliases: [],
+    help: 'seconds that a simple token lasts without being used',
+    fallback: String(TOKEN_TTL_SECONDS_DEFAULT),
+    accepted: `1 to ${TOKEN_TTL_SECONDS_MAX}`,
+  },
+  {
+    name: 'bcrypt-cost',
+    aliases: [],
+    help: 'cost of new password hashes; each step doubles the time of a login',
+    fallback: String(BCRYPT_COST_DEFAULT),
+    accepted: `${BCRYPT_COST_MIN} to ${BCRYPT_COST_MAX}`,
+  },
+] as const

@@ -1,0 +1,194 @@
+// Who may do what at this member: turns tokens, certificates and passwords into callers, and judges them by the applied state.
+// It catches up with the leader before it refuses, so that a token or a right from another member holds here at once.
+
+import { invariant } from '../../../../lib/assert.ts'
+import type { Clock } from '../../../../lib/clock.ts'
+import type { RaftbaseError } from '../../../../lib/errors.ts'
+import {
+  type ApplyOutcome,
+  type JudgedState,
+  type Need,
+  refusalOfNeed,
+} from '../../apply/state-machine.ts'
+import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
+import type { AuthNode, Credentials, LoginOptions, NameAndPassword } from '../auth-node.ts'
+import type { CallOptions } from '../member-node.ts'
+import { authError, loginIndex } from '../requests/outcomes.ts'
+import type { Requests } from '../requests/requests.ts'
+import { digestOf, SimpleTokens, TOKEN_LETTERS } from './simple-tokens.ts'
+
+/** After it a caller is judged by what this member knows. */
+const CATCH_UP_MS = 2000
+const BEARER = 'Bearer '
+
+interface AccessOptions {
+  readonly stateMachine: () => JudgedState
+  readonly requests: Pick<Requests, 'confirm' | 'propose'>
+  readonly hasLeader: () => boolean
+  readonly clock: Clock
+  /** The last index of the log when the member started. */
+  readonly startIndex: number
+  /** Absent where nobody logs in with a password, as in a benchmark. */
+  readonly logins?: LoginOptions | undefined
+}
+
+export class Access implements AuthNode {
+  /** A field, since every request asks for it. */
+  isEnabled: boolean
+  readonly #options: AccessOptions
+  readonly #tokens: SimpleTokens
+  readonly #listeners = new Set<() => void>()
+  #catchingUp: Promise<void> = Promise.resolve()
+  /** Begins when that one is over. */
+  #nextCatchUp: Promise<void> | undefined
+
+  constructor(options: AccessOptions) {
+    this.#options = options
+    this.#tokens = new SimpleTokens(options.clock, options.startIndex)
+    this.isEnabled = this.#auth.isEnabled
+  }
+
+  get revision(): number {
+    return this.#auth.revision
+  }
+
+  /** An entry was applied. */
+  applied(outcome: ApplyOutcome): void {
+    if (outcome.type === 'login') this.#tokens.add(outcome)
+    else if (outcome.type === 'auth') this.changed()
+  }
+
+  /** Users and roles may be others now. */
+  changed(): void {
+    this.isEnabled = this.#auth.isEnabled
+    for (const listener of this.#listeners) listener()
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Who shows these credentials, or why nobody does. */
+  identify({ token, commonName }: Credentials): Caller | AuthRefusal {
+    if (token === undefined) {
+      return commonName === undefined ? 'userEmpty' : { user: commonName, revision: 0 }
+    }
+    const bare = token.startsWith(BEARER) ? token.slice(BEARER.length) : token
+    const signed = this.#options.logins?.signedTokens
+    const caller = signed === undefined ? this.#tokens.use(bare) : signed.verify(bare)
+    if (caller === undefined) return 'invalidToken'
+    if (!this.#auth.isVoid(caller)) return caller
+    return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
+  }
+
+  refusalOf(caller: Caller | undefined, need: Need): AuthRefusal | undefined {
+    return refusalOfNeed(this.#options.stateMachine(), caller, need)
+  }
+
+  errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined {
+    const refusal = this.refusalOf(caller, need)
+    return refusal === undefined ? undefined : authError(refusal)
+  }
+
+  /** Throws UNAUTHENTICATED or PERMISSION_DENIED. */
+  mustHave(caller: Caller | undefined, need: Need): void {
+    const error = this.errorOf(caller, need)
+    if (error !== undefined) throw error
+  }
+
+  /**
+   * Resolves once the state here has everything that was acknowledged before, or that has taken too long. All who wait share one
+   * read, so that strangers cannot fill the line of reads.
+   */
+  catchUp(): Promise<void> {
+    if (!this.#options.hasLeader()) return Promise.resolve()
+    this.#nextCatchUp ??= this.#catchingUp.then(() => {
+      this.#nextCatchUp = undefined
+      this.#catchingUp = this.#options.requests
+        .confirm('linearizable', { timeoutMs: CATCH_UP_MS })
+        // Without a majority the state here is the best there is.
+        .catch(() => undefined)
+      return this.#catchingUp
+    })
+    return this.#nextCatchUp
+  }
+
+  admit(credentials: Credentials, need: Need): Promise<Caller | undefined> {
+    return this.#admit(need, () => this.identify(credentials))
+  }
+
+  admitByPassword(
+    login: NameAndPassword,
+    need: Need,
+    { timeoutMs }: CallOptions,
+  ): Promise<Caller | undefined> {
+    let last: { readonly revision: number; readonly found: Caller | AuthRefusal } | undefined
+    return this.#admit(need, async () => {
+      const { revision } = this
+      // A wrong password costs one hash, unless catching up has brought a change.
+      if (last?.revision !== revision) {
+        last = { revision, found: await this.#checkPassword(login, timeoutMs) }
+      }
+      return last.found
+    })
+  }
+
+  /** A token for all members. Rejects with UNAUTHENTICATED, and as a write does. */
+  async logIn(login: NameAndPassword, options: CallOptions): Promise<string> {
+    const { requests } = this.#options
+    const { signedTokens, randomLetters, tokenTtlSeconds: ttlSeconds } = this.#logins
+    await requests.confirm('linearizable', options)
+    if (!this.isEnabled) throw authError('authNotEnabled')
+    const caller = await this.#checkPassword(login, options.timeoutMs)
+    if (typeof caller === 'string') throw authError(caller)
+    if (this.#auth.isVoid(caller)) throw authError('oldRevision')
+    if (signedTokens !== undefined) {
+      const token = signedTokens.sign({ ...caller, revision: this.revision })
+      if (token !== undefined) return token
+      throw authError('cannotSign')
+    }
+    const letters = randomLetters(TOKEN_LETTERS)
+    const request = { type: 'login', digest: digestOf(letters), ttlSeconds } as const
+    return `${letters}.${await requests.propose(request, { ...options, caller }, loginIndex)}`
+  }
+
+  hashPassword(password: string, { timeoutMs }: CallOptions): Promise<Uint8Array> {
+    return this.#logins.passwords.hash(password, timeoutMs)
+  }
+
+  get #auth(): JudgedState['auth'] {
+    return this.#options.stateMachine().auth
+  }
+
+  get #logins(): LoginOptions {
+    const { logins } = this.#options
+    invariant(logins !== undefined, 'this member was opened without passwords')
+    return logins
+  }
+
+  async #admit(
+    need: Need,
+    find: () => Caller | AuthRefusal | Promise<Caller | AuthRefusal>,
+  ): Promise<Caller | undefined> {
+    for (let hasCaughtUp = false; this.isEnabled; hasCaughtUp = true) {
+      const found = await find()
+      const refusal = typeof found === 'string' ? found : this.refusalOf(found, need)
+      if (refusal === undefined) return found as Caller
+      if (hasCaughtUp) throw authError(refusal)
+      await this.catchUp()
+    }
+    return undefined
+  }
+
+  async #checkPassword(
+    { name, password }: NameAndPassword,
+    timeoutMs: number,
+  ): Promise<Caller | AuthRefusal> {
+    const { users, revision } = this.#auth
+    const user = users.get(name)
+    if (user?.hasNoPassword === true) return 'noPassword'
+    const matches = await this.#logins.passwords.matches(password, user?.passwordHash, timeoutMs)
+    return matches ? { user: name, revision } : 'authFailed'
+  }
+}

@@ -1,0 +1,64 @@
+// The simple tokens that this member knows: sixteen letters, a dot, and the log index of the login. The log has only a digest of
+// the letters. Tokens live in memory; each member lets one expire by its own clock, counted from its last use here.
+
+import { Buffer } from 'node:buffer'
+import { hash } from 'node:crypto'
+import type { Clock } from '../../../../lib/clock.ts'
+import type { ApplyOutcome } from '../../apply/state-machine.ts'
+import type { Caller } from '../../auth/auth-store.ts'
+
+export const TOKEN_LETTERS = 16
+const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
+/** Beyond it the token that was unused for longest is forgotten, and its client logs in again. */
+export const TOKENS_MAX = 100_000
+
+interface Known {
+  readonly caller: Caller
+  readonly digest: string
+  readonly ttlMs: number
+  usedAtMs: number
+}
+
+export function digestOf(letters: string): Uint8Array {
+  return hash('sha256', letters, 'buffer')
+}
+
+export class SimpleTokens {
+  readonly #clock: Clock
+  readonly #startIndex: number
+  /** By log index; the one that was used last comes last. */
+  readonly #known = new Map<number, Known>()
+
+  /** `startIndex` is the end of the log at the start: applying it again must not bring expired tokens back. */
+  constructor(clock: Clock, startIndex: number) {
+    this.#clock = clock
+    this.#startIndex = startIndex
+  }
+
+  add(login: Extract<ApplyOutcome, { type: 'login' }>): void {
+    const { index, caller, ttlSeconds } = login
+    if (index <= this.#startIndex) return
+    const nowMs = this.#clock.monotonicMs()
+    for (const [oldest, { usedAtMs, ttlMs }] of this.#known) {
+      if (this.#known.size < TOKENS_MAX && nowMs - usedAtMs < ttlMs) break
+      this.#known.delete(oldest)
+    }
+    const digest = Buffer.from(login.digest).toString('hex')
+    this.#known.set(index, { caller, digest, ttlMs: ttlSeconds * 1000, usedAtMs: nowMs })
+  }
+
+  /** Its caller, unless the token is unknown or has expired. Its time begins anew. */
+  use(token: string): Caller | undefined {
+    const [, letters, digits] = TOKEN.exec(token) ?? []
+    const index = Number(digits)
+    const known = this.#known.get(index)
+    // How far two digests agree says nothing about the letters.
+    if (known === undefined || known.digest !== hash('sha256', letters!, 'hex')) return undefined
+    const nowMs = this.#clock.monotonicMs()
+    this.#known.delete(index)
+    if (nowMs - known.usedAtMs >= known.ttlMs) return undefined
+    known.usedAtMs = nowMs
+    this.#known.set(index, known)
+    return known.caller
+  }
+}

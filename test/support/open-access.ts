@@ -1,0 +1,21 @@
+// The access of a member whose cluster has no users, for tests that put a member together from parts.
+
+import { AuthStore } from '../../member/src/auth/auth-store.ts'
+import { Store } from '../../member/src/mvcc/store.ts'
+import { Access } from '../../member/src/node/auth/access.ts'
+import { ManualTimers } from './manual-timers.ts'
+
+export function openAccess(store = new Store()): Access {
+  const state = { auth: new AuthStore(), store }
+  return new Access({
+    stateMachine: () => state,
+    requests: { confirm: refuse, propose: refuse },
+    hasLeader: () => false,
+    clock: new ManualTimers(),
+    startIndex: 0,
+  })
+}
+
+function refuse(): Promise<never> {
+  return Promise.reject(new Error('this member has no log'))
+}
