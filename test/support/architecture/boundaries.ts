@@ -276,7 +276,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       types('member/src/rest/contract.ts'),
       OPERATOR_DEADLINE,
     ],
-    externals: ['node:http', 'node:https'],
+    externals: ['node:http', 'node:http2', 'node:https'],
   },
   {
     root: 'operator/src/',
