@@ -1,14 +1,15 @@
 // Who a command is once authentication is on: --user, --password and --password-file, and what to change when a member refuses.
 // No message here ever shows a password.
 
+import { variable } from '../../../lib/config.ts'
 import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
 import type { Parsed } from '../../../lib/typed-text.ts'
 import { parsePath } from '../setting-values.ts'
+import { ENVIRONMENT_PREFIX } from '../settings.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
 
 const PASSWORD_FILE_BYTES_MAX = 4096
-const GIVE_PASSWORD = 'write NAME:PASSWORD, or give -password-file or RAFTBASE_PASSWORD'
 
 export interface ClientLogin {
   readonly user: string
@@ -42,12 +43,16 @@ export const LOGIN_SETTINGS: readonly CommandSetting[] = [
   },
 ]
 
-/** Undefined without a user, and where a problem was filed. Of several passwords, a flag's wins over the environment's. */
-export function readClientLogin(flags: CommandFlags): ClientLogin | undefined {
-  const [user, typed, file] = LOGIN_SETTINGS.map(({ name }) => flags.given(name))
+/**
+ * Undefined without a user, and where a problem was filed. Of several passwords, a flag's wins over the environment's. The names of
+ * the flags begin with `prefix`.
+ */
+export function readClientLogin(flags: CommandFlags, prefix = ''): ClientLogin | undefined {
+  const [user, typed, file] = LOGIN_SETTINGS.map(({ name }) => flags.given(prefix + name))
   if (user === undefined) {
     const stray = typed ?? file
-    if (stray !== undefined) flags.refuse({ field: stray.field, reason: 'needs -user as well' })
+    if (stray !== undefined)
+      flags.refuse({ field: stray.field, reason: `needs -${prefix}user as well` })
     return undefined
   }
   const colon = user.text.indexOf(':')
@@ -58,12 +63,16 @@ export function readClientLogin(flags: CommandFlags): ClientLogin | undefined {
   if (name === '') {
     flags.refuse({ field: user.field, reason: 'has no name', accepted: 'NAME or NAME:PASSWORD' })
   } else if (chosen === undefined) {
-    flags.refuse({ field: user.field, reason: `needs a password: ${GIVE_PASSWORD}` })
+    const others = `-${prefix}password-file or ${variable(ENVIRONMENT_PREFIX, `${prefix}password`)}`
+    flags.refuse({
+      field: user.field,
+      reason: `needs a password: write NAME:PASSWORD, or give ${others}`,
+    })
   } else if (second !== undefined) {
     const reason = `gives a password, and so does ${chosen.field}: leave one of them out`
     flags.refuse({ field: second.field, reason })
   } else if (chosen === file) {
-    return { user: name, password: flags.read('password-file', '', readPasswordFile) }
+    return { user: name, password: flags.read(`${prefix}password-file`, '', readPasswordFile) }
   } else {
     // As it was typed: quotes and spaces may be part of a password.
     const text = chosen.typed ?? chosen.text

@@ -6,6 +6,7 @@ import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
 import { KEY_COMMANDS } from './key-commands.ts'
 import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership-commands.ts'
+import { MIGRATE_COMMAND } from './migrate-command.ts'
 import { SNAPSHOT_COMMANDS } from './snapshot-commands.ts'
 
 const GROUPS = new Map([
@@ -60,6 +61,7 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
   ...SNAPSHOT_COMMANDS,
+  MIGRATE_COMMAND,
   {
     name: 'completion',
     summary: 'print a script that completes these commands in a shell',

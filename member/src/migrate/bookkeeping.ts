@@ -1,0 +1,69 @@
+// PURE: the values of the two keys that a migration keeps in its target. They are JSON, so that an administrator can read them.
+
+import { Buffer } from 'node:buffer'
+import { asBuffer } from '../../../lib/bytes.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
+
+export interface Owner {
+  /** The id of the source cluster. */
+  readonly source: string
+  /** New with each start of the command. */
+  readonly run: string
+}
+
+const STAGES = ['copy', 'follow', 'switch'] as const
+
+/**
+ * What the target holds.
+ * - copy: the keys up to `after` as the source had them at `revision`. Nothing is known of later keys.
+ * - follow: all keys as of `revision`, and perhaps a part of the next revision. No key has a lease.
+ * - switch: the same, but keys are getting their leases, and may have run out since.
+ */
+export interface Place {
+  readonly stage: (typeof STAGES)[number]
+  readonly revision: number
+  readonly after?: Uint8Array
+}
+
+export function encodeOwner(owner: Owner): Uint8Array {
+  return Buffer.from(JSON.stringify(owner))
+}
+
+export function decodeOwner(bytes: Uint8Array): Owner {
+  const { source, run } = fieldsOf(OWNER_KEY, bytes)
+  if (typeof source !== 'string' || typeof run !== 'string') throw unreadable(OWNER_KEY)
+  return { source, run }
+}
+
+/** `write` names the transaction, so that a run can tell whether one whose answer was lost has happened. */
+export function encodePlace({ stage, revision, after }: Place, write: string): Uint8Array {
+  const afterBase64 = after === undefined ? undefined : asBuffer(after).toString('base64')
+  return Buffer.from(JSON.stringify({ stage, revision, afterBase64, write }))
+}
+
+export function decodePlace(bytes: Uint8Array | undefined): Place {
+  if (bytes === undefined) throw unreadable(PLACE_KEY)
+  const { stage: named, revision, afterBase64 } = fieldsOf(PLACE_KEY, bytes)
+  const stage = STAGES.find((one) => one === named)
+  const isRevision = typeof revision === 'number' && Number.isSafeInteger(revision) && revision > 0
+  if (stage === undefined || !isRevision) throw unreadable(PLACE_KEY)
+  if (typeof afterBase64 !== 'string') return { stage, revision }
+  return { stage, revision, after: Buffer.from(afterBase64, 'base64') }
+}
+
+function fieldsOf(key: Uint8Array, bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    return { ...(JSON.parse(asBuffer(bytes).toString()) as object) }
+  } catch (cause) {
+    throw unreadable(key, cause)
+  }
+}
+
+function unreadable(key: Uint8Array, cause?: unknown): RaftbaseError {
+  return new RaftbaseError(
+    'CONDITION_FAILED',
+    `the key ${quoteKey(key)} of the target is not as this command left it: begin again with a new target`,
+    { cause },
+  )
+}

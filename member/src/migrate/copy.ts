@@ -1,0 +1,138 @@
+// Brings the target up to the source: first all keys as of one revision, then every change after it. Keys are copied without their
+// leases, so nothing runs out in the target however long the copy stands still; the switch adds the leases.
+
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { EventType } from '../wire/mvcc.gen.ts'
+import type { Place } from './bookkeeping.ts'
+import { Feed } from './feed.ts'
+import { mustBeCopyable } from './keys.ts'
+import { countKeys, currentRevision, isCopied, keyAfter, pairsOf } from './pages.ts'
+import type { Report } from './progress.ts'
+import type { Side } from './side.ts'
+import type { Change, Target } from './target.ts'
+
+const LOOK_MS = 20
+/** While no change comes, both sides are asked this often whether they are still there. */
+const ASK_MS = 1000
+
+export class Copy {
+  readonly source: Side
+  readonly target: Target
+  readonly report: Report
+  readonly #tellsExpiry: boolean
+  #feed: Feed | undefined
+  /** Whether the target has only a part of the last revision that was heard of. */
+  #isInRevision = false
+  /** Grows whenever clients may have written to the source. */
+  writeCount = 0
+  lastWrittenKey: Uint8Array | undefined
+
+  constructor(options: {
+    readonly source: Side
+    readonly target: Target
+    readonly report: Report
+    /** Whether the deletion of a key with a lease is left out of `writeCount`. The watch then carries previous values too. */
+    readonly tellsExpiry: boolean
+  }) {
+    this.source = options.source
+    this.target = options.target
+    this.report = options.report
+    this.#tellsExpiry = options.tellsExpiry
+  }
+
+  /** Afterwards the target equals the source at one revision, which has every write that was acknowledged before the call. */
+  async catchUp(): Promise<void> {
+    const goal = await currentRevision(this.source)
+    mustNotBeBehind(goal, this.target.place)
+    while (
+      this.target.place.stage === 'copy' ||
+      this.target.place.revision < goal ||
+      this.#isInRevision
+    ) {
+      try {
+        if (this.target.place.stage === 'copy') await this.#copyKeys()
+        else await this.#copyChanges(goal)
+      } catch (error) {
+        if (!hasCode(error, 'REVISION_COMPACTED')) throw error
+        this.report({ type: 'compacted' })
+        await this.startOver()
+      }
+    }
+  }
+
+  /** The next `catchUp` goes through all keys again. It writes only those that differ. */
+  async startOver(): Promise<void> {
+    this.#feed?.close()
+    this.#feed = undefined
+    this.#isInRevision = false
+    this.writeCount++
+    await this.target.moveTo({ stage: 'copy', revision: await currentRevision(this.source) })
+  }
+
+  async #copyKeys(): Promise<void> {
+    const { source, target } = this
+    const { revision, after } = target.place
+    const from = after === undefined ? {} : { key: keyAfter(after) }
+    const total = await countKeys(source, { revision: BigInt(revision) })
+    let keys = total - (await countKeys(source, { ...from, revision: BigInt(revision) }))
+    for await (const pairs of pairsOf({ source, target: target.side }, { ...from, revision })) {
+      const differing = pairs.filter((pair) => !isCopied(pair) || pair.target?.lease !== 0n)
+      await target.write(
+        differing.map(({ key, source: wanted }) => ({
+          key,
+          value: wanted?.value ?? 'deleted',
+          place: { stage: 'copy', revision, after: key },
+        })),
+      )
+      keys += pairs.filter((pair) => pair.source !== undefined).length
+      this.report({ type: 'copying', keys, total })
+    }
+    await target.moveTo({ stage: 'follow', revision })
+  }
+
+  /** Waits for changes, and copies those that have come. */
+  async #copyChanges(goal: number): Promise<void> {
+    const { source, target } = this
+    const { stage, revision } = target.place
+    this.#feed ??= new Feed(source, { after: revision, wantsPrevious: this.#tellsExpiry })
+    const changes = await this.#nextChanges(this.#feed, stage)
+    await target.write(changes)
+    const copied = target.place.revision
+    if (copied < goal) this.report({ type: 'catchingUp', revision: copied, behind: goal - copied })
+  }
+
+  async #nextChanges(feed: Feed, stage: Place['stage']): Promise<Change[]> {
+    const { source } = this
+    for (let waitedMs = 0; waitedMs <= source.timeoutMs; ) {
+      const changes = feed.take().map(({ event: { type, kv, prevKv }, wholeRevision }): Change => {
+        const isDeletion = type === EventType.DELETE
+        mustBeCopyable(kv!)
+        if (!isDeletion || (prevKv?.lease ?? 0n) === 0n) {
+          this.writeCount++
+          this.lastWrittenKey = kv!.key
+        }
+        this.#isInRevision = kv!.modRevision > wholeRevision
+        const place = { stage, revision: wholeRevision }
+        return { key: kv!.key, value: isDeletion ? 'deleted' : kv!.value, place }
+      })
+      if (changes.length > 0) return changes
+      await source.pause(LOOK_MS)
+      waitedMs += LOOK_MS
+      if (waitedMs % ASK_MS === 0)
+        await Promise.all([currentRevision(source), this.target.mustOwn()])
+    }
+    const why = feed.trouble === '' ? '' : ` ("${feed.trouble}")`
+    throw new RaftbaseError(
+      'TIMEOUT',
+      `the source has changed, but its watch tells nothing${why}: run the command again, with --overwrite if this repeats`,
+    )
+  }
+}
+
+export function mustNotBeBehind(sourceRevision: number, place: Place): void {
+  if (sourceRevision >= place.revision) return
+  throw new RaftbaseError(
+    'CONDITION_FAILED',
+    `the source is at revision ${sourceRevision}, and the target has copied revision ${place.revision} already, so the source was restored or replaced: add --overwrite to copy it as it is now`,
+  )
+}

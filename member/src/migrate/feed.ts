@@ -1,0 +1,101 @@
+// The changes of the source after a revision, in order and without a gap: one watch over all keys, made anew whenever it ends.
+
+import { RaftbaseError } from '../../../lib/errors.ts'
+import type { LastingCall } from '../client/channel.ts'
+import { WATCH_PATH } from '../client/methods.ts'
+import type { Event } from '../wire/mvcc.gen.ts'
+import {
+  decodeWatchResponse,
+  encodeWatchRequest,
+  newWatchCreateRequest,
+} from '../wire/watch.gen.ts'
+import { ALL_KEYS } from './keys.ts'
+import type { Side } from './side.ts'
+
+/** Beyond this the source has to keep its changes until the target has taken these. */
+const QUEUE_BYTES_MAX = 8 * 1024 * 1024
+
+export interface Heard {
+  readonly event: Event
+  /** The newest revision of which this and the earlier events are all changes. */
+  readonly wholeRevision: number
+}
+
+export class Feed {
+  readonly #source: Side
+  readonly #wantsPrevious: boolean
+  #wholeRevision: number
+  #call: LastingCall | undefined
+  #messages: Uint8Array[] = []
+  #bytes = 0
+  /** Why the last watch ended. */
+  trouble = ''
+
+  constructor(source: Side, options: { readonly after: number; readonly wantsPrevious: boolean }) {
+    this.#source = source
+    this.#wholeRevision = options.after
+    this.#wantsPrevious = options.wantsPrevious
+  }
+
+  /** What has come since the last call; a revision that was cut off comes again whole. Throws REVISION_COMPACTED. */
+  take(): Heard[] {
+    const messages = this.#messages
+    this.#messages = []
+    this.#bytes = 0
+    const heard = messages.flatMap((message) => this.#read(message))
+    this.#call ??= this.#watch()
+    this.#call.flow(true)
+    return heard
+  }
+
+  close(): void {
+    this.#call?.cancel()
+    this.#call = undefined
+  }
+
+  #read(message: Uint8Array): Heard[] {
+    const response = decodeWatchResponse(message)
+    this.#source.checkCluster(response)
+    if (response.compactRevision > 0) {
+      throw new RaftbaseError('REVISION_COMPACTED', 'the source has compacted its changes')
+    }
+    if (response.canceled) {
+      this.trouble = response.cancelReason
+      this.#call?.maybeRenewToken?.(response.cancelReason)
+      this.close()
+    }
+    const events = response.events.filter(({ kv }) => kv!.modRevision > this.#wholeRevision)
+    return events.map((event, i) => {
+      const revision = event.kv!.modRevision
+      const next = events[i + 1]?.kv!.modRevision
+      const isLast = next === undefined ? !response.fragment : next > revision
+      this.#wholeRevision = isLast ? revision : revision - 1
+      return { event, wholeRevision: this.#wholeRevision }
+    })
+  }
+
+  #watch(): LastingCall {
+    const value = newWatchCreateRequest({
+      ...ALL_KEYS,
+      // One earlier than needed: older versions of etcd leave out deletions at the revision of a compaction, and say nothing.
+      startRevision: BigInt(this.#wholeRevision),
+      prevKv: this.#wantsPrevious,
+      fragment: true,
+    })
+    const request = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
+    const call = this.#source.listen(WATCH_PATH, request, {
+      message: (bytes) => {
+        if (call !== this.#call) return
+        this.#messages.push(bytes)
+        this.#bytes += bytes.length
+        if (this.#bytes > QUEUE_BYTES_MAX) call.flow(false)
+      },
+      ended: ({ message }) => {
+        if (call !== this.#call) return
+        this.trouble = message
+        this.#call = undefined
+      },
+    })
+    return call
+  }
+}

@@ -1,0 +1,58 @@
+// PURE: the writes that hang keys on their leases at the switch. The oldest key below its name holds a lock or leads an election, so
+// such keys are made anew in the order in which the source made them. Only they are kept here with their values.
+
+import type { KeyValue } from '../wire/mvcc.gen.ts'
+import type { Place } from './bookkeeping.ts'
+import { keyText } from './keys.ts'
+import type { Change } from './target.ts'
+
+interface LeasedKey {
+  readonly key: Uint8Array
+  readonly lease: bigint
+}
+
+type Contender = LeasedKey & Pick<KeyValue, 'value' | 'createRevision'>
+
+export class LeasedKeys {
+  readonly #plain: LeasedKey[] = []
+  /** By the name of their lock or election. */
+  readonly #queues = new Map<string, Contender[]>()
+  readonly leases = new Set<bigint>()
+  count = 0
+
+  /** Copies what it keeps: a view would keep its whole page in memory. */
+  add({ key, value, lease, createRevision }: KeyValue): void {
+    if (lease === 0n) return
+    this.leases.add(lease)
+    this.count++
+    const text = keyText(key)
+    const ending = `/${lease.toString(16)}`
+    if (!text.endsWith(ending)) {
+      this.#plain.push({ key: Uint8Array.from(key), lease })
+      return
+    }
+    const name = text.slice(0, -ending.length)
+    const queue = this.#queues.get(name) ?? []
+    queue.push({ key: Uint8Array.from(key), value: Uint8Array.from(value), lease, createRevision })
+    this.#queues.set(name, queue)
+  }
+
+  /** No transaction may span two of the lists. Keys whose lease has ended in the source are deleted. */
+  *writes(isAlive: (lease: bigint) => boolean, place: Place): Generator<Change[], void> {
+    const attach = ({ key, lease }: LeasedKey): Change =>
+      isAlive(lease) ? { key, value: 'kept', lease, place } : { key, value: 'deleted', place }
+    yield this.#plain.map(attach)
+    const queues = [...this.#queues.values()]
+    yield queues.flat().map(({ key }) => ({ key, value: 'deleted', place }))
+    const rounds: Change[][] = []
+    for (const queue of queues) {
+      const waiting = queue.filter(({ lease }) => isAlive(lease))
+      waiting.sort((a, b) => a.createRevision - b.createRevision)
+      for (const [position, { key, value, lease }] of waiting.entries()) {
+        rounds[position] ??= []
+        rounds[position].push({ key, value, lease, place })
+      }
+    }
+    yield* rounds
+  }
+}

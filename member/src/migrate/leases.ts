@@ -1,0 +1,109 @@
+// Gives the target the leases of the source, with their ids and the time that they were granted for, and keeps them alive until the
+// switch is over. No lease is ever revoked: a revocation cannot be made to depend on who owns the target.
+
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { LEASE_GRANT, LEASE_KEEP_ALIVE } from '../client/methods.ts'
+import { LEASES, TIME_TO_LIVE } from './methods.ts'
+import { inParallel } from './parallel.ts'
+import type { Side } from './side.ts'
+
+const LOOK_MS = 200
+
+/** By id: the seconds that each was granted for. */
+export type Grants = ReadonlyMap<bigint, bigint>
+
+export async function listLeases(side: Side): Promise<bigint[]> {
+  return (await side.call(LEASES, {})).leases.map(({ ID }) => ID)
+}
+
+/** Those that the source lists and those of `named`, as far as they still exist. The longest come first. */
+export async function readGrants(source: Side, named: Iterable<bigint>): Promise<Grants> {
+  const grants: [bigint, bigint][] = []
+  await inParallel(new Set([...(await listLeases(source)), ...named]), async (id) => {
+    const seconds = await grantedSeconds(source, id)
+    if (seconds > 0n) grants.push([id, seconds])
+  })
+  return new Map(grants.toSorted(([, a], [, b]) => Number(b - a)))
+}
+
+/** 0 for a lease that does not exist. */
+async function grantedSeconds(side: Side, id: bigint): Promise<bigint> {
+  return (await side.call(TIME_TO_LIVE, { ID: id, keys: false })).grantedTTL
+}
+
+export class KeptLeases {
+  readonly #target: Side
+  readonly #grants: Grants
+  /** When each lease that the target has is renewed next. */
+  readonly #dueMs = new Map<bigint, number>()
+  #isStopped = false
+  #failure: { readonly error: unknown } | undefined
+
+  /** Renews from now until `stop`. */
+  constructor(target: Side, grants: Grants) {
+    this.#target = target
+    this.#grants = grants
+    this.#renewWhenDue().catch((error: unknown) => {
+      this.#failure = { error }
+    })
+  }
+
+  grant(): Promise<void> {
+    return inParallel(this.#grants, async ([id, seconds]) => {
+      try {
+        await this.#target.call(LEASE_GRANT, { ID: id, TTL: seconds })
+        this.#renewed(id)
+      } catch (error) {
+        if (!hasCode(error, 'CONDITION_FAILED')) throw error
+        // It is left from a switch that broke off, or from an attempt whose answer was lost.
+        await this.#renew(id)
+        if ((await grantedSeconds(this.#target, id)) !== seconds) throw otherTime(id)
+      }
+    })
+  }
+
+  /** Gives each lease its whole time anew, and so proves that none has run out and taken keys with it. */
+  async confirm(): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure.error
+    await inParallel(this.#grants.keys(), (id) => this.#renew(id))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #renewWhenDue(): Promise<void> {
+    while (!this.#isStopped) {
+      const nowMs = this.#target.clock.monotonicMs()
+      const due = [...this.#dueMs].filter(([, dueMs]) => dueMs <= nowMs)
+      await inParallel(due, ([id]) => this.#renew(id))
+      await this.#target.pause(LOOK_MS)
+    }
+  }
+
+  async #renew(id: bigint): Promise<void> {
+    const { TTL } = await this.#target.call(LEASE_KEEP_ALIVE, { ID: id })
+    if (TTL <= 0n) throw leaseRanOut()
+    this.#renewed(id)
+  }
+
+  #renewed(id: bigint): void {
+    this.#dueMs.set(
+      id,
+      this.#target.clock.monotonicMs() + (Number(this.#grants.get(id)) * 1000) / 3,
+    )
+  }
+}
+
+export function leaseRanOut(cause?: unknown): RaftbaseError {
+  const sentence = 'a lease ran out in the target during the switch: run the command again'
+  return new RaftbaseError('TIMEOUT', sentence, { cause })
+}
+
+function otherTime(id: bigint): RaftbaseError {
+  const hex = id.toString(16)
+  return new RaftbaseError(
+    'CONDITION_FAILED',
+    `the target has the lease ${hex} with another time to live than the source: run "etcdctl lease revoke ${hex}" against the target, then this command again`,
+  )
+}

@@ -1,0 +1,24 @@
+// Many small requests, a bounded number at a time.
+
+const AT_ONCE = 64
+
+/** Begins the items in their order. After a failure it begins no more, waits for those under way, and rejects. */
+export async function inParallel<Item>(
+  items: Iterable<Item>,
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  const waiting = items[Symbol.iterator]()
+  const failures: unknown[] = []
+  const worker = async (): Promise<void> => {
+    try {
+      for (let next = waiting.next(); next.done !== true; next = waiting.next()) {
+        await work(next.value)
+        if (failures.length > 0) return
+      }
+    } catch (error) {
+      failures.push(error)
+    }
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, worker))
+  if (failures.length > 0) throw failures[0]
+}

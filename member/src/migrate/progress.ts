@@ -1,0 +1,18 @@
+// What a migration tells while it runs. The command chooses the words and the pace.
+
+export type Progress =
+  | { readonly type: 'began'; readonly source: string; readonly target: string }
+  | { readonly type: 'resumed'; readonly revision: number }
+  /** The source has compacted changes that were not copied yet. */
+  | { readonly type: 'compacted' }
+  | { readonly type: 'copying' | 'comparing'; readonly keys: number; readonly total: number }
+  /** The target is an etcd, whose revision is raised by writes. */
+  | { readonly type: 'raising'; readonly writesLeft: number }
+  | { readonly type: 'catchingUp'; readonly revision: number; readonly behind: number }
+  | { readonly type: 'inStep'; readonly revision: number }
+  | { readonly type: 'waiting'; readonly key: Uint8Array | undefined }
+  | { readonly type: 'leasing'; readonly leases: number; readonly keys: number }
+  | { readonly type: 'away'; readonly side: string; readonly reason: string }
+  | { readonly type: 'back'; readonly side: string }
+
+export type Report = (progress: Progress) => void

@@ -1,0 +1,110 @@
+// The end of a migration. The user stops the writers; this waits until the source is quiet, compares both sides, adds the leases,
+// and leaves the target above the source's revisions with its history compacted. It changes nothing in the source. Until its last
+// transaction removes the bookkeeping it can be broken off and run again.
+
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import type { Copy } from './copy.ts'
+import { quoteKey } from './keys.ts'
+import { LeasedKeys } from './leased-keys.ts'
+import { KeptLeases, leaseRanOut, readGrants } from './leases.ts'
+import { countKeys, isCopied, pairsOf } from './pages.ts'
+
+const LOOK_MS = 100
+
+export interface Switched {
+  readonly keys: number
+  readonly leases: number
+  readonly sourceRevision: number
+  readonly targetRevision: number
+}
+
+export async function switchOver(copy: Copy, quietMs: number): Promise<Switched> {
+  const { source, target, report } = copy
+  await waitUntilQuiet(copy, quietMs)
+  const { writeCount } = copy
+  const mustBeQuiet = async (): Promise<void> => {
+    await copy.catchUp()
+    if (copy.writeCount !== writeCount) throw stillWritten(copy)
+  }
+  const leased = await compare(copy)
+  const grants = await readGrants(source, leased.leases)
+  report({ type: 'leasing', leases: grants.size, keys: leased.count })
+  // Each lease that runs out in the source takes one more revision there, which a watcher may still see.
+  await target.raise(source.revision + grants.size + 2)
+  await target.moveTo({ ...target.place, stage: 'switch' })
+  const leases = new KeptLeases(target.side, grants)
+  try {
+    await leases.grant()
+    for (const changes of leased.writes((id) => grants.has(id), target.place)) {
+      await target.write(changes)
+    }
+    await mustBeQuiet()
+    await target.compact()
+    await leases.confirm()
+    await mustBeQuiet()
+    await target.release()
+  } catch (error) {
+    throw hasCode(error, 'NOT_FOUND') ? leaseRanOut(error) : error
+  } finally {
+    leases.stop()
+  }
+  await target.compact()
+  const keys = await countKeys(target.side)
+  const revisions = { sourceRevision: source.revision, targetRevision: target.side.revision }
+  return { keys, leases: grants.size, ...revisions }
+}
+
+async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
+  const { clock, timeoutMs } = copy.source
+  await copy.catchUp()
+  copy.report({ type: 'waiting', key: undefined })
+  const beganMs = clock.monotonicMs()
+  let sinceMs = beganMs
+  for (;;) {
+    const { writeCount } = copy
+    const askedMs = clock.monotonicMs()
+    await copy.catchUp()
+    if (copy.writeCount !== writeCount) {
+      sinceMs = clock.monotonicMs()
+      if (sinceMs - beganMs > timeoutMs) throw stillWritten(copy)
+      copy.report({ type: 'waiting', key: copy.lastWrittenKey })
+    } else if (askedMs - sinceMs >= quietMs) return
+    await copy.source.pause(LOOK_MS)
+    await copy.target.mustOwn()
+  }
+}
+
+/** Throws unless the target has the keys and values of the source, and no others. */
+async function compare({ source, target, report }: Copy): Promise<LeasedKeys> {
+  const { revision } = target.place
+  const leased = new LeasedKeys()
+  const total = await countKeys(source, { revision: BigInt(revision) })
+  let keys = 0
+  for await (const pairs of pairsOf({ source, target: target.side }, { revision })) {
+    for (const pair of pairs) {
+      if (!isCopied(pair) || pair.target?.lease !== 0n) {
+        await target.mustOwn()
+        throw changedByOthers(pair.key)
+      }
+      leased.add(pair.source!)
+    }
+    keys += pairs.length
+    report({ type: 'comparing', keys, total })
+  }
+  return leased
+}
+
+export function changedByOthers(key: Uint8Array): RaftbaseError {
+  return new RaftbaseError(
+    'CONDITION_FAILED',
+    `the key ${quoteKey(key)} of the target is not as the source has it, so another client has written to the target: stop that client, then add --overwrite to make the target equal to the source again`,
+  )
+}
+
+function stillWritten({ lastWrittenKey: key }: Copy): RaftbaseError {
+  const last = key === undefined ? '' : ` (last to the key ${quoteKey(key)})`
+  return new RaftbaseError(
+    'CONDITION_FAILED',
+    `not switched, because clients still write to the source${last}: stop them, and run the command again`,
+  )
+}

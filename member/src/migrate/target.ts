@@ -1,0 +1,263 @@
+// Every change of the target's keys. Each transaction holds only while this run owns the target, and moves the place together with
+// the keys. So a run may die at any moment, a request may arrive twice, and an older run changes nothing once a newer one has begun.
+
+import { equalBytes } from '../../../lib/bytes.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { TXN } from '../client/methods.ts'
+import * as kv from '../wire/kv.gen.ts'
+import type { KeyValue } from '../wire/mvcc.gen.ts'
+import { decodePlace, encodeOwner, encodePlace, type Owner, type Place } from './bookkeeping.ts'
+import { ALL_KEYS, keyText, OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
+import { COMPACT, RAISE_REVISION } from './methods.ts'
+import { inParallel } from './parallel.ts'
+import type { Report } from './progress.ts'
+import type { Side } from './side.ts'
+
+/** With the place these are the 128 operations that etcd and raftbase take by default. */
+const BATCH_KEYS_MAX = 127
+const BATCH_BYTES_MAX = 512 * 1024
+/** A raise goes so much further than needed, so that few batches need one. */
+const RAISE_AHEAD = 1000
+/** The target's history is of no use to anybody, and must not fill its quota. */
+const HISTORY_BYTES_MAX = 64 * 1024 * 1024
+const RECORD_BYTES = 256
+
+export interface Change {
+  readonly key: Uint8Array
+  /** `kept` leaves the value as it is. */
+  readonly value: Uint8Array | 'deleted' | 'kept'
+  readonly lease?: bigint
+  /** Where the copy stands once this change is made. */
+  readonly place: Place
+}
+
+export interface Books {
+  readonly owner: KeyValue | undefined
+  readonly place: KeyValue | undefined
+  /** Of the target, when they were read. */
+  readonly revision: number
+}
+
+/** Another run has taken the target. */
+export class TakenOver extends RaftbaseError {
+  constructor() {
+    super('LOCK_LOST', 'another "raftbase migrate" has taken the copy over')
+  }
+}
+
+export async function readBooks(side: Side): Promise<Books> {
+  return booksOf(await side.call(TXN, kv.newTxnRequest({ success: READ_BOOKS })))
+}
+
+export class Target {
+  readonly side: Side
+  readonly #run: string
+  readonly #owner: Uint8Array
+  readonly #canRaise: boolean
+  readonly #report: Report
+  /** The value of PLACE_KEY; empty until this run owns the target. */
+  #placeBytes: Uint8Array = new Uint8Array(0)
+  #writeCount = 0
+  #batchKeysMax = BATCH_KEYS_MAX
+  #historyBytes = 0
+
+  constructor(options: {
+    readonly side: Side
+    readonly owner: Owner
+    /** Whether it serves RAISE_REVISION. */
+    readonly canRaise: boolean
+    readonly report: Report
+  }) {
+    this.side = options.side
+    this.#run = options.owner.run
+    this.#owner = encodeOwner(options.owner)
+    this.#canRaise = options.canRaise
+    this.#report = options.report
+  }
+
+  get place(): Place {
+    return decodePlace(this.#placeBytes)
+  }
+
+  /** Takes a target without keys. Returns false, having changed nothing, if it has one. */
+  async maybeBegin(place: Place): Promise<boolean> {
+    const placeBytes = this.#encode(place)
+    const answer = await this.#txn(
+      [createdAt(ALL_KEYS, 0)],
+      [put({ key: OWNER_KEY, value: this.#owner }), put({ key: PLACE_KEY, value: placeBytes })],
+    )
+    this.#placeBytes = placeBytes
+    return answer.succeeded || this.#isOwner(booksOf(answer))
+  }
+
+  /** Takes the target from the run that `owner` names, or from a later one. Returns false if that migration has ended. */
+  async maybeTakeOver(owner: KeyValue): Promise<boolean> {
+    const answer = await this.#txn(
+      [createdAt({ key: OWNER_KEY }, owner.createRevision)],
+      [...READ_BOOKS, put({ key: OWNER_KEY, value: this.#owner })],
+    )
+    this.#placeBytes = booksOf(answer).place?.value ?? new Uint8Array(0)
+    return answer.succeeded
+  }
+
+  async mustOwn(): Promise<void> {
+    if (!this.#isOwner(await readBooks(this.side))) throw new TakenOver()
+  }
+
+  /** In their order, in as few transactions as the target takes. */
+  async write(changes: readonly Change[]): Promise<void> {
+    for (let from = 0; from < changes.length; ) {
+      const batch = firstBatch(changes.slice(from, from + this.#batchKeysMax))
+      try {
+        await this.#commit(batch, batch.at(-1)!.place)
+        from += batch.length
+      } catch (error) {
+        if (!hasCode(error, 'REQUEST_TOO_LARGE')) throw error
+        if (batch.length === 1) throw tooLarge(batch[0]!, error)
+        this.#batchKeysMax = batch.length >> 1
+      }
+    }
+  }
+
+  moveTo(place: Place): Promise<void> {
+    return this.#commit([], place)
+  }
+
+  /** Afterwards the revision of the target is `revision` at least. */
+  async raise(revision: number): Promise<void> {
+    const { side } = this
+    if (side.revision >= revision) return
+    const goal = revision + RAISE_AHEAD
+    if (this.#canRaise) {
+      await side.call(RAISE_REVISION, { revision: BigInt(goal) })
+      return
+    }
+    const writes = function* (): Generator<number> {
+      while (side.revision < goal) yield goal - side.revision
+    }
+    await inParallel(writes(), async (writesLeft) => {
+      if (writesLeft > 5 * RAISE_AHEAD) this.#report({ type: 'raising', writesLeft })
+      const again = put({ key: OWNER_KEY, value: this.#owner })
+      const { succeeded } = await this.#txn([hasValue(OWNER_KEY, this.#owner)], [again])
+      if (!succeeded) throw new TakenOver()
+      await this.#countHistory(RECORD_BYTES)
+    })
+  }
+
+  /** Makes every revision before the latest known one unreadable. */
+  async compact(): Promise<void> {
+    this.#historyBytes = 0
+    try {
+      await this.side.call(COMPACT, { revision: BigInt(this.side.revision), physical: false })
+    } catch (error) {
+      // An earlier attempt, or the target by itself, has come as far.
+      if (!hasCode(error, 'REVISION_COMPACTED')) throw error
+    }
+  }
+
+  /** Removes the bookkeeping: from here on the target is a cluster like any other. */
+  async release(): Promise<void> {
+    const answer = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
+    if (!answer.succeeded && booksOf(answer).owner !== undefined) throw new TakenOver()
+  }
+
+  async #commit(changes: readonly Change[], place: Place): Promise<void> {
+    // The changes are of `place.revision`, or of the revision after it.
+    await this.raise(place.revision + 1)
+    const placeBytes = this.#encode(place)
+    // A transaction may name a key once.
+    const latest = new Map(changes.map((change) => [keyText(change.key), change]))
+    const ops = [...Array.from(latest.values(), opOf), put({ key: PLACE_KEY, value: placeBytes })]
+    const answer = await this.#txn(this.#guards(), ops)
+    if (!answer.succeeded) {
+      const books = booksOf(answer)
+      const hasHappened = books.place !== undefined && equalBytes(books.place.value, placeBytes)
+      if (!hasHappened || !this.#isOwner(books)) throw new TakenOver()
+    }
+    this.#placeBytes = placeBytes
+    await this.#countHistory(changes.reduce((sum, change) => sum + bytesOf(change), RECORD_BYTES))
+  }
+
+  async #countHistory(bytes: number): Promise<void> {
+    this.#historyBytes += bytes
+    if (this.#historyBytes > HISTORY_BYTES_MAX) await this.compact()
+  }
+
+  #txn(compare: kv.Compare[], success: kv.RequestOp[]): Promise<kv.TxnResponse> {
+    return this.side.call(TXN, { compare, success, failure: READ_BOOKS })
+  }
+
+  #guards(): kv.Compare[] {
+    return [hasValue(OWNER_KEY, this.#owner), hasValue(PLACE_KEY, this.#placeBytes)]
+  }
+
+  #isOwner({ owner }: Books): boolean {
+    return owner !== undefined && equalBytes(owner.value, this.#owner)
+  }
+
+  #encode(place: Place): Uint8Array {
+    return encodePlace(place, `${this.#run}-${++this.#writeCount}`)
+  }
+}
+
+/** As many as fit into one transaction, and one at least. */
+function firstBatch(changes: readonly Change[]): readonly Change[] {
+  let bytes = 0
+  const end = changes.findIndex((change) => (bytes += bytesOf(change)) > BATCH_BYTES_MAX)
+  return end < 0 ? changes : changes.slice(0, Math.max(1, end))
+}
+
+function bytesOf({ key, value }: Change): number {
+  return RECORD_BYTES + key.length + (typeof value === 'string' ? 0 : value.length)
+}
+
+function tooLarge(change: Change, cause: unknown): RaftbaseError {
+  const needed = bytesOf(change) + 3 * change.key.length + 1024
+  return new RaftbaseError(
+    'REQUEST_TOO_LARGE',
+    `the key ${quoteKey(change.key)} is too large for the target: start its members with --max-request-bytes ${needed} or more`,
+    { cause },
+  )
+}
+
+const READ_BOOKS: kv.RequestOp[] = [OWNER_KEY, PLACE_KEY].map((key) => ({
+  request: { type: 'requestRange', value: kv.newRangeRequest({ key }) },
+}))
+
+/** Of a branch that begins with READ_BOOKS. */
+function booksOf({ header, responses }: kv.TxnResponse): Books {
+  const [owner, place] = responses.map(({ response }) =>
+    response?.type === 'responseRange' ? response.value.kvs[0] : undefined,
+  )
+  return { owner, place, revision: header?.revision ?? 0 }
+}
+
+function opOf({ key, value, lease = 0n }: Change): kv.RequestOp {
+  if (value === 'deleted') return remove(key)
+  return put(value === 'kept' ? { key, lease, ignoreValue: true } : { key, lease, value })
+}
+
+function put(fields: Partial<kv.PutRequest>): kv.RequestOp {
+  return { request: { type: 'requestPut', value: kv.newPutRequest(fields) } }
+}
+
+function remove(key: Uint8Array): kv.RequestOp {
+  return { request: { type: 'requestDeleteRange', value: kv.newDeleteRangeRequest({ key }) } }
+}
+
+function hasValue(key: Uint8Array, value: Uint8Array): kv.Compare {
+  return kv.newCompare({
+    key,
+    target: kv.CompareTarget.VALUE,
+    targetUnion: { type: 'value', value },
+  })
+}
+
+/** Revision 0 holds where there is no key. */
+function createdAt(
+  keys: Partial<Pick<kv.Compare, 'key' | 'rangeEnd'>>,
+  revision: number,
+): kv.Compare {
+  const targetUnion = { type: 'createRevision', value: BigInt(revision) } as const
+  return kv.newCompare({ ...keys, target: kv.CompareTarget.CREATE, targetUnion })
+}

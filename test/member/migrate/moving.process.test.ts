@@ -1,0 +1,130 @@
+// The command moves a cluster that is being written to, while it and both sides are killed: raftbase to raftbase everywhere, and from
+// an etcd and back where one is found.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { text } from '../../etcd-api/support/etcd-client.ts'
+import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
+import { put, remove } from '../../etcd-api/support/operations.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import {
+  ALL,
+  expectSwitched,
+  fill,
+  keysOf,
+  type Kind,
+  PATIENTLY,
+  revisionOf,
+  type Server,
+  startMigrate,
+  startServer,
+  TEST_MS,
+} from './support.ts'
+
+const SWITCH = ['--switch', '--quiet-period=100ms']
+/** In the order in which they ask for the lock, which is not the order of their keys. */
+const CONTENDERS = [0x7fff_ffff_ffff_ffffn, 0x1an, 0x2bn]
+
+async function seed(server: Server): Promise<void> {
+  const { client } = server
+  await fill(server, 2000)
+  await client.put({ key: Uint8Array.of(0), value: '' })
+  await client.put({ key: Uint8Array.of(255, 255, 0), value: Uint8Array.of(0, 200) })
+  await client.put({ key: 'large', value: new Uint8Array(1024 * 1024).fill(7) })
+  for (const [i, ID] of CONTENDERS.entries()) {
+    await client.grant({ ID, TTL: 600n + BigInt(i) })
+    await client.put({ key: `lock/${ID.toString(16)}`, lease: ID })
+    await client.put({ key: `leased/${i}`, value: 'mine', lease: ID })
+  }
+  await client.grant({ ID: 5n, TTL: 3600n })
+}
+
+/** Puts and deletes keys all over the key space until the returned function is called. */
+function keepWriting(server: Server): () => Promise<void> {
+  const writer = { isStopped: false }
+  const done = (async () => {
+    for (let n = 0; !writer.isStopped; n++) {
+      const key = (i: number): string => `key/${String((i * 37) % 2500).padStart(5, '0')}`
+      const success = [put({ key: key(n), value: `${n}` }), remove({ key: key(n + 7) })]
+      // The source is killed on the way. Whatever became of a write, the target has to show the same.
+      await server.client.txn({ success }).catch(() => undefined)
+      await new Promise((resolve) => setTimeout(resolve, 10))
+    }
+  })()
+  const stop = (): Promise<void> => {
+    writer.isStopped = true
+    return done
+  }
+  onTestFinished(stop)
+  return stop
+}
+
+/** Until a write made now has arrived. */
+async function arrives(source: Server, target: Server, value: string): Promise<void> {
+  await source.client.put({ key: 'sign', value })
+  const isThere = async () =>
+    text((await target.client.range({ key: 'sign' })).kvs[0]?.value) === value || undefined
+  await eventually(`the write "${value}" in the target`, isThere, PATIENTLY)
+}
+
+async function moveUnderFaults(source: Server, target: Server): Promise<void> {
+  const stopWriting = keepWriting(source)
+  const first = startMigrate(source, target)
+  const hasKeys = async () =>
+    (await target.client.range({ ...ALL, countOnly: true })).count > 50 || undefined
+  await eventually('the first keys', hasKeys, PATIENTLY)
+  await first.kill()
+
+  const second = startMigrate(source, target)
+  await second.says('going on with the copy')
+  await second.says('ready for --switch')
+  await source.restart()
+  await arrives(source, target, 'after a restart of the source')
+  await target.restart()
+  await arrives(source, target, 'after a restart of the target')
+  expect(await target.client.leases()).toEqual([])
+  await second.kill()
+
+  await source.client.delete({ key: 'key/001', rangeEnd: 'key/002' })
+  await source.client.put({ key: 'sign', value: 'before a compaction' })
+  await source.client.compact(await revisionOf(source))
+  const third = startMigrate(source, target)
+  await third.says('the source has compacted')
+  await third.says('ready for --switch')
+
+  await stopWriting()
+  const switched = await startMigrate(source, target, ...SWITCH).ended
+  expect(switched, switched.stderr).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^switched: .* 4 leases /),
+  })
+  expect(await third.ended).toMatchObject({
+    code: 0,
+    stdout: 'another "raftbase migrate" has taken the copy over\n',
+  })
+  await expectSwitched(source, target)
+  const queue = (await keysOf(target)).filter(({ key }) => text(key).startsWith('lock/'))
+  const oldestFirst = queue.toSorted((a, b) => a.createRevision - b.createRevision)
+  expect(oldestFirst.map(({ lease }) => lease)).toEqual(CONTENDERS)
+  expect(new Set(queue.map(({ createRevision }) => createRevision)).size).toBe(CONTENDERS.length)
+}
+
+async function moveThrough(kinds: readonly Kind[]): Promise<void> {
+  // Targets that take few operations make the copy slow enough to be killed in the middle.
+  const servers = await Promise.all(
+    kinds.map((kind, i) => startServer(kind, i === 0 ? [] : ['--max-txn-ops=16'])),
+  )
+  await seed(servers[0]!)
+  for (let i = 1; i < servers.length; i++) await moveUnderFaults(servers[i - 1]!, servers[i]!)
+}
+
+test(
+  'raftbase moves to raftbase under writes, kills and a compaction',
+  () => moveThrough(['raftbase', 'raftbase']),
+  TEST_MS,
+)
+
+test.skipIf(ETCD === undefined)(
+  'etcd moves to raftbase and back under writes, kills and a compaction',
+  () => moveThrough(['etcd', 'raftbase', 'etcd']),
+  2 * TEST_MS,
+)

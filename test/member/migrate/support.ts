@@ -1,0 +1,127 @@
+// Lone servers of both kinds to migrate between, the command as a process, and what must hold after a switch.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { expect, onTestFinished } from 'vitest'
+import type { KeyValue } from '../../../member/src/wire/mvcc.gen.ts'
+import { bytes, EtcdClient, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
+import { EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'
+import { put, ZERO } from '../../etcd-api/support/operations.ts'
+import { eventually, ProcessCluster } from '../../support/process-cluster.ts'
+import { LAUNCHER } from '../cli/support.ts'
+
+export type Kind = 'raftbase' | 'etcd'
+
+export const PATIENTLY = { timeoutMs: 60_000, everyMs: 20 }
+export const TEST_MS = 180_000
+export const ALL = { key: ZERO, rangeEnd: ZERO }
+
+export interface Server {
+  readonly url: string
+  /** Connected anew after a restart. */
+  readonly client: EtcdClient
+  /** Kills it and starts it again. */
+  restart(): Promise<void>
+}
+
+/** Gone when the test has ended. */
+export async function startServer(kind: Kind, flags: readonly string[] = []): Promise<Server> {
+  const all = ['--election-timeout=500', ...flags]
+  const cluster = await (kind === 'etcd' ? EtcdCluster : ProcessCluster).create(1, all)
+  const member = cluster.members[0]!
+  const url = `http://127.0.0.1:${member.clientPort}`
+  let client: EtcdClient | undefined
+  onTestFinished(() => {
+    client?.close()
+    return cluster.destroy()
+  })
+  const start = async (): Promise<void> => {
+    cluster.startAll()
+    await cluster.agreedLeader(PATIENTLY)
+    client?.close()
+    client = new EtcdClient(url)
+  }
+  await start()
+  return {
+    url,
+    get client() {
+      return client!
+    },
+    async restart() {
+      const child = member.child!
+      child.kill('SIGKILL')
+      await once(child, 'exit')
+      await start()
+    },
+  }
+}
+
+export function startBoth(from: Kind, to: Kind, targetFlags: readonly string[] = []) {
+  return Promise.all([startServer(from), startServer(to, targetFlags)])
+}
+
+/** `key/00000` and so on. */
+export async function fill({ client }: Server, count: number): Promise<void> {
+  const keys = Array.from({ length: count }, (_, i) => `key/${String(i).padStart(5, '0')}`)
+  for (let i = 0; i < count; i += 100) {
+    await client.txn({ success: keys.slice(i, i + 100).map((key) => put({ key, value: key })) })
+  }
+}
+
+export async function revisionOf({ client }: Server): Promise<number> {
+  return (await client.range({ key: 'any' })).header!.revision
+}
+
+export async function keysOf({ client }: Server): Promise<readonly KeyValue[]> {
+  return (await client.range(ALL)).kvs
+}
+
+/** `raftbase migrate` as a process, killed when the test ends. */
+export function startMigrate(
+  source: Pick<Server, 'url'>,
+  target: Pick<Server, 'url'>,
+  ...flags: string[]
+) {
+  const argv = [LAUNCHER, 'migrate', '--from', source.url, '--to', target.url, ...flags]
+  const child = spawn(process.execPath, argv, { env: {} })
+  const printed = { stdout: '', stderr: '' }
+  child.stdout.on('data', (chunk: Buffer) => (printed.stdout += chunk.toString()))
+  child.stderr.on('data', (chunk: Buffer) => (printed.stderr += chunk.toString()))
+  const ended = once(child, 'close').then(() => ({ code: child.exitCode, ...printed }))
+  const kill = (signal: NodeJS.Signals = 'SIGKILL') => {
+    child.kill(signal)
+    return ended
+  }
+  onTestFinished(async () => void (await kill()))
+  const says = (line: string) =>
+    eventually(`"${line}"`, () => printed.stderr.includes(line) || undefined, {
+      ...PATIENTLY,
+      explain: () => printed.stderr,
+    })
+  return { ended, kill, says }
+}
+
+async function leasesOf({ client }: Server): Promise<ReadonlyMap<bigint, bigint>> {
+  const all = await Promise.all((await client.leases()).map((id) => client.timeToLive(id)))
+  return new Map(all.map(({ ID, grantedTTL }) => [ID, grantedTTL]))
+}
+
+function shown({ key, value, lease }: KeyValue): string {
+  return `${Buffer.from(key).toString('latin1')} ${lease} ${Buffer.from(value).toString('base64')}`
+}
+
+/** The same keys, values and leases and nothing else; no revision of the source means anything in the target. */
+export async function expectSwitched(source: Server, target: Server): Promise<void> {
+  const [before, after] = [await keysOf(source), await keysOf(target)]
+  expect(after.map(shown)).toEqual(before.map(shown))
+  expect(await leasesOf(target)).toEqual(await leasesOf(source))
+  const notAbove = after.filter(({ modRevision }, i) => modRevision <= before[i]!.modRevision)
+  expect(notAbove.map(({ key }) => text(key))).toEqual([])
+  const last = await revisionOf(source)
+  const read = target.client.range({ key: 'any', revision: BigInt(last) })
+  expect(await refusalOf(read)).toBe('11 etcdserver: mvcc: required revision has been compacted')
+  const watch = target.client.watch()
+  watch.create({ key: bytes('any'), startRevision: BigInt(last + 1) })
+  await watch.next(PATIENTLY.timeoutMs)
+  expect((await watch.next(PATIENTLY.timeoutMs)).compactRevision).toBe(await revisionOf(target))
+}
