@@ -33,9 +33,9 @@ const UNITLESS_NAMES: readonly string[] = [
 ]
 
 const NAME_PATTERN = new RegExp(`^raftbase_[a-z]+(_[a-z0-9]+)+_(${UNITS})$`)
-/** etcd's names are taken as they are, and so are its two labels with a capital. */
-const ETCD_NAME_PATTERN = /^(etcd|grpc_server)(_[a-z]+)+$/
-const LABEL_PATTERN = /^([a-z][a-z0-9_]*|To|From)$/
+/** etcd's names are taken as they are, and so are its labels with a capital. */
+const ETCD_NAME_PATTERN = /^(etcd|grpc_server|os_fd)(_[a-z]+)+$/
+const LABEL_PATTERN = /^([a-z][a-z0-9_]*|To|From|Local|Remote)$/
 const SERIES_MAX_DEFAULT = 128
 const OTHER = 'other'
 
@@ -60,7 +60,7 @@ export class Counter {
   }
 }
 
-class Gauge {
+export class Gauge {
   readonly #slot = new Float64Array(1)
 
   get value(): number {

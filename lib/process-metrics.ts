@@ -75,7 +75,7 @@ function registerEventLoopDelay(registry: Registry): () => void {
 }
 
 /** The descriptor that reads the directory is not counted. No samples where there is no such directory (macOS). */
-function countDescriptors(): number | readonly Sample[] {
+export function countDescriptors(): number | readonly Sample[] {
   try {
     return readdirSync(DESCRIPTOR_DIRECTORY).length - 1
   } catch {

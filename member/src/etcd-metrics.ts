@@ -2,18 +2,28 @@
 // metrics.ts feeds it; grpc/call-metrics.ts counts the calls of clients.
 
 import { descriptorsMax } from '../../lib/descriptors.ts'
-import type { Counter, Family, Histogram, Registry } from '../../lib/metrics.ts'
-import { databaseBytes, ETCD_VERSION } from './grpc/server.ts'
+import { ETCD_VERSION } from '../../lib/etcd-version.ts'
+import type { Counter, Family, Gauge, Histogram, Registry, Sample } from '../../lib/metrics.ts'
+import { countDescriptors } from '../../lib/process-metrics.ts'
+import { alarmsOf, databaseBytes } from './grpc/server.ts'
 import type { NodeStatus } from './node/member-node.ts'
+import type { ServingMember } from './node/serving-member.ts'
 import type { TransportMetrics } from './transport/peer-transport.ts'
 
 /** Seconds. */
 const DISK_BOUNDS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i)
 const ROUND_TRIP_BOUNDS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i)
 
-type Gauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | []]
+export interface ScrapedMember {
+  status(): NodeStatus
+  readonly pendingCount: number
+  /** Undefined until it takes part in its cluster. */
+  readonly serving?: (ServingMember & { readonly watching: { readonly count: number } }) | undefined
+}
 
-const GAUGES: readonly Gauge[] = [
+type StatusGauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | []]
+
+const GAUGES: readonly StatusGauge[] = [
   ['etcd_server_has_leader', 'Whether it knows a leader.', (s) => Number(s.leader !== undefined)],
   ['etcd_server_is_leader', 'Whether it leads.', (s) => Number(s.role === 'leader')],
   ['etcd_server_is_learner', 'Whether it is a learner.', (s) => Number(s.role === 'learner')],
@@ -29,6 +39,7 @@ const GAUGES: readonly Gauge[] = [
 
 export class EtcdMetrics {
   readonly flushSeconds: Histogram
+  readonly writtenBytes: Gauge
   readonly leaderChanges: Counter
   readonly failedProposals: Counter
   readonly #registry: Registry
@@ -36,6 +47,8 @@ export class EtcdMetrics {
   readonly #receivedBytes: Family<Counter>
   readonly #sendFailures: Family<Counter>
   readonly #roundTrips: Family<Histogram>
+  /** How often each peer was lost, by its id. */
+  readonly #losses = new Map<string, number>()
 
   constructor(registry: Registry) {
     this.#registry = registry
@@ -48,6 +61,10 @@ export class EtcdMetrics {
       name: 'etcd_disk_backend_commit_duration_seconds',
       help: 'Stays empty: the state lives in memory, and no write waits for a second file.',
       bounds: DISK_BOUNDS,
+    })
+    this.writtenBytes = registry.gauge({
+      name: 'etcd_disk_wal_write_bytes_total',
+      help: 'Bytes of records written to the log.',
     })
     this.leaderChanges = registry.counter({
       name: 'etcd_server_leader_changes_seen_total',
@@ -101,12 +118,16 @@ export class EtcdMetrics {
         all.dropped(reason)
         failures.increment()
       },
+      peerDown: () => {
+        all.peerDown()
+        this.#losses.set(id, (this.#losses.get(id) ?? 0) + 1)
+      },
       roundTrip: (ms) => roundTrips.observe(ms / 1000),
     }
   }
 
   /** Registers what is read from the member at each scrape. */
-  observe(member: { status(): NodeStatus; readonly pendingCount: number }): void {
+  observe(member: ScrapedMember): void {
     const registry = this.#registry
     for (const [name, help, read] of GAUGES) {
       registry.gaugeFrom({ name, help }, () => read(member.status()))
@@ -127,8 +148,66 @@ export class EtcdMetrics {
       () => [{ labels: [ETCD_VERSION], value: 1 }],
     )
     registry.gaugeFrom(
-      { name: 'process_max_fds', help: 'File descriptors that may be open.' },
-      () => descriptorsMax() ?? [],
+      { name: 'etcd_cluster_version', help: 'Always 1.', labelNames: ['cluster_version'] },
+      () => [{ labels: [ETCD_VERSION.replace(/\.[0-9]+$/, '')], value: 1 }],
+    )
+    for (const name of ['process_max_fds', 'os_fd_limit']) {
+      const help = 'File descriptors that may be open.'
+      registry.gaugeFrom({ name, help }, () => descriptorsMax() ?? [])
+    }
+    registry.gaugeFrom({ name: 'os_fd_used', help: 'Open file descriptors.' }, countDescriptors)
+    this.#observeServing(member)
+    this.#observePeers(member)
+  }
+
+  #observeServing(member: ScrapedMember): void {
+    this.#registry.gaugeFrom(
+      { name: 'etcd_debugging_auth_revision', help: 'Revision of users and roles.' },
+      () => member.serving?.access.revision ?? [],
+    )
+    this.#registry.gaugeFrom(
+      { name: 'etcd_debugging_mvcc_watcher_total', help: 'Watchers on this member.' },
+      () => member.serving?.watching.count ?? 0,
+    )
+    this.#registry.gaugeFrom(
+      {
+        name: 'etcd_debugging_server_alarms',
+        help: '1 for each alarm that is raised.',
+        labelNames: ['server_id', 'alarm_type'],
+      },
+      () =>
+        (member.serving === undefined ? [] : alarmsOf(member.serving)).map(
+          ({ memberId, alarm }) => ({ labels: [unpadded(memberId), alarm], value: 1 }),
+        ),
+    )
+  }
+
+  #observePeers(member: ScrapedMember): void {
+    const labelNames = ['Local', 'Remote']
+    const ofEach = (kind: 'members' | 'peers', read: (id: string) => number) => (): Sample[] => {
+      const status = member.status()
+      const { memberId } = status
+      if (memberId === undefined) return []
+      const own = unpadded(memberId)
+      return status[kind].map(({ id }) => ({ labels: [own, unpadded(id)], value: read(id) }))
+    }
+    this.#registry.gaugeFrom(
+      { name: 'etcd_network_known_peers', help: '1 for each member.', labelNames },
+      ofEach('members', () => 1),
+    )
+    this.#registry.gaugeFrom(
+      { name: 'etcd_network_active_peers', help: 'Whether a peer is connected.', labelNames },
+      ofEach('peers', (id) =>
+        Number(member.status().peers.some((peer) => peer.id === id && peer.connected)),
+      ),
+    )
+    this.#registry.counterFrom(
+      {
+        name: 'etcd_network_disconnected_peers_total',
+        help: 'How often a peer was lost.',
+        labelNames,
+      },
+      ofEach('peers', (id) => this.#losses.get(id) ?? 0),
     )
   }
 }

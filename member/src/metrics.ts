@@ -2,7 +2,7 @@
 // property of the state is read when it is scraped.
 
 import type { Counter, Histogram, Registry } from '../../lib/metrics.ts'
-import { EtcdMetrics } from './etcd-metrics.ts'
+import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
 import type { NodeObserver, NodeStatus } from './node/member-node.ts'
 import type { TransportMetrics } from './transport/peer-transport.ts'
 
@@ -11,9 +11,7 @@ const FLUSH_BOUNDS = [
   0.0001, 0.0002, 0.0004, 0.0008, 0.0016, 0.0032, 0.0064, 0.0128, 0.0256, 0.1, 0.4, 1.6, 6.4,
 ]
 
-interface ObservedMember {
-  status(): NodeStatus
-  readonly pendingCount: number
+interface ObservedMember extends ScrapedMember {
   readonly admission: {
     readonly running: number
     readonly runningMax: number
@@ -59,6 +57,7 @@ export class NodeMetrics implements NodeObserver {
     this.#flushSeconds.observe(durationMs / 1000)
     this.#etcd.flushSeconds.observe(durationMs / 1000)
     this.#writtenBytes.increment(bytes)
+    this.#etcd.writtenBytes.add(bytes)
   }
 
   applied(entries: number): void {

@@ -12,6 +12,25 @@ const CALM = '--election-timeout=2000'
 const PUT = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
 const WATCH = 'grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"'
 
+const CALL = 'grpc_method grpc_service grpc_type'
+/** What etcd's alerts and dashboards read, by type: each name with its labels. */
+const READ = {
+  gauge: `etcd_server_has_leader, etcd_server_quota_backend_bytes, etcd_mvcc_db_total_size_in_bytes,
+    etcd_mvcc_db_total_size_in_use_in_bytes, etcd_server_proposals_committed_total,
+    etcd_server_proposals_applied_total, etcd_server_proposals_pending, process_resident_memory_bytes,
+    process_open_fds, process_max_fds, process_start_time_seconds, etcd_cluster_version cluster_version,
+    etcd_network_active_peers Local Remote, etcd_network_known_peers Local Remote,
+    etcd_disk_wal_write_bytes_total, etcd_debugging_auth_revision, etcd_debugging_mvcc_watcher_total,
+    os_fd_used, os_fd_limit`,
+  counter: `etcd_server_leader_changes_seen_total, etcd_server_proposals_failed_total,
+    grpc_server_handled_total grpc_code ${CALL}, grpc_server_started_total ${CALL},
+    etcd_network_client_grpc_received_bytes_total, etcd_network_client_grpc_sent_bytes_total,
+    etcd_network_peer_received_bytes_total From, etcd_network_peer_sent_bytes_total To,
+    process_cpu_seconds_total`,
+  histogram: `etcd_network_peer_round_trip_time_seconds To le, etcd_disk_wal_fsync_duration_seconds le,
+    etcd_disk_backend_commit_duration_seconds le, grpc_server_handling_seconds ${CALL} le`,
+}
+
 /** Each value by its name and labels, these sorted. */
 async function scrape({ clientPort }: ServerProcess): Promise<Record<string, number>> {
   const { body } = await ask(`http://127.0.0.1:${clientPort}/metrics`)
@@ -111,10 +130,64 @@ onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (runnin
     await reaches(leader, trips, 1)
   })
 
+  test('what alerts and dashboards read has its type, its labels and its buckets', async () => {
+    const { leader } = await running.settled()
+    const { body } = await ask(`http://127.0.0.1:${leader.clientPort}/metrics`)
+    const series = Object.keys(await scrape(leader))
+    for (const [type, list] of Object.entries(READ)) {
+      for (const [name, ...labels] of list.split(/,\s+/).map((one) => one.split(' '))) {
+        expect(body).toContain(`# TYPE ${name} ${type}\n`)
+        const sampled = type === 'histogram' ? `${name}_bucket` : name
+        const first = series.find((one) => one.split('{')[0] === sampled)
+        expect(first?.match(/\w+(?=="|\{|$)/g)).toEqual([sampled, ...labels])
+      }
+    }
+    for (const [name, least, count] of [
+      ['etcd_network_peer_round_trip_time_seconds', 0.0001, 16],
+      ['etcd_disk_wal_fsync_duration_seconds', 0.001, 14],
+      ['etcd_disk_backend_commit_duration_seconds', 0.001, 14],
+    ] as const) {
+      const buckets = series.filter((one) => one.startsWith(`${name}_bucket`))
+      const bounds = new Set(buckets.map((one) => /le="(.*?)"/.exec(one)![1]))
+      const doubling = Array.from({ length: count }, (_, i) => String(least * 2 ** i))
+      expect([...bounds]).toEqual([...doubling, '+Inf'])
+    }
+    for (const method of ['Cluster/MemberPromote', 'Auth/UserAdd', 'Maintenance/Defragment']) {
+      const [service, name] = method.split('/')
+      const labels = `grpc_method="${name}",grpc_service="etcdserverpb.${service}",grpc_type="unary"`
+      const codes = series.filter(
+        (one) => one.startsWith('grpc_server_handled_total') && one.includes(labels),
+      )
+      expect(codes).toHaveLength(17)
+    }
+  })
+
+  test('watchers, alarms and the log are counted', async () => {
+    const { leader } = await running.settled()
+    const watchers = 'etcd_debugging_mvcc_watcher_total'
+    const before = (await scrape(leader))[watchers]!
+    const url = `http://127.0.0.1:${leader.clientPort}/v3`
+    const body = '{"create_request":{"key":"YQ=="}}'
+    const watch = await fetch(`${url}/watch`, { method: 'POST', body })
+    expect(await reaches(leader, watchers, before + 1)).toBe(before + 1)
+    await watch.body!.cancel()
+    const id = await idOf(leader)
+    const alarm = (action: string) => {
+      const request = { action, alarm: 'NOSPACE', memberID: String(BigInt(`0x${id}`)) }
+      return ask(`${url}/maintenance/alarm`, { method: 'POST', body: JSON.stringify(request) })
+    }
+    await alarm('ACTIVATE')
+    await reaches(leader, `etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="${id}"}`, 1)
+    await alarm('DEACTIVATE')
+    await reaches(leader, 'etcd_disk_wal_write_bytes_total', 1_000_000)
+  })
+
   test('a member without its peers counts failed messages and writes, and has no leader', async () => {
     const { leader, followers } = await running.settled()
     const unsent = `etcd_network_peer_sent_failures_total{To="${await idOf(followers[0]!)}"}`
     const failed = 'etcd_server_proposals_failed_total'
+    const link = `{Local="${await idOf(leader)}",Remote="${await idOf(followers[0]!)}"}`
+    await reaches(leader, `etcd_network_active_peers${link}`, 1)
     const before = await scrape(leader)
     await Promise.all(followers.map((member) => running.cluster.kill(member)))
     await refusalOf(running.client(leader).put({ key: 'a' }, { 'grpc-timeout': '1S' }))
@@ -122,6 +195,8 @@ onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (runnin
     await reaches(leader, unsent, (before[unsent] ?? 0) + 1)
     const isAlone = async () => (await scrape(leader))['etcd_server_has_leader'] === 0 || undefined
     await eventually('no leader', isAlone, { timeoutMs: 20_000, everyMs: 100 })
+    await reaches(leader, `etcd_network_disconnected_peers_total${link}`, 1)
+    expect((await scrape(leader))[`etcd_network_active_peers${link}`]).toBe(0)
     await ask(`http://127.0.0.1:${leader.clientPort}/health`)
     expect((await scrape(leader))['etcd_server_health_failures']).toBe(1)
   })

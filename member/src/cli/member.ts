@@ -3,6 +3,7 @@
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ConfigProblem, describeProblem, quoteGiven } from '../../../lib/config.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { etcdVersionProblems } from '../../../lib/etcd-version.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import { readTextFile } from '../../../lib/text-file.ts'
@@ -33,6 +34,8 @@ export async function runMember(argv: readonly string[]): Promise<number> {
     return refuse(await describeMisplaced(loaded.problems), loaded.terminationLog)
   }
   const { config, warnings } = loaded
+  const ofVersion = etcdVersionProblems()
+  if (ofVersion.length > 0) return refuse(ofVersion, config.terminationLog)
   const levels = new LogLevels()
   const log = createLogger({ level: config.logLevel, levels })
   for (const { field, meant } of warnings) {

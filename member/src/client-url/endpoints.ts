@@ -1,8 +1,9 @@
 // What etcd answers over plain HTTP beside its API: health, probes, versions, metrics and what the process says of itself.
 
 import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../lib/etcd-version.ts'
 import type { Registry } from '../../../lib/metrics.ts'
-import { ETCD_VERSION, failureStatus } from '../grpc/server.ts'
+import { failureStatus } from '../grpc/server.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
 import type { Consistency, MemberNode, NodeStatus } from '../node/member-node.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'
@@ -70,8 +71,8 @@ async function version(_asked: URLSearchParams, { node }: EndpointOptions): Prom
   const isDecided = node.status().applied > 0
   return json({
     etcdserver: ETCD_VERSION,
-    etcdcluster: isDecided ? ETCD_VERSION : 'not_decided',
-    storage: isDecided ? ETCD_VERSION : 'unknown',
+    etcdcluster: isDecided ? ETCD_CLUSTER_VERSION : 'not_decided',
+    storage: isDecided ? ETCD_CLUSTER_VERSION : 'unknown',
   })
 }
 

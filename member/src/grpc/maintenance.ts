@@ -1,6 +1,7 @@
 // etcd's Maintenance service: what a member says of itself, and what an administrator asks of it alone.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../lib/etcd-version.ts'
 import type { NodeStatus } from '../node/member-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import {
@@ -19,9 +20,6 @@ import { NO_LEADER, NOT_FOR_LEARNERS } from './error-map.ts'
 import { type Status, status } from './status.ts'
 import { onceSwept } from './swept.ts'
 import { newMessage, type UnaryCall, unary } from './unary.ts'
-
-/** The etcd whose clients are served: they look here for what they may ask. */
-export const ETCD_VERSION = '3.7.0'
 
 const NOT_LEADER = status('failedPrecondition', 'etcdserver: not leader')
 const BAD_TRANSFEREE = status('failedPrecondition', 'etcdserver: bad leader transferee')
@@ -72,7 +70,7 @@ function statusOf(member: ServingMember): StatusResponse {
     ],
     dbSizeInUse: quotaUsedBytes,
     isLearner: member.isLearner,
-    storageVersion: ETCD_VERSION,
+    storageVersion: ETCD_CLUSTER_VERSION,
     dbSizeQuota: status.quotaBytes ?? 0,
     downgradeInfo: { enabled: false, targetVersion: '' },
   }

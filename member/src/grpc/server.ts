@@ -18,9 +18,10 @@ import { Room } from './room.ts'
 import { type Method, Services, type ServicesOptions } from './services.ts'
 import { status, type Status } from './status.ts'
 
+export { alarmsOf } from './alarm.ts'
 export { registerCallMetrics } from './call-metrics.ts'
 export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
-export { databaseBytes, ETCD_VERSION } from './maintenance.ts'
+export { databaseBytes } from './maintenance.ts'
 export type { PingTimes } from './pings.ts'
 export type { Room } from './room.ts'
 

@@ -1,6 +1,7 @@
 // The whole state as a stream, for `etcdctl snapshot save`: the same file as `raftbase snapshot save` makes. It holds what
 // this member has applied, so that it can be had without a majority and from a learner.
 
+import { ETCD_CLUSTER_VERSION } from '../../../lib/etcd-version.ts'
 import { invariant } from '../../../lib/assert.ts'
 import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../limits.ts'
 import type { SizedExport } from '../node/serving-member.ts'
@@ -11,7 +12,6 @@ import {
 } from '../wire/maintenance.gen.ts'
 import type { Writer } from '../wire/writer.ts'
 import { long, type LongRequest } from './long-call.ts'
-import { ETCD_VERSION } from './maintenance.ts'
 import { newMessage } from './unary.ts'
 
 const BLOB_BYTES_MAX = 32 * 1024
@@ -52,6 +52,11 @@ async function sendData(call: LongRequest<unknown>, state: SizedExport): Promise
 
 function messageOf(blob: Uint8Array, remainingBytes: number): Writer {
   const w = newMessage(blob.length + AROUND_BLOB_BYTES)
-  writeSnapshotResponse(w, { header: undefined, remainingBytes, blob, version: ETCD_VERSION })
+  writeSnapshotResponse(w, {
+    header: undefined,
+    remainingBytes,
+    blob,
+    version: ETCD_CLUSTER_VERSION,
+  })
   return w
 }
