@@ -1,8 +1,11 @@
 // `raftbase etcd`: runs a member from etcd's flags, environment or file, and behaves as a process of etcd does: its log lines, its
 // exit codes, and its end by the signal that stopped it.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { describeProblem } from '../../../lib/config.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { etcdVersionProblems } from '../../../lib/etcd-version.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
+import type { Running } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import { serveMember } from '../cli/serve-member.ts'
@@ -46,7 +49,7 @@ export async function runEtcd(argv: readonly string[]): Promise<number> {
 
 async function start(flags: Given): Promise<number> {
   const place = { environment: process.env, workingDirectory: process.cwd() }
-  const found: Findings = { notices: [], problems: [] }
+  const found: Findings = { notices: [], problems: etcdVersionProblems().map(describeProblem) }
   const { given, file } = await gather(flags, place, found)
   const { log, flush } = openLog(given, found)
   process.once('exit', flush)
@@ -72,12 +75,36 @@ async function serve(
   let signal: NodeJS.Signals | undefined
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => (signal ??= name))
   const code = await serveMember(config, log, async (stopping) => {
-    const { startMember } = await import('../server.ts')
-    const member = await startMember(config, { log, signal: stopping })
-    const ready = whenReady(member.node, config)
-    return { ...member, serving: ready.then(() => logReady(log, config, member.clientPorts)) }
+    const member = await open(config, log, stopping)
+    return { ...member, failed: member.failed.then((error) => tellIfRemoved(error, log)) }
   })
   return { code, signal }
+}
+
+async function open(config: MemberConfig, log: Logger, signal: AbortSignal): Promise<Running> {
+  const { startMember } = await import('../server.ts')
+  try {
+    const member = await startMember(config, { log, signal })
+    const ready = whenReady(member.node, config)
+    return { ...member, serving: ready.then(() => logReady(log, config, member.clientPorts)) }
+  } catch (error) {
+    if (!hasCode(error, 'MEMBER_REMOVED')) throw error
+    // For etcd this too is an end in order: a unit that restarts on failure leaves it alone.
+    const never = new Promise<void>(() => {})
+    return {
+      stop: () => Promise.resolve(),
+      failed: Promise.resolve(error as Error),
+      serving: never,
+    }
+  }
+}
+
+function tellIfRemoved(error: Error, log: Logger): Error {
+  if (hasCode(error, 'MEMBER_REMOVED')) {
+    log.warn({ error: 'the member has been permanently removed from the cluster' }, 'server error')
+    log.warn('data-dir used by this member must be removed')
+  }
+  return error
 }
 
 /** What counts, from whichever source. Flags that may hold a password are refused before. */

@@ -1,0 +1,166 @@
+// Programs named etcd, for tests that give each the same command line: a link to raftbase, and the real one where it is found.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, onTestFinished } from 'vitest'
+import { ETCD, ETCD_RETRIES } from '../etcd-api/support/etcd-cluster.ts'
+import { ask } from '../etcd-api/support/http-client.ts'
+import { eventually, freePorts } from '../support/process-cluster.ts'
+
+export const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
+export const TEST_MS = 120_000
+const WAIT_MS = 60_000
+
+export type Kind = 'raftbase' | 'etcd'
+export type Environment = Readonly<Record<string, string>>
+export type LogLine = Readonly<Record<string, unknown>>
+
+export function onEachProgram(define: (kind: Kind) => void): void {
+  describe('raftbase', { timeout: TEST_MS }, () => define('raftbase'))
+  describe.skipIf(ETCD === undefined)('etcd', { timeout: TEST_MS, retry: ETCD_RETRIES }, () =>
+    define('etcd'),
+  )
+}
+
+export class Process {
+  stdout = ''
+  stderr = ''
+  /** The exit code, or the signal that ended it. */
+  readonly ended: Promise<number | string>
+  readonly #child: ChildProcess
+  #hasEnded = false
+
+  constructor(command: readonly string[], options: { cwd: string; env: Environment }) {
+    this.#child = spawn(command[0]!, command.slice(1), options)
+    this.#child.stdout!.on('data', (chunk: Buffer) => (this.stdout += chunk.toString()))
+    this.#child.stderr!.on('data', (chunk: Buffer) => (this.stderr += chunk.toString()))
+    this.ended = new Promise((resolve, reject) => {
+      this.#child.once('error', reject)
+      this.#child.once('close', (code, signal) => {
+        this.#hasEnded = true
+        resolve(code ?? signal!)
+      })
+    })
+  }
+
+  /** Throws if a line is not JSON. */
+  get lines(): readonly LogLine[] {
+    return parseLines(this.stderr)
+  }
+
+  async prints(text: string): Promise<void> {
+    const output = (): string => this.stdout + this.stderr
+    const options = { timeoutMs: WAIT_MS, everyMs: 20, explain: output }
+    const hasPrinted = (): true | undefined => {
+      if (output().includes(text)) return true
+      if (this.#hasEnded) throw new Error(`it has ended without "${text}":\n${output()}`)
+      return undefined
+    }
+    await eventually(`"${text}" in the log`, hasPrinted, options)
+  }
+
+  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | string> {
+    this.#child.kill(signal)
+    return this.ended
+  }
+}
+
+/** A working directory for one test. Its processes end with the test. */
+export class Machine {
+  readonly directory = mkdtempSync(join(tmpdir(), 'raftbase-as-etcd-'))
+  readonly #program: readonly string[]
+  readonly #processes: Process[] = []
+
+  constructor(kind: Kind) {
+    const link = join(this.directory, 'etcd')
+    symlinkSync(LAUNCHER, link)
+    this.#program = kind === 'etcd' ? [ETCD!] : [process.execPath, link]
+    onTestFinished(async () => {
+      await Promise.all(this.#processes.map((one) => one.stop('SIGKILL')))
+      rmSync(this.directory, { recursive: true, force: true })
+    })
+  }
+
+  /** With nothing in the environment but what is given. */
+  start(argv: readonly string[], env: Environment = {}): Process {
+    return this.run([...this.#program, ...argv], env)
+  }
+
+  run(command: readonly string[], env: Environment = {}): Process {
+    const started = new Process(command, { cwd: this.directory, env })
+    this.#processes.push(started)
+    return started
+  }
+}
+
+export interface Urls {
+  readonly client: string
+  readonly peer: string
+  readonly metrics: string
+}
+
+export async function freeUrls(scheme = 'http'): Promise<Urls> {
+  const [client, peer, metrics] = await freePorts(3)
+  return {
+    client: `${scheme}://127.0.0.1:${client}`,
+    peer: `${scheme}://127.0.0.1:${peer}`,
+    metrics: `http://127.0.0.1:${metrics}`,
+  }
+}
+
+export function urlFlags({ client, peer }: Urls): readonly string[] {
+  return [
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+  ]
+}
+
+/** Whole lines only. */
+export function parseLines(text: string): readonly LogLine[] {
+  const lines = text.split('\n').slice(0, -1)
+  return lines.map((line) => JSON.parse(line) as LogLine)
+}
+
+export interface Answer {
+  readonly error?: string
+  readonly message?: string
+  readonly header: { readonly member_id: string }
+  readonly member: { readonly ID: string }
+  readonly members: readonly Readonly<Record<string, unknown>>[]
+  readonly kvs?: readonly { readonly value: string }[]
+  readonly alarms?: readonly { readonly alarm: string }[]
+}
+
+/** A call of the JSON gateway. */
+export async function call(
+  url: string,
+  request: object = {},
+  tls: Parameters<typeof ask>[1] = {},
+): Promise<Answer> {
+  const { body } = await ask(url, { method: 'POST', body: JSON.stringify(request), ...tls })
+  return JSON.parse(body) as Answer
+}
+
+/** Asks until the answer is no error. */
+export function callUntilDone(...given: Parameters<typeof call>): Promise<Answer> {
+  let last = ''
+  const attempt = async (): Promise<Answer | undefined> => {
+    const answer = await call(...given)
+    last = JSON.stringify(answer)
+    return answer.message === undefined ? answer : undefined
+  }
+  return eventually(given[0], attempt, { timeoutMs: WAIT_MS, everyMs: 200, explain: () => last })
+}
+
+/** Resolves with the body once the URL answers with this status. */
+export function answers(url: string, status: number): Promise<string> {
+  const attempt = async (): Promise<string | undefined> => {
+    const answer = await ask(url)
+    return answer.status === status ? answer.body : undefined
+  }
+  return eventually(`${status} from ${url}`, attempt, { timeoutMs: WAIT_MS, everyMs: 100 })
+}
