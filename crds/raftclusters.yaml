@@ -162,6 +162,9 @@ spec:
                     (has(self.tls) && has(self.tls.peer)) == (has(oldSelf.tls) && has(oldSelf.tls.peer))
                   message: spec.tls.peer is part of every peer URL and cannot be added or removed later
                 - rule: >-
+                    !has(self.auth) || !self.auth.enabled || (has(self.tls) && has(self.tls.client))
+                  message: spec.auth.enabled requires spec.tls.client, so that no password is sent in the clear
+                - rule: >-
                     !has(self.server) || !has(self.server.quotaBackendBytes) || !has(self.resources)
                     || !has(self.resources.limits) || !('memory' in self.resources.limits)
                     || !isQuantity(string(self.server.quotaBackendBytes))
@@ -681,6 +684,36 @@ spec:
                             - rule: self.matches('^[1-9][0-9]{0,5}h$')
                               message: duration must be a number of hours, such as 2160h
                           description: How long each certificate that the operator signs is good for, in hours.
+                auth:
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: '!self.enabled || has(self.rootCredentialsSecretRef)'
+                      message: spec.auth.enabled needs rootCredentialsSecretRef, the Secret with the password of root
+                  description: >-
+                    Users, roles and permissions, as in etcd. Needs tls.client, and members of 0.2.0 or later. Nothing of it
+                    restarts a member.
+                  properties:
+                    enabled:
+                      type: boolean
+                      default: false
+                      description: >-
+                        Whether every client needs a user. The operator makes the user root and one for itself, and turns auth
+                        on. Set to false, or with auth removed, it turns auth off again; users and roles stay.
+                    rootCredentialsSecretRef:
+                      type: object
+                      required: [name]
+                      description: The password of the user root. When it changes there, the operator sets the new one.
+                      properties:
+                        name:
+                          type: string
+                          maxLength: 253
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              message: >-
+                                name must be that of a Secret in this namespace: lower-case letters, digits, dashes and dots
+                          description: >-
+                            A Secret in this namespace, with the password under the key password: one line of at most 72 bytes,
+                            without a line end.
                 services:
                   type: object
                   description: The Services clients use.

@@ -31,8 +31,8 @@ rbac:
   # With scope Cluster: reads the nodes and volumes of members that are unwell, to tell a dead node from a dead member and
   # to replace one whose local disk is gone with its node.
   nodes: true
-  # Certificates of RaftClusters with spec.tls lie in Secrets, which are read and written by name and never listed. Without
-  # the right, such RaftClusters say so and are not served.
+  # Certificates of spec.tls and passwords of spec.auth lie in Secrets, which are read and written by name and never listed.
+  # Without the right, such RaftClusters say so and are not served.
   secrets:
     enabled: true
     # Only in these, when there are any; else wherever RaftClusters are served.

@@ -26,6 +26,7 @@ import { KubeError } from './kube/errors.ts'
 import { EventWriter } from './kube/events.ts'
 import { FencedApi, mustLead } from './kube/fenced-api.ts'
 import { RateLimit } from './kube/rate-limit.ts'
+import { AuthClient } from './member-client/auth-client.ts'
 import { MembershipClient } from './member-client/membership-client.ts'
 import { StatusClient } from './member-client/status-client.ts'
 import { StatusStreams } from './member-client/status-streams.ts'
@@ -129,6 +130,7 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     caches,
     members,
     membership,
+    auth: new AuthClient({ timers, trust, mustLead: () => mustLead(election) }),
     streams,
     trust,
     recorder,

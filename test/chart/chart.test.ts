@@ -146,7 +146,6 @@ describe.skipIf(SKIPPED !== undefined)('the chart', () => {
       namespaceSelector: {},
       podSelector: { matchLabels: { 'raftbase.io/client': 'true' } },
     }
-    expect(through('client')).toEqual([JSON.stringify([labelled])])
     expect(through('metrics')).toEqual([JSON.stringify([monitoring])])
     const acting = {
       namespaceSelector: { matchLabels: named('raftbase-system') },
@@ -157,6 +156,7 @@ describe.skipIf(SKIPPED !== undefined)('the chart', () => {
         },
       },
     }
+    expect(through('client')).toEqual(through('api'))
     expect(through('api')).toEqual([JSON.stringify([acting]), JSON.stringify([labelled])])
     expect(new Set(doors.map(([port]) => port))).toEqual(
       new Set(['peer', 'client', 'metrics', 'api']),

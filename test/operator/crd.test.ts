@@ -9,6 +9,7 @@ import { CONDITION_TYPES } from '../../operator/src/api/conditions.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
+import { AUTH_ACCEPTED, AUTH_CHANGES, AUTH_REFUSED } from './support/auth-specs.ts'
 import { MISTYPED } from './support/mistyped-specs.ts'
 import { merge } from './support/observation.ts'
 import { printedTable } from './support/printed-table.ts'
@@ -291,7 +292,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
   const change = (name: string, spec: Json) =>
     server.request('PATCH', `${PATH}/${name}`, { body: { spec }, contentType: MERGE })
 
-  test.each([...ACCEPTED, ...RAFT_ACCEPTED, ...TLS_ACCEPTED, ...SERVER_ACCEPTED])(
+  test.each([...ACCEPTED, ...RAFT_ACCEPTED, ...TLS_ACCEPTED, ...SERVER_ACCEPTED, ...AUTH_ACCEPTED])(
     'may have %s',
     async (_what, spec) => {
       const answer = await create(resource(spec))
@@ -299,7 +300,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
     },
   )
 
-  test.each([...REFUSED, ...RAFT_REFUSED, ...TLS_REFUSED, ...SERVER_REFUSED])(
+  test.each([...REFUSED, ...RAFT_REFUSED, ...TLS_REFUSED, ...SERVER_REFUSED, ...AUTH_REFUSED])(
     'is refused with %s',
     async (_what, spec, says) => {
       const answer = await create(resource(spec))
@@ -345,7 +346,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
     expect(answer.body['message']).toMatch(/unknown field "spec\.replica"/)
   })
 
-  test.each([...CHANGES, ...TLS_CHANGES, ...SERVER_CHANGES])(
+  test.each([...CHANGES, ...TLS_CHANGES, ...SERVER_CHANGES, ...AUTH_CHANGES])(
     'may change, or not: %s',
     async (...row) => {
       const [_what, before, patch, says] = row

@@ -11,7 +11,13 @@ import { parse } from 'yaml'
 import { SeededPrng } from '../../lib/prng.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { conditionOf } from '../../operator/src/api/conditions.ts'
-import { NAMESPACES, RAFT_CLUSTERS, STATEFUL_SETS } from '../../operator/src/api/resource-types.ts'
+import { withDefaults } from '../../operator/src/api/defaults.ts'
+import {
+  NAMESPACES,
+  RAFT_CLUSTERS,
+  SECRETS,
+  STATEFUL_SETS,
+} from '../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
 import { isKubeError, saidBy } from '../../operator/src/kube/errors.ts'
 import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
@@ -118,6 +124,8 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
     }
     world.members.size = ((await cluster(namespace))['spec'] as { replicas: number }).replicas
     world.members.leader = 0
+    world.members.level = 1
+    await givePassword(namespace)
     await world.startPods()
     await writesNoMore(world)
     await changeSpec(world, { seed, issuer })
@@ -150,6 +158,7 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
     }
     await acceptedSpec(SCHEMA, { prng: new SeededPrng(seed + 1_000_000), create: replace })
     await issuer.prepare((await cluster(namespace))['spec'] as Json)
+    await givePassword(namespace)
     for (let round = 0; round < 10; round += 1) {
       await world.passes(1)
       await issuer.issue()
@@ -158,6 +167,16 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
       if (progress?.reason !== 'Rejected') continue
       await world.patch(RAFT_CLUSTERS, 'demo', corrected(progress.message))
     }
+  }
+
+  /** Into the Secret that the spec names, which may hold certificates too. */
+  async function givePassword(namespace: string): Promise<void> {
+    const name = withDefaults((await cluster(namespace))['spec']).auth?.rootCredentialsSecretRef
+      ?.name
+    if (name === undefined) return
+    const data = { password: btoa(`password of ${name}`) }
+    const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace }, data }
+    await client.apply(SECRETS, secret, { fieldManager: 'somebody', force: true })
   }
 
   async function cluster(namespace: string): Promise<KubeObject> {

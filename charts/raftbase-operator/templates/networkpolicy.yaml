@@ -42,6 +42,8 @@ spec:
               app.kubernetes.io/name: raftbase
       ports:
         - { port: api, protocol: TCP }
+        # For the users of spec.auth.
+        - { port: client, protocol: TCP }
 {{- $root := . }}
 {{- $namespaces := $policy.memberNamespaces }}
 {{- if eq .Values.rbac.scope "Namespaces" }}
@@ -82,6 +84,7 @@ spec:
               {{- include "operator.selectorLabels" $root | nindent 14 }}
       ports:
         - { port: api, protocol: TCP }
+        - { port: client, protocol: TCP }
     - from:
         - namespaceSelector: {}
           podSelector:

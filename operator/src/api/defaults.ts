@@ -32,6 +32,8 @@ const TLS_DEFAULTS = {
   peer: { duration: '2160h' },
 } as const
 
+const AUTH_DEFAULTS = { enabled: false } as const
+
 /** `spec` has the shape of the schema; what is absent takes its default. */
 export function withDefaults(spec: unknown): RaftClusterSpec {
   const given = (spec ?? {}) as Partial<RaftClusterSpec>
@@ -63,6 +65,7 @@ export function withDefaults(spec: unknown): RaftClusterSpec {
       },
     },
     ...(given.tls === undefined ? {} : { tls: tlsOf(given.tls) }),
+    ...(given.auth === undefined ? {} : { auth: { ...AUTH_DEFAULTS, ...given.auth } }),
   }
 }
 

@@ -117,6 +117,12 @@ export interface TlsSpec {
   readonly peer?: TlsUseSpec
 }
 
+interface AuthSpec {
+  readonly enabled: boolean
+  /** With the password of root under the key `password`. */
+  readonly rootCredentialsSecretRef?: { readonly name: string }
+}
+
 /** Every default filled in. */
 export interface RaftClusterSpec {
   readonly replicas: number
@@ -138,6 +144,8 @@ export interface RaftClusterSpec {
   readonly monitoring: MonitoringSpec
   /** Absent: nothing is encrypted. */
   readonly tls?: TlsSpec
+  /** Absent: the operator leaves users alone, once it has undone what it did for them. */
+  readonly auth?: AuthSpec
 }
 
 export const PHASES = [

@@ -71,3 +71,42 @@ export interface MembershipCaller {
   /** Fails only when `signal` is aborted, or when this process does not lead. */
   change(baseUrl: string, request: ChangeRequest, options: ChangeOptions): Promise<ChangeAnswer>
 }
+
+/** A call of etcd's Auth service. */
+export type AuthRequest =
+  | { readonly type: 'status' | 'enable' | 'disable' }
+  | {
+      readonly type: 'login' | 'addUser' | 'setPassword'
+      readonly user: string
+      readonly password: string
+    }
+  | { readonly type: 'getUser' | 'deleteUser'; readonly user: string }
+  | { readonly type: 'addRole'; readonly role: string }
+  | { readonly type: 'grantRole'; readonly user: string; readonly role: string }
+
+/** The refusals that the operator decides by. */
+export type AuthRefusal = 'exists' | 'noUser' | 'wrongPassword' | 'noPassword'
+
+export type AuthAnswer =
+  | {
+      readonly kind: 'done'
+      /** Both of `status`. */
+      readonly isEnabled?: boolean
+      readonly revision?: number
+      /** Of `login`. */
+      readonly token?: string
+      /** Of `getUser`. */
+      readonly roles?: readonly string[]
+    }
+  | { readonly kind: 'refused'; readonly detail: string; readonly reason?: AuthRefusal }
+  /** It may have happened, or may happen yet. */
+  | { readonly kind: 'unknown'; readonly detail: string }
+
+export interface AuthCaller {
+  /** `baseUrl`: of the client port. Fails only when `signal` is aborted, or for a change when this process does not lead. */
+  call(
+    baseUrl: string,
+    request: AuthRequest,
+    options: { readonly token?: string | undefined; readonly signal: AbortSignal },
+  ): Promise<AuthAnswer>
+}

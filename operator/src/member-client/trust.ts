@@ -1,8 +1,6 @@
 // How members with TLS are asked: which authorities the operator trusts there, what it shows, and which name the certificate has to have,
 // because a member is asked at its pod's address. Kept by address; an address belongs to one pod at a time.
 
-import type https from 'node:https'
-
 /** Each pass over a cluster names the addresses of its members again; those that nobody names go first. */
 const ADDRESSES_MAX = 8192
 
@@ -12,6 +10,8 @@ export interface Credentials {
   readonly key: string
   /** The name that the member's certificate must be valid for. */
   readonly servername: string
+  /** `USER:PASSWORD` for the REST API. Members ignore it while auth is off. */
+  readonly auth?: string
 }
 
 export class MemberTrust {
@@ -28,7 +28,7 @@ export class MemberTrust {
   }
 
   /** Options of a request; throws for an address that nobody told of, so that nothing is asked without a check. */
-  of(url: URL): https.RequestOptions {
+  of(url: URL): Credentials & { readonly allowPartialTrustChain: true } {
     const found = this.#byHost.get(url.hostname.replace(/^\[|\]$/g, ''))
     if (found === undefined) throw Object.assign(new Error('no certificates'), { code: 'NO_TRUST' })
     // The authority that is trusted may be signed by another one itself.

@@ -2,6 +2,7 @@
 // old facts is refused by the API server instead of hitting something else. Types, and how they read in golden files.
 
 import { unreachable } from '../../../lib/assert.ts'
+import { OPERATOR_USER, type RecordState, ROOT_USER } from '../api/auth.ts'
 import type { GivenLeafFacts, LeafOrder } from '../api/certificates.ts'
 import type { EventReason } from '../api/event-reasons.ts'
 import type { Gate } from '../api/gates.ts'
@@ -75,6 +76,14 @@ export type Action =
       /** The Secret that is written over; absent: there is none. */
       readonly over?: { readonly uid: string; readonly resourceVersion?: string }
     }
+  | AuthAction
+  | {
+      readonly type: 'recordAuth'
+      readonly secret: string
+      readonly state: RecordState
+      /** The Secret that is written over; absent: there is none. */
+      readonly over?: { readonly uid: string; readonly resourceVersion?: string }
+    }
   | {
       readonly type: 'scale'
       readonly name: string
@@ -91,6 +100,26 @@ export type Action =
       readonly uid: string
       readonly memory: string
     }
+
+/** Asked of a member, at its client port. Passwords are filled in where it is carried out: a plan has no secrets. */
+export interface AuthAction {
+  readonly type: 'changeAuth'
+  readonly member: string
+  readonly baseUrl: string
+  readonly change: AuthChange
+  /** Who logs in for it; absent while auth is off. */
+  readonly as?: AuthUser
+}
+
+export type AuthUser = 'root' | 'operator'
+
+export type AuthChange =
+  /** With its password and the role root, whatever there was under its name. */
+  | { readonly type: 'putUser'; readonly user: AuthUser }
+  | { readonly type: 'setRootPassword' }
+  | { readonly type: 'deleteOperator' }
+  | { readonly type: 'enable' }
+  | { readonly type: 'disable' }
 
 /** Keys and certificates are made where the order is carried out: a plan has no secrets. */
 type CertificateOrder =
@@ -179,6 +208,7 @@ export const POD_MARKS = 'labels of pods'
 export const STATUS_NOTE = 'note of the status'
 export const SECRET_OWNERS = 'owners of Secrets'
 export const CERTIFICATE_SECRETS = 'certificates'
+export const AUTH_RECORD = 'record of auth'
 
 /**
  * What does without this action when it is refused in a cluster that has formed, while everything else goes on: no later plan has
@@ -195,6 +225,8 @@ export function heldBy(action: Action): string | undefined {
       return SECRET_OWNERS
     case 'writeCertificate':
       return CERTIFICATE_SECRETS
+    case 'recordAuth':
+      return AUTH_RECORD
     case 'apply':
     case 'deleteChild':
       return action.title
@@ -231,6 +263,12 @@ export function describeAction(action: Action): string {
       return `ask ${action.leader} to ${describeChange(action.change)} (epoch ${action.expectedEpoch})`
     case 'writeCertificate':
       return `write ${action.order.kind} into Secret ${action.secret}: ${action.why}`
+    case 'changeAuth': {
+      const as = action.as === undefined ? '' : `, as ${USER_NAMES[action.as]}`
+      return `ask ${action.member} to ${describeAuthChange(action.change)}${as}`
+    }
+    case 'recordAuth':
+      return `write into Secret ${action.secret} ${RECORDED[action.state]}`
     case 'scale':
       return `scale StatefulSet ${action.name} to ${action.replicas}`
     case 'deleteClaim':
@@ -256,6 +294,32 @@ export function describeChange(change: MembershipChange): string {
       return `raise the feature level to ${change.level}`
     case 'transfer':
       return `hand leadership to ${change.target}`
+    default:
+      return unreachable(change)
+  }
+}
+
+export const USER_NAMES = { root: ROOT_USER, operator: OPERATOR_USER } as const
+
+const RECORDED: Readonly<Record<RecordState, string>> = {
+  begun: 'a new password for the operator',
+  changing: 'that the password of root is being changed',
+  applied: 'which password root has',
+  ended: 'that auth is off',
+}
+
+function describeAuthChange(change: AuthChange): string {
+  switch (change.type) {
+    case 'putUser':
+      return `make user ${USER_NAMES[change.user]} with the role root`
+    case 'setRootPassword':
+      return 'set the password of root'
+    case 'deleteOperator':
+      return `delete user ${OPERATOR_USER}`
+    case 'enable':
+      return 'turn auth on'
+    case 'disable':
+      return 'turn auth off'
     default:
       return unreachable(change)
   }

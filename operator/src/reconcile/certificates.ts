@@ -280,7 +280,7 @@ function authorityOf(
 }
 
 /** Nothing is there yet that could be removed. */
-function withoutNulls(fields: Written['annotations']): Readonly<Record<string, string>> {
+export function withoutNulls(fields: Written['annotations']): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(fields).flatMap(([key, value]) => (value === null ? [] : [[key, value]])),
   )
@@ -291,7 +291,7 @@ function takenFrom({ metadata }: KubeObject): { readonly takenFrom?: string } {
   return name === undefined ? {} : { takenFrom: name }
 }
 
-function headOf(secret: KubeObject, cluster: RaftCluster): SecretFacts {
+export function headOf(secret: KubeObject, cluster: RaftCluster): SecretFacts {
   const { uid = '', resourceVersion, annotations } = secret.metadata
   const since = annotations?.[CERTIFICATES_SINCE_ANNOTATION]
   return {

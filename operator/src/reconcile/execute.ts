@@ -13,7 +13,10 @@ import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
 
 /** What is asked of the API server. */
-type KubeAction = Exclude<Action, { readonly type: 'changeMembership' | 'writeCertificate' }>
+type KubeAction = Exclude<
+  Action,
+  { readonly type: 'changeMembership' | 'writeCertificate' | 'changeAuth' | 'recordAuth' }
+>
 
 interface ExecuteContext {
   readonly api: KubeApi

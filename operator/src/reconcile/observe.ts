@@ -21,6 +21,7 @@ import {
   STATEFUL_SET,
 } from '../resources/children.ts'
 import type { RenderOptions } from '../resources/render.ts'
+import type { AuthKeeper } from './auth-keeper.ts'
 import type { Certificates } from './certificates.ts'
 import type { Monitors } from './monitors.ts'
 import { observeNodes, withStranded } from './observe-nodes.ts'
@@ -38,6 +39,7 @@ export interface ObserveOptions {
   readonly clock: Clock
   readonly render: RenderOptions
   readonly certificates: Certificates
+  readonly auth: AuthKeeper
   readonly monitors: Monitors
   /** Whether it may read nodes and volumes. */
   readonly readsNodes: boolean
@@ -78,9 +80,11 @@ export async function observe(
   ])
   const children = await observeChildren(cluster, options, { careful, signal })
   const { uid } = cluster.metadata
-  const tls = await observeTls(cluster, pods, options, signal)
+  const secrets = await options.auth.read(cluster, signal)
+  const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
   const monitors = await options.monitors.look(cluster, signal)
   const sightings = await options.sightings.look(uid, pods, signal)
+  const auth = secrets && (await options.auth.look(secrets, { cluster, pods, sightings }, signal))
   const { api, readsNodes } = options
   const nodes = readsNodes ? await observeNodes(pods, sightings, { api, signal }) : []
   const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
@@ -93,7 +97,7 @@ export async function observe(
     claims,
     sightings,
     ...(nodes.length === 0 ? {} : { nodes }),
-    ...defined({ tls, monitors, rejection, refusal, servedSecondsAgo }),
+    ...defined({ tls, auth, monitors, rejection, refusal, servedSecondsAgo }),
   }
 }
 
@@ -102,13 +106,14 @@ async function observeTls(
   cluster: RaftCluster,
   pods: readonly PodFacts[],
   { certificates, trust }: ObserveOptions,
-  signal: AbortSignal,
+  { login, signal }: { readonly login: string | undefined; readonly signal: AbortSignal },
 ): Promise<TlsObserved | undefined> {
   const isAsked = pods.some(({ isSecure }) => isSecure === true)
   const found = await certificates.look(cluster, { isAsked, signal })
   for (const { ip, name, isSecure } of pods) {
     if (ip === undefined || isSecure !== true || found?.credentials === undefined) continue
-    trust.use(ip, { ...found.credentials, servername: memberHost(cluster, name) })
+    const servername = memberHost(cluster, name)
+    trust.use(ip, { ...found.credentials, servername, ...defined({ auth: login }) })
   }
   return found?.facts
 }

@@ -1,6 +1,7 @@
 // What one pass knows, gathered by observe.ts and the only input of plan.ts. Facts, no judgements: a member that is silent
 // is said to be silent, not to be down. Types only.
 
+import type { PasswordProblem, RootRecord } from '../api/auth.ts'
 import type {
   AuthorityFacts,
   CertificateFacts,
@@ -216,6 +217,37 @@ export type LeafSecretFacts = SecretFacts & {
   readonly takenFrom?: string
 }
 
+/** The Secrets of `spec.auth`, and what the leader says of users; only of a cluster that asks for them, or did. */
+export interface AuthObserved {
+  /** It may not read Secrets there. */
+  readonly forbidden?: string
+  /** Why the user's Secret gives no password for root. */
+  readonly problem?: PasswordProblem
+  readonly record?: SecretFacts & {
+    /** It holds a password for the operator: auth is the operator's to look after. */
+    readonly isBegun: boolean
+    readonly root: RootRecord
+  }
+  /** The leader that has given the report; absent when an older report stands in. */
+  readonly asked?: string
+  readonly report?: AuthReport
+  /** Why the leader gave no report. */
+  readonly silence?: string
+  /** The last change, if it failed; `isRecent`: too lately to try again. */
+  readonly refusal?: Refusal & { readonly isRecent: boolean }
+}
+
+/** A password is tried only while auth is on, and only where there is one. */
+export interface AuthReport {
+  readonly isEnabled: boolean
+  /** Rises with each change of a user or role. */
+  readonly revision: number
+  /** `accepted`: it logs in with the record's password, and has the role root. */
+  readonly operator?: 'accepted' | 'rejected'
+  /** With the password in the user's Secret. `noPassword`: the user was made without one. */
+  readonly root?: 'accepted' | 'rejected' | 'noPassword'
+}
+
 /** What there is of what the Prometheus operator is told; only of a cluster that asks for it, or did. */
 export interface MonitorsObserved {
   readonly podMonitor: MonitorFacts
@@ -266,6 +298,7 @@ export interface Observed {
   /** Only those that matter; none when the operator may not read nodes. */
   readonly nodes?: readonly NodeFacts[]
   readonly tls?: TlsObserved
+  readonly auth?: AuthObserved
   readonly monitors?: MonitorsObserved
   readonly rejection?: Rejection
   readonly refusal?: Refusal

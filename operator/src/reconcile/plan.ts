@@ -5,6 +5,7 @@ import type { RaftClusterStatus } from '../api/raft-cluster.ts'
 import type { Action, Next, Plan, StepResult } from './actions.ts'
 import type { Observed } from './observed.ts'
 import { planFinalizer, planFreeze, planOwnership, planPause } from './steps/admission.ts'
+import { planAuth } from './steps/auth.ts'
 import { planBootstrap, planForeignVolumes } from './steps/bootstrap.ts'
 import { planDeletion } from './steps/deletion.ts'
 import { eventsOf } from './status/events.ts'
@@ -41,6 +42,8 @@ const WORK: readonly Step[] = [
   planLabels,
   planFormerRequest,
   planBootstrap,
+  // Before operations, because they need the operator's user.
+  planAuth,
   planOperation,
   planFinalize,
 ]

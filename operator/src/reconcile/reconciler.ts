@@ -23,6 +23,7 @@ import { isKubeError, isNamespaceTerminating, type KubeError, saidBy } from '../
 import type { EventRecorder } from '../kube/event-recorder.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type {
+  AuthCaller,
   MemberClient,
   MembershipCaller,
   MemberStreams,
@@ -31,6 +32,7 @@ import type { MemberTrust } from '../member-client/trust.ts'
 import type { RenderOptions } from '../resources/render.ts'
 import { type Action, describeAction, heldBy, type Plan, type PlannedEvent } from './actions.ts'
 import { AppliedObjects } from './applied.ts'
+import { AuthKeeper } from './auth-keeper.ts'
 import { Certificates } from './certificates.ts'
 import { changeMembership } from './change-membership.ts'
 import { execute } from './execute.ts'
@@ -42,6 +44,7 @@ import type { PassObserver } from './pass-observer.ts'
 import { plan } from './plan.ts'
 import { describeRefusal } from './refusals.ts'
 import { Sightings } from './sightings.ts'
+import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type Told } from './status-renewal.ts'
 
 /** After somebody else was faster: the watch brings the news within this time. */
@@ -57,6 +60,7 @@ interface ClusterReconcilerOptions {
   readonly caches: CacheSet
   readonly members: MemberClient
   readonly membership: MembershipCaller
+  readonly auth: AuthCaller
   readonly streams: MemberStreams
   readonly recorder: EventRecorder
   /** Of the clients above. */
@@ -96,6 +100,7 @@ export class ClusterReconciler implements Reconciler {
   readonly #observing: ObserveOptions
   readonly #sightings: Sightings
   readonly #certificates: Certificates
+  readonly #auth: AuthKeeper
   readonly #monitors: Monitors
   readonly #applied: AppliedObjects
   readonly #memories = new Map<string, Memory>()
@@ -105,6 +110,7 @@ export class ClusterReconciler implements Reconciler {
     this.#options = options
     this.#sightings = new Sightings({ client: members, clock, timers })
     this.#certificates = new Certificates({ api, clock })
+    this.#auth = new AuthKeeper({ api, clock, caller: options.auth })
     this.#monitors = new Monitors({ api, clock })
     this.#applied = new AppliedObjects(clock)
     this.#observing = {
@@ -115,6 +121,7 @@ export class ClusterReconciler implements Reconciler {
       readsNodes,
       sightings: this.#sightings,
       certificates: this.#certificates,
+      auth: this.#auth,
       monitors: this.#monitors,
       trust,
     }
@@ -157,7 +164,6 @@ export class ClusterReconciler implements Reconciler {
     context: ReconcileContext,
   ): Promise<ReconcileResult> {
     const { signal, reconcileId } = context
-    const { api } = this.#options
     const cluster = await this.#writeStatus(observed.cluster, planned.status, memory, signal)
     this.#tell(observed, planned.events)
     const log = this.#logFor(cluster, reconcileId)
@@ -166,16 +172,13 @@ export class ClusterReconciler implements Reconciler {
     }
     for (const action of planned.actions) {
       try {
-        if (action.type === 'changeMembership') {
+        if (action.type === 'changeMembership' || action.type === 'changeAuth') {
           const refusal = await this.#ask(action, { observed, cluster, memory, signal })
           log.info({ action: describeAction(action), refusal }, 'asked a member')
           if (refusal === undefined) continue
           return { kind: 'wait', afterMs: REFUSED_WAIT_MS, reason: 'Refused' }
         }
-        const told =
-          action.type === 'writeCertificate'
-            ? await this.#certificates.write(action, cluster, signal)
-            : await execute(action, { api, cluster, applied: this.#applied, signal })
+        const told = await this.#write(action, cluster, signal)
         this.#forgetWritten(action, cluster)
         log.info({ action: describeAction(action) }, 'carried out')
         this.#tell(observed, told)
@@ -192,9 +195,27 @@ export class ClusterReconciler implements Reconciler {
     return { kind: 'wait', afterMs: next.seconds * 1000, reason: next.reason }
   }
 
+  /** What is worth telling. Throws a KubeError when it did not happen. */
+  async #write(
+    action: Exclude<Action, MemberAction>,
+    cluster: RaftCluster,
+    signal: AbortSignal,
+  ): Promise<readonly PlannedEvent[]> {
+    if (action.type === 'writeCertificate') {
+      return await this.#certificates.write(action, cluster, signal)
+    }
+    if (action.type === 'recordAuth') {
+      await this.#auth.record(action, cluster, signal)
+      return []
+    }
+    const { api } = this.#options
+    return await execute(action, { api, cluster, applied: this.#applied, signal })
+  }
+
   /** Drops the cached copy of what was just written. */
   #forgetWritten(action: Action, cluster: RaftCluster): void {
     if (action.type === 'setOwner') {
+      this.#auth.outdate(cluster.metadata.uid)
       this.#certificates.forget(cluster.metadata.uid)
       if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
     }
@@ -218,9 +239,15 @@ export class ClusterReconciler implements Reconciler {
 
   /** Why it did not happen; undefined when it did. */
   async #ask(
-    action: Extract<Action, { type: 'changeMembership' }>,
-    { observed, memory, signal }: Pass,
+    action: MemberAction,
+    { observed, cluster, memory, signal }: Pass,
   ): Promise<string | undefined> {
+    if (action.type === 'changeAuth') {
+      const failure = await this.#auth.change(action, cluster, signal)
+      const occasion = String(observed.auth?.report?.revision)
+      if (failure === undefined) this.#tell(observed, authEvents(action, occasion))
+      return failure
+    }
     const { membership: caller } = this.#options
     const { events, refusal } = await changeMembership(action, { caller, signal })
     this.#tell(observed, events)
@@ -400,6 +427,7 @@ export class ClusterReconciler implements Reconciler {
   #forgetMembers(uid: string): void {
     this.#sightings.forget(uid)
     this.#certificates.forget(uid)
+    this.#auth.forget(uid)
     this.#monitors.forget(uid)
     this.#applied.forget(uid)
   }
@@ -413,6 +441,9 @@ export class ClusterReconciler implements Reconciler {
     })
   }
 }
+
+/** What is asked of a member. */
+type MemberAction = Extract<Action, { type: 'changeMembership' | 'changeAuth' }>
 
 interface Pass {
   readonly observed: Observed

@@ -130,9 +130,9 @@ export class SimCertificates {
     if (files === undefined) return undefined
     let shown: Files
     try {
-      const { ca, cert, servername } = trust.of(url) as Readonly<Record<string, string>>
-      shown = this.#filesOf(cert!, ca!)
-      if (!this.#isNamed(files, servername!)) return refused('another name')
+      const { ca, cert, servername } = trust.of(url)
+      shown = this.#filesOf(cert, ca)
+      if (!this.#isNamed(files, servername)) return refused('another name')
     } catch (error) {
       return refused(String(error))
     }

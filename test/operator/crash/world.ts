@@ -10,6 +10,8 @@ import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { ClusterCounts } from '../../../operator/src/cluster-counts.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type {
+  AuthAnswer,
+  AuthRequest,
   ChangeAnswer,
   ChangeRequest,
   MemberAnswer,
@@ -25,6 +27,7 @@ import { Invariants } from './invariants.ts'
 import { CLUSTER, KEY, type Scene } from './scene.ts'
 import { SimCertificates } from './sim-certificates.ts'
 import { Crash, type Gate, type SideEffect, SimApi } from './sim-api.ts'
+import { SimAuth } from './sim-auth.ts'
 import { SimCaches } from './sim-caches.ts'
 import { isRunning, SimKubernetes } from './sim-kubernetes.ts'
 import { SimMembers } from './sim-members.ts'
@@ -61,6 +64,7 @@ export class World implements Gate, Scene {
   readonly kubernetes = new SimKubernetes(this.store)
   readonly certificates = new SimCertificates(this.store, this.kubernetes)
   readonly members = new SimMembers(this.store, this.kubernetes, this.certificates)
+  readonly auth = new SimAuth()
   readonly invariants: Invariants
   readonly events: RecordedEvent[] = []
   /** Changes that operators asked for, and what tests did. */
@@ -292,6 +296,32 @@ export class World implements Gate, Scene {
     return refusal === undefined ? this.members.status(url) : Promise.resolve(refusal)
   }
 
+  /** For a change of the membership. By its password alone, as without client certificates. */
+  #isLetIn(url: string, trust: MemberTrust): boolean {
+    if (!this.auth.isEnabled) return true
+    return url.startsWith('https:') && this.auth.admits(trust.of(new URL(url)).auth)
+  }
+
+  /** Each change of users can be cut off too. */
+  async #changeAuth(
+    url: string,
+    request: AuthRequest,
+    { token, trust }: { readonly token: string | undefined; readonly trust: MemberTrust },
+  ): Promise<AuthAnswer> {
+    await this.travel()
+    const silence = { kind: 'unknown', detail: 'no answer in time' } as const
+    const isReached = this.certificates.refusalOf(url, trust, this.nowMs) === undefined
+    if (!isReached || !this.members.hasQuorum) return silence
+    const { type: name } = request
+    if (name === 'status' || name === 'login' || name === 'getUser') {
+      return this.auth.call(request, token)
+    }
+    const target = { collection: 'users', namespace: '', name }
+    this.before({ verb: 'change', target })
+    const answer = this.auth.call(request, token)
+    return this.after({ verb: 'change', target }) === 'heard' ? answer : silence
+  }
+
   /** A change of the membership is one more thing that can be cut off before it happens, or after. */
   async #change(
     url: string,
@@ -323,7 +353,13 @@ export class World implements Gate, Scene {
       api: new SimApi(this.store, this),
       caches,
       members: { status: (url) => this.travel().then(() => this.#ask(url, trust)) },
-      membership: { change: (url, request, options) => this.#change(url, request, options) },
+      membership: {
+        change: (url, request, options) =>
+          this.#isLetIn(url, trust)
+            ? this.#change(url, request, options)
+            : Promise.resolve({ kind: 'refused', code: 'UNAUTHENTICATED', detail: 'no user' }),
+      },
+      auth: { call: (url, request, { token }) => this.#changeAuth(url, request, { token, trust }) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },

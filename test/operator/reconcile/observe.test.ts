@@ -6,6 +6,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
+import { AuthKeeper } from '../../../operator/src/reconcile/auth-keeper.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { Monitors } from '../../../operator/src/reconcile/monitors.ts'
 import { observe, observeCluster } from '../../../operator/src/reconcile/observe.ts'
@@ -46,6 +47,11 @@ function scene(onRequest: () => void) {
     clock,
     render: { memberRepository: 'raftbase/member', newestRenderer: 1 },
     certificates: new Certificates({ api, clock }),
+    auth: new AuthKeeper({
+      api,
+      clock,
+      caller: { call: () => Promise.reject(new Error('no users')) },
+    }),
     monitors: new Monitors({ api, clock }),
     readsNodes: false,
     trust: new MemberTrust(),

@@ -67,6 +67,11 @@ export interface Scene {
   readonly member?: Readonly<Record<number, 'silent' | ReportPatch>>
   readonly nodes?: Observed['nodes']
   readonly tls?: Observed['tls']
+  readonly auth?: Observed['auth']
+  /** What every member says, unless `member` has something else. */
+  readonly everyMember?: ReportPatch
+  /** What is different of every pod. */
+  readonly everyPod?: Partial<PodFacts>
   readonly monitors?: Observed['monitors']
   readonly rejection?: Observed['rejection']
   readonly refusal?: Observed['refusal']
@@ -139,6 +144,7 @@ export function observationOf(scene: Scene): Observed {
     sightings: sightingsOf(scene, { replicas, clusterId, identities, cluster }),
     ...(scene.nodes === undefined ? {} : { nodes: scene.nodes }),
     ...(scene.tls === undefined ? {} : { tls: scene.tls }),
+    ...(scene.auth === undefined ? {} : { auth: scene.auth }),
     ...(scene.monitors === undefined ? {} : { monitors: scene.monitors }),
     ...(scene.refusal === undefined ? {} : { refusal: scene.refusal }),
     ...(scene.rejection === undefined ? {} : { rejection: scene.rejection }),
@@ -182,7 +188,7 @@ function clusterOf(scene: Scene): RaftCluster {
 function settledStatus(object: KubeObject, whole: Scene): RaftClusterStatus {
   const { spec } = object
   const { deletionTimestamp: _, ...metadata } = object.metadata
-  const { paused: _paused, ...rest } = spec as Record<string, unknown>
+  const { paused: _paused, auth: _auth, ...rest } = spec as Record<string, unknown>
   const { replicas } = rest as { replicas?: number }
   const bootstrap = {
     replicas: replicas ?? 3,
@@ -259,6 +265,7 @@ function podsOf(scene: Scene, replicas: number, cluster: RaftCluster): readonly 
           ...(renderer === 1 ? {} : { renderer }),
           ...(memoryLimit === undefined ? {} : { memoryLimit }),
           ...(scene.status === 'none' ? {} : labelsOf(scene, ordinal)),
+          ...scene.everyPod,
         },
         special ?? {},
       ) as PodFacts,
@@ -366,7 +373,7 @@ function sightingsOf(
     const special = scene.member?.[pod.ordinal]
     const isSilent = special === 'silent' || pod.container !== 'running'
     if (isSilent) return { name: pod.name, ageSeconds: 0, silence: 'no answer in time' }
-    const { ageSeconds = 0, silence, ...patch } = special ?? {}
+    const { ageSeconds = 0, silence, ...patch } = { ...scene.everyMember, ...special }
     const own = known.identities.findLast(({ ordinal }) => ordinal === pod.ordinal)
     const isLearner = own?.role === 'learner'
     const report: MemberReport = {

@@ -35,6 +35,7 @@ import { ClusterReconciler } from '../../../operator/src/reconcile/reconciler.ts
 import { RENDERER_REVISION } from '../../../operator/src/resources/render.ts'
 import { INDEXED_LABELS } from '../../../operator/src/watches.ts'
 import type { ApiServer } from '../../support/api-server.ts'
+import { SimAuth } from '../crash/sim-auth.ts'
 import { silentLog } from '../support.ts'
 
 const CHILD_TYPES = [
@@ -70,6 +71,8 @@ export class PlayedMembers implements MemberClient {
   configEpoch: number | undefined = 1
   /** How many there are. */
   size = 3
+  /** The feature level that they know, and have. */
+  level = 0
 
   status(baseUrl: string): Promise<MemberAnswer> {
     const ordinal = Number(/10\.1\.0\.(\d+)/.exec(baseUrl)?.[1])
@@ -97,6 +100,8 @@ export class PlayedMembers implements MemberClient {
       committed: 10,
       applied: 10,
       membershipEpoch: 0,
+      featureLevel: this.level,
+      knownFeatureLevel: this.level,
       ...(this.configEpoch === undefined
         ? {}
         : { configFile: { epoch: this.configEpoch, pendingRestart: [] } }),
@@ -141,6 +146,7 @@ class PassingTime implements Clock {
 export class RealScene {
   readonly key: ObjectKey
   readonly members = new PlayedMembers()
+  readonly auth = new SimAuth()
   readonly events: RecordedEvent[] = []
   readonly #client: KubeClient
   readonly #server: ApiServer
@@ -168,6 +174,7 @@ export class RealScene {
       caches: { of: (type) => this.#caches!.of(type) },
       members: this.members,
       membership: { change: () => Promise.resolve({ kind: 'unknown', detail: 'nobody answers' }) },
+      auth: { call: (_url, request, { token }) => Promise.resolve(this.auth.call(request, token)) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },
       clock: this.#clock,

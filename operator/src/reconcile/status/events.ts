@@ -269,6 +269,19 @@ const TROUBLES: readonly {
       NameConflict: 'NameConflict',
     },
   },
+  {
+    type: 'AuthReady',
+    reasons: {
+      SecretMissing: 'SecretMissing',
+      PasswordMissing: 'PasswordMissing',
+      PasswordInvalid: 'PasswordInvalid',
+      VersionTooOld: 'VersionTooOld',
+      PasswordChangedByHand: 'PasswordChangedByHand',
+      AccessDenied: 'AccessDenied',
+      AuthRefused: 'AuthRefused',
+      NameConflict: 'NameConflict',
+    },
+  },
 ]
 
 function troubleEvents(before: RaftClusterStatus, after: RaftClusterStatus): PlannedEvent[] {

@@ -3,6 +3,7 @@
 
 import type { Finding, FindingOf } from '../../api/conditions.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
+import { authReady } from '../steps/auth.ts'
 import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
 import { deletionStep, isDeletionHeld } from '../steps/deletion.ts'
 import { isOverdue } from '../operations/deadline.ts'
@@ -25,7 +26,7 @@ const ELECTION_SECONDS = 5
 
 /** Every condition but `Ready`, which sums them up. */
 export function findingsOf(model: Model): readonly Finding[] {
-  const [tls, monitoring] = [tlsReady(model), monitoringReady(model)]
+  const [tls, auth, monitoring] = [tlsReady(model), authReady(model), monitoringReady(model)]
   return [
     quorumAvailable(model),
     membersHealthy(model),
@@ -34,6 +35,7 @@ export function findingsOf(model: Model): readonly Finding[] {
     progressing(model),
     storageReady(model),
     ...(tls === undefined ? [] : [tls]),
+    ...(auth === undefined ? [] : [auth]),
     ...(monitoring === undefined ? [] : [monitoring]),
     degraded(model),
     recoveryRequired(model),

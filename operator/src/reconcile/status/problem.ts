@@ -38,6 +38,20 @@ const TROUBLES: readonly Trouble[] = [
     'Forbidden',
     'NameConflict',
   ],
+  [
+    'AuthReady',
+    'SecretMissing',
+    'PasswordMissing',
+    'PasswordInvalid',
+    'VersionTooOld',
+    'PasswordChangedByHand',
+    'AccessDenied',
+    'AuthRefused',
+    'FeatureLevelTooLow',
+    'Unreachable',
+    'Forbidden',
+    'NameConflict',
+  ],
 ]
 
 /** Undefined: nothing needs attention. */

@@ -12,6 +12,7 @@ import type {
   Phase,
   RaftClusterStatus,
 } from '../../api/raft-cluster.ts'
+import { isOpenAgainstSpec } from '../steps/auth.ts'
 import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
 import { deletionStep } from '../steps/deletion.ts'
@@ -125,6 +126,7 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
   if (waiting.length > 0) {
     return { type, status, reason: 'MemberNotReady', message: describeMembers(waiting) }
   }
+  if (isOpenAgainstSpec(model)) return blocked('AuthPending', find('AuthReady'))
   const leader = model.electorate.leader?.member.name ?? 'none'
   const message = `every member serves, ${leader} leads`
   return { type, status: 'True', reason: 'Healthy', message }

@@ -2,6 +2,7 @@
 // the parts of a protected cluster, so that the garbage collector cannot take them; once such a cluster may go, they are given to
 // it, and go with it. Pure.
 
+import { authRecordName } from '../../api/auth.ts'
 import { authorityName, leafName, type LeafUse } from '../../api/certificates.ts'
 import type { KubeObject, ResourceType } from '../../api/kube-object.ts'
 import { belongsTo, isOwnerless } from '../../api/labels.ts'
@@ -50,6 +51,7 @@ function secretsOf({ cluster, observed }: Model): readonly (readonly [string, Se
   const { authority, leaves = {} } = observed.tls ?? {}
   const known: readonly (readonly [string, SecretFacts | undefined])[] = [
     [authorityName(name), authority],
+    [authRecordName(name), observed.auth?.record],
     ...Object.entries(leaves).map(([use, leaf]) => [leafName(name, use as LeafUse), leaf] as const),
   ]
   return known.flatMap(([secret, facts]) => (facts?.isOurs === true ? [[secret, facts]] : []))

@@ -35,6 +35,8 @@ spec:
               app.kubernetes.io/name: raftbase
       ports:
         - { port: api, protocol: TCP }
+        # For the users of spec.auth.
+        - { port: client, protocol: TCP }
 
 ---
 # Source: raftbase-operator/templates/networkpolicy.yaml
@@ -78,6 +80,7 @@ spec:
               app.kubernetes.io/instance: raftbase
       ports:
         - { port: api, protocol: TCP }
+        - { port: client, protocol: TCP }
     - from:
         - namespaceSelector: {}
           podSelector:

@@ -1,0 +1,119 @@
+// The passwords of `spec.auth` as they lie in Secrets: root's, which a user gives, and the record that the operator keeps. A
+// password is never mended: applications that mount the same Secret send it as it is.
+
+import { Buffer, isUtf8 } from 'node:buffer'
+import { createHmac } from 'node:crypto'
+import { randomId } from '../../../lib/prng.ts'
+import { PASSWORD_KEY, type PasswordProblem, ROOT_USER, type RootRecord } from '../api/auth.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+import { encode } from './secret-data.ts'
+
+/** bcrypt reads no more. */
+const PASSWORD_BYTES_MAX = 72
+const KEYS_SHOWN_MAX = 8
+
+const ROOT_KEY = 'root-fingerprint'
+const CHANGING = 'changing'
+
+type RecordData = Readonly<Record<string, string | null>>
+
+export type GivenPassword =
+  | { readonly password: string; readonly problem?: undefined }
+  | { readonly password?: undefined; readonly problem: PasswordProblem }
+
+export function readRootPassword(name: string, secret: KubeObject | undefined): GivenPassword {
+  if (secret === undefined) {
+    const message =
+      `Secret ${name} of spec.auth.rootCredentialsSecretRef does not exist in this namespace: make it with ` +
+      `kubectl create secret generic ${name} --from-literal=${PASSWORD_KEY}=…`
+    return { problem: { reason: 'SecretMissing', message } }
+  }
+  const bytes = bytesOf(secret, PASSWORD_KEY)
+  if (bytes === undefined || bytes.length === 0) {
+    const keys = Object.keys(dataOf(secret)).toSorted().slice(0, KEYS_SHOWN_MAX)
+    const others = keys.length === 0 ? '' : `, only ${keys.join(', ')}`
+    const what =
+      bytes === undefined
+        ? `Secret ${name} has no key ${PASSWORD_KEY}${others}`
+        : `the key ${PASSWORD_KEY} of Secret ${name} is empty`
+    const message = `${what}: put the password of root under that key`
+    return { problem: { reason: 'PasswordMissing', message } }
+  }
+  const message = faultOfUser(name, secret) ?? faultOfPassword(name, bytes)
+  if (message !== undefined) return { problem: { reason: 'PasswordInvalid', message } }
+  return { password: bytes.toString('utf8') }
+}
+
+function faultOfUser(name: string, secret: KubeObject): string | undefined {
+  const user = bytesOf(secret, 'username')?.toString('utf8').trim() ?? ''
+  if (user === '' || user === ROOT_USER) return undefined
+  return `the key username of Secret ${name} names another user than ${ROOT_USER}: set it to ${ROOT_USER}, or remove it`
+}
+
+function faultOfPassword(name: string, bytes: Buffer): string | undefined {
+  const subject = `the password in Secret ${name}`
+  if (!isUtf8(bytes) || bytes.includes(0)) {
+    return `${subject} is not UTF-8 text: use --from-literal, or encode it in base64 where it stands under data`
+  }
+  const text = bytes.toString('utf8')
+  if (text.startsWith('\uFEFF')) {
+    return `${subject} begins with a byte-order mark, which an editor has added: use --from-literal, or save the file without it`
+  }
+  if (/[\r\n]$/.test(text)) {
+    return `${subject} ends with a line end, as echo and editors add one: use --from-literal, or printf %s`
+  }
+  if (/[\r\n]/.test(text)) return `${subject} has several lines: keep the password alone`
+  if (bytes.length <= PASSWORD_BYTES_MAX) return undefined
+  return `${subject} has ${bytes.length} bytes: choose one of at most ${PASSWORD_BYTES_MAX}`
+}
+
+/** The operator's own; undefined in a record that has ended. */
+export function operatorPasswordIn(record: KubeObject): string | undefined {
+  const password = bytesOf(record, PASSWORD_KEY)?.toString('utf8')
+  return password === '' ? undefined : password
+}
+
+export function rootRecordIn(record: KubeObject, rootPassword: string | undefined): RootRecord {
+  const own = operatorPasswordIn(record)
+  const recorded = bytesOf(record, ROOT_KEY)?.toString('utf8')
+  if (own === undefined || recorded === undefined) return 'none'
+  if (recorded === CHANGING) return 'changing'
+  const isSame = rootPassword !== undefined && recorded === fingerprintOf(rootPassword, own)
+  return isSame ? 'same' : 'other'
+}
+
+/** The fields to write; null removes one. */
+export function begunRecord(): RecordData {
+  const password = Array.from({ length: 3 }, randomId).join('')
+  return { [PASSWORD_KEY]: encode(password), [ROOT_KEY]: null }
+}
+
+export function changingRecord(): RecordData {
+  return { [ROOT_KEY]: encode(CHANGING) }
+}
+
+export function appliedRecord(passwords: {
+  readonly root: string
+  readonly operator: string
+}): RecordData {
+  return { [ROOT_KEY]: encode(fingerprintOf(passwords.root, passwords.operator)) }
+}
+
+export function endedRecord(): RecordData {
+  return { [PASSWORD_KEY]: null, [ROOT_KEY]: null }
+}
+
+function fingerprintOf(password: string, key: string): string {
+  return createHmac('sha256', key).update(password).digest('hex')
+}
+
+function dataOf(secret: KubeObject): Readonly<Record<string, unknown>> {
+  return (secret['data'] ?? {}) as Readonly<Record<string, unknown>>
+}
+
+function bytesOf(secret: KubeObject, key: string): Buffer | undefined {
+  const value = dataOf(secret)[key]
+  // The API server shows an empty value as "" or as null.
+  if (value === null) return Buffer.alloc(0)
+  return typeof value === 'string' ? Buffer.from(value, 'base64') : undefined
+}

@@ -1,0 +1,274 @@
+// Observes and carries out what `spec.auth` needs: reads the two Secrets, asks the leader, writes the record. The passwords stay
+// here; a plan sees only whether they work. What was found is used for half a minute, unless this process has changed it since.
+
+import { unreachable } from '../../../lib/assert.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import { AUTH_LEVEL, authRecordName, OPERATOR_USER, type RecordState } from '../api/auth.ts'
+import { conditionOf } from '../api/conditions.ts'
+import { clusterLabels, FIELD_MANAGER, ownersOf } from '../api/labels.ts'
+import { memberBaseUrl } from '../api/member-url.ts'
+import { PORTS } from '../api/names.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import { SECRETS } from '../api/resource-types.ts'
+import { isKubeError } from '../kube/errors.ts'
+import type { KubeApi } from '../kube/kube-api.ts'
+import type { AuthCaller } from '../member-client/member-client.ts'
+import {
+  appliedRecord,
+  begunRecord,
+  changingRecord,
+  endedRecord,
+  operatorPasswordIn,
+  readRootPassword,
+  rootRecordIn,
+} from '../pki/passwords.ts'
+import { type Action, type AuthAction, describeAction } from './actions.ts'
+import { askAbout, changeAuth, passwordOf, type Passwords } from './auth-calls.ts'
+import { headOf, withoutNulls } from './certificates.ts'
+import type { AuthObserved, Observed, PodFacts, Refusal } from './observed.ts'
+
+const READ_AGAIN_MS = 30_000
+/** While something is still to be done, by us or by somebody else. */
+const READ_WAITING_MS = 3000
+/** A member that does not answer holds each pass up that asks it. */
+const READ_SILENT_MS = 10_000
+/** So long the last report stands in for a missing one: an election is no news about users. */
+const REPORT_LIFE_MS = 90_000
+/** After a refusal, everything else has its turn for so long. */
+const HELD_MS = 5000
+const REFUSAL_LIFE_MS = 60_000
+
+type Seen = Pick<Observed, 'cluster' | 'pods' | 'sightings'>
+
+interface Found {
+  readonly facts: AuthObserved
+  readonly passwords: Passwords
+}
+
+interface Remembered extends Found {
+  /** Of the spec that it was read for. */
+  readonly wish: string
+  readonly untilMs: number
+  /** When a member said what `facts.report` holds; undefined once this process has changed something. */
+  readonly reportedAtMs: number | undefined
+}
+
+/** What a pass has read of the Secrets. */
+interface AuthSecrets {
+  readonly found: Found
+  /** `USER:PASSWORD` for the REST API. Without it, the operator's certificate has to do. */
+  readonly login: string | undefined
+  /** Where nothing had to be read: what an earlier pass has found. */
+  readonly remembered: Remembered | undefined
+}
+
+interface AuthKeeperOptions {
+  readonly api: KubeApi
+  readonly caller: AuthCaller
+  readonly clock: Clock
+}
+
+export class AuthKeeper {
+  readonly #options: AuthKeeperOptions
+  /** Both by uid of the RaftCluster. */
+  readonly #remembered = new Map<string, Remembered>()
+  readonly #refusals = new Map<string, Refusal & { readonly atMs: number }>()
+
+  constructor(options: AuthKeeperOptions) {
+    this.#options = options
+  }
+
+  /** Comes before members are asked anything. Undefined for a cluster without `spec.auth`, once auth is off again. */
+  async read(cluster: RaftCluster, signal: AbortSignal): Promise<AuthSecrets | undefined> {
+    const { uid } = cluster.metadata
+    const { auth } = cluster.spec
+    if (auth === undefined && conditionOf(cluster.status.conditions, 'AuthReady') === undefined) {
+      this.forget(uid)
+      return undefined
+    }
+    const known = this.#remembered.get(uid)
+    const isFresh = known?.wish === wishOf(cluster) && this.#nowMs() < known.untilMs
+    const found = isFresh ? known : await this.#readIfAllowed(cluster, signal)
+    const { operator } = found.passwords
+    const login = operator === undefined ? undefined : `${OPERATOR_USER}:${operator}`
+    return { found, login, remembered: isFresh ? known : undefined }
+  }
+
+  async look(secrets: AuthSecrets, seen: Seen, signal: AbortSignal): Promise<AuthObserved> {
+    const { cluster } = seen
+    const { uid } = cluster.metadata
+    let known = secrets.remembered
+    if (known === undefined) {
+      const found = await this.#withReport(secrets.found, seen, signal)
+      const untilMs = this.#nowMs() + shelfLifeOf(cluster, found.facts)
+      known = { ...found, wish: wishOf(cluster), untilMs }
+      this.#remembered.set(uid, known)
+    }
+    return { ...known.facts, ...defined({ refusal: this.#refusalOf(uid) }) }
+  }
+
+  /** Why it did not happen; undefined when it did. */
+  async change(
+    action: AuthAction,
+    { metadata: { uid } }: RaftCluster,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { caller } = this.#options
+    const passwords = this.outdate(uid)
+    const message = await changeAuth(action, { caller, baseUrl: action.baseUrl, passwords, signal })
+    if (message === undefined) this.#refusals.delete(uid)
+    else this.#refusals.set(uid, { what: describeAction(action), message, atMs: this.#nowMs() })
+    return message
+  }
+
+  /** Throws a KubeError when it did not happen. */
+  async record(
+    { secret: name, state, over }: Extract<Action, { type: 'recordAuth' }>,
+    cluster: RaftCluster,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { api } = this.#options
+    const { namespace, uid } = cluster.metadata
+    const data = recordOf(state, this.outdate(uid))
+    if (over !== undefined) {
+      const options = { fieldManager: FIELD_MANAGER, preconditions: over, signal }
+      await api.patch(SECRETS, { namespace, name }, { data }, options)
+      return
+    }
+    const labels = clusterLabels(cluster.metadata.name, 'auth')
+    const metadata = { name, namespace, labels, ownerReferences: ownersOf(cluster) }
+    const secret = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata }
+    await api.create(SECRETS, { ...secret, data: withoutNulls(data) }, { signal })
+  }
+
+  /** The next pass looks anew. This one goes on with the passwords that its plan was made for. */
+  outdate(uid: string): Passwords {
+    const known = this.#remembered.get(uid)
+    if (known === undefined) return {}
+    this.#remembered.set(uid, { ...known, untilMs: -Infinity, reportedAtMs: undefined })
+    return known.passwords
+  }
+
+  forget(uid: string): void {
+    this.#remembered.delete(uid)
+    this.#refusals.delete(uid)
+  }
+
+  async #readIfAllowed(cluster: RaftCluster, signal: AbortSignal): Promise<Found> {
+    try {
+      return await this.#read(cluster, signal)
+    } catch (error) {
+      if (!isKubeError(error, 'forbidden')) throw error
+      return { facts: { forbidden: error.message }, passwords: {} }
+    }
+  }
+
+  async #read(cluster: RaftCluster, signal: AbortSignal): Promise<Found> {
+    const { namespace, name } = cluster.metadata
+    const get = (secret: string) =>
+      this.#options.api.get(SECRETS, { namespace, name: secret }, { signal })
+    // The record first: a password that is older than the record would look like a new one.
+    const secret = await get(authRecordName(name))
+    const reference = cluster.spec.auth?.rootCredentialsSecretRef?.name
+    const { password: root, problem } =
+      reference === undefined ? {} : readRootPassword(reference, await get(reference))
+    if (secret === undefined) return { facts: defined({ problem }), passwords: defined({ root }) }
+    const head = headOf(secret, cluster)
+    const operator = head.isOurs ? operatorPasswordIn(secret) : undefined
+    const isBegun = operator !== undefined
+    const record = {
+      ...head,
+      isBegun,
+      root: isBegun ? rootRecordIn(secret, root) : 'none',
+    } as const
+    return { facts: defined({ problem, record }), passwords: defined({ root, operator }) }
+  }
+
+  async #withReport(
+    { facts, passwords }: Found,
+    seen: Seen,
+    signal: AbortSignal,
+  ): Promise<Found & Pick<Remembered, 'reportedAtMs'>> {
+    const { spec, metadata } = seen.cluster
+    const known = this.#remembered.get(metadata.uid)
+    const isNeeded = spec.auth?.enabled === true || facts.record?.isBegun === true
+    const pod = isNeeded ? leaderOf(seen) : undefined
+    const baseUrl = pod === undefined ? undefined : memberBaseUrl(pod, PORTS.client)
+    const isSame =
+      known?.passwords.root === passwords.root && known?.passwords.operator === passwords.operator
+    const reportedAtMs = isSame ? known?.reportedAtMs : undefined
+    const before = reportedAtMs === undefined ? undefined : known?.facts.report
+    let silence: string | undefined
+    if (pod !== undefined && baseUrl !== undefined) {
+      // Root's password is never sent in the clear.
+      const sent = pod.isSecure === true ? passwords : defined({ operator: passwords.operator })
+      const { caller } = this.#options
+      const answer = await askAbout({ caller, baseUrl, passwords: sent, signal }, before)
+      if ('isEnabled' in answer) {
+        const told = { ...facts, asked: pod.name, report: answer }
+        return { facts: told, passwords, reportedAtMs: this.#nowMs() }
+      }
+      silence = `${pod.name}: ${answer.silence}`
+    }
+    const isStanding = reportedAtMs !== undefined && this.#nowMs() - reportedAtMs < REPORT_LIFE_MS
+    const report = isStanding ? before : undefined
+    return {
+      facts: { ...facts, ...defined({ report, silence }) },
+      passwords,
+      reportedAtMs: isStanding ? reportedAtMs : undefined,
+    }
+  }
+
+  #refusalOf(uid: string): AuthObserved['refusal'] {
+    const refusal = this.#refusals.get(uid)
+    if (refusal === undefined) return undefined
+    const { what, message, atMs } = refusal
+    const ageMs = this.#nowMs() - atMs
+    return ageMs < REFUSAL_LIFE_MS ? { what, message, isRecent: ageMs < HELD_MS } : undefined
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs()
+  }
+}
+
+function wishOf({ spec }: RaftCluster): string {
+  return JSON.stringify(spec.auth ?? {})
+}
+
+/** The pod that says in this pass that it leads, serves, and knows users. */
+function leaderOf({ pods, sightings }: Seen): PodFacts | undefined {
+  const leading = sightings
+    .filter(({ ageSeconds, report }) => ageSeconds === 0 && report?.role === 'leader')
+    .filter(({ report }) => report?.ready === true && (report.featureLevel ?? 0) >= AUTH_LEVEL)
+    .toSorted((left, right) => (right.report?.term ?? 0) - (left.report?.term ?? 0))
+  return pods.find(({ name }) => name === leading[0]?.name)
+}
+
+function shelfLifeOf({ spec }: RaftCluster, { record, report, silence }: AuthObserved): number {
+  if (silence !== undefined) return READ_SILENT_MS
+  const isAsWanted =
+    spec.auth?.enabled === true
+      ? report?.root === 'accepted' && report.operator === 'accepted' && record?.root === 'same'
+      : record?.isBegun !== true
+  return isAsWanted ? READ_AGAIN_MS : READ_WAITING_MS
+}
+
+function recordOf(state: RecordState, passwords: Passwords) {
+  switch (state) {
+    case 'begun':
+      return begunRecord()
+    case 'changing':
+      return changingRecord()
+    case 'applied':
+      return appliedRecord({
+        root: passwordOf(passwords, 'root'),
+        operator: passwordOf(passwords, 'operator'),
+      })
+    case 'ended':
+      return endedRecord()
+    default:
+      return unreachable(state)
+  }
+}

@@ -1,0 +1,274 @@
+// Brings the members to what `spec.auth` asks for, and says how far that is. The operator has a user of its own, so it needs no old
+// password to set a new one for root, and keeps its rights when somebody changes root's. The record is written before each change
+// and after its proof, so that a crash anywhere is never taken for a change by hand. No restart is needed. Pure.
+
+import {
+  AUTH_LEVEL,
+  authRecordName,
+  OPERATOR_USER,
+  type RecordState,
+  ROOT_USER,
+} from '../../api/auth.ts'
+import type { FindingOf, ReasonOf } from '../../api/conditions.ts'
+import { memberBaseUrl } from '../../api/member-url.ts'
+import { PORTS } from '../../api/names.ts'
+import {
+  type Action,
+  AUTH_RECORD,
+  type AuthChange,
+  type AuthUser,
+  isHeld,
+  NOTHING,
+  type PlannedEvent,
+  type StepResult,
+  stop,
+} from '../actions.ts'
+import type { Facts } from '../facts/facts.ts'
+import type { AuthObserved, AuthReport } from '../observed.ts'
+import { overOf } from '../tls/tls-views.ts'
+
+const SOON_SECONDS = 0.25
+
+/** How things are, and what is done next. */
+interface Standing {
+  readonly reason: ReasonOf<'AuthReady'>
+  readonly message: string
+  readonly actions?: readonly Action[]
+}
+
+/** With what a member has said of users. */
+interface Asked {
+  readonly facts: Facts
+  readonly auth: AuthObserved
+  readonly report: AuthReport
+}
+
+/** A pass that changes users does nothing else. After a refusal everything else has its turn first. */
+export function planAuth(facts: Facts): StepResult {
+  const { observed } = facts
+  if (observed.auth?.refusal?.isRecent === true || isHeld(observed, AUTH_RECORD)) return NOTHING
+  const { actions = [] } = standingOf(facts) ?? {}
+  return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'Auth', actions)
+}
+
+/** Undefined while auth is neither wanted nor still to be turned off. */
+export function authReady(facts: Facts): FindingOf<'AuthReady'> | undefined {
+  const type = 'AuthReady'
+  const standing = standingOf(facts)
+  if (standing === undefined) return undefined
+  const { reason, message, actions = [] } = standing
+  const refusal = actions.length === 0 ? undefined : facts.observed.auth?.refusal
+  if (refusal !== undefined) {
+    const failed = `${refusal.what} failed, and is tried again: ${refusal.message}`
+    return { type, status: 'False', reason: 'AuthRefused', message: failed }
+  }
+  if (reason === 'AuthEnabled') return { type, status: 'True', reason, message }
+  const isUnknown = reason === 'Unobserved' || reason === 'Unreachable'
+  return { type, status: isUnknown ? 'Unknown' : 'False', reason, message }
+}
+
+/** The spec asks for users, and for all that is known anybody gets in. */
+export function isOpenAgainstSpec({ cluster, observed: { auth } }: Facts): boolean {
+  if (cluster.spec.auth?.enabled !== true) return false
+  return !(auth?.report?.isEnabled ?? (auth?.record?.root ?? 'none') !== 'none')
+}
+
+function standingOf(facts: Facts): Standing | undefined {
+  const { auth } = facts.observed
+  if (auth === undefined) return undefined
+  return facts.cluster.spec.auth?.enabled === true
+    ? towardsOn(facts, auth)
+    : towardsOff(facts, auth)
+}
+
+function towardsOn(facts: Facts, auth: AuthObserved): Standing {
+  if (auth.forbidden !== undefined) return forbidden(auth.forbidden)
+  if (auth.record?.isOurs === false) {
+    const message = `Secret ${recordName(facts)} does not belong to this RaftCluster, which needs that name: rename or delete it`
+    return { reason: 'NameConflict', message }
+  }
+  if (auth.problem !== undefined) {
+    const stays = isOpenAgainstSpec(facts) ? 'auth is not on' : 'root keeps its password'
+    return { ...auth.problem, message: `${auth.problem.message}; until then ${stays}` }
+  }
+  const unable = isOpenAgainstSpec(facts) ? whyNotYet(facts) : undefined
+  if (unable !== undefined) return unable
+  const { report } = auth
+  if (report === undefined) return unheard(facts, auth)
+  const asked = { facts, auth, report }
+  return report.isEnabled ? keepOn(asked) : turnOn(asked)
+}
+
+/** What the members lack before auth can be turned on. */
+function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): Standing | undefined {
+  const old = members.filter(
+    ({ report }) => report?.state === 'running' && (report.knownFeatureLevel ?? 0) < AUTH_LEVEL,
+  )
+  if (old.length > 0) {
+    const names = old.map(({ name, report }) => `${name} (${report?.version})`).join(', ')
+    const message = `users are not known to ${names}: auth is turned on once spec.version is 0.2.0 or later and is rolled out`
+    return { reason: 'VersionTooOld', message }
+  }
+  if (!hasFormed) return { reason: 'Enabling', message: 'the cluster has to form first' }
+  const level = electorate.leader?.member.report?.featureLevel
+  if (level !== undefined && level < AUTH_LEVEL) {
+    const seconds = cluster.spec.update.progressDeadlineSeconds
+    const message =
+      `users need feature level ${AUTH_LEVEL}, and the cluster is at ${level}: the level rises once every member has run ` +
+      `this version without trouble for ${seconds} s; lower spec.update.progressDeadlineSeconds to have it sooner`
+    return { reason: 'FeatureLevelTooLow', message }
+  }
+  const plain = members.filter(({ pod }) => pod !== undefined && pod.isSecure !== true)
+  if (plain.length === 0) return undefined
+  const names = plain.map(({ name }) => name).join(', ')
+  const message = `spec.tls.client has to be rolled out to ${names} first: no password is sent in the clear`
+  return { reason: 'Enabling', message }
+}
+
+function turnOn(asked: Asked): Standing {
+  const { record } = asked.auth
+  const standing = { reason: 'Enabling', message: 'auth is being turned on' } as const
+  if (record?.isBegun !== true || record.root !== 'none') {
+    return { ...standing, actions: [write(asked, 'begun')] }
+  }
+  // No password can be tried while auth is off, so both users are made anew. Members refuse the first once auth is on.
+  const changes = [
+    { type: 'putUser', user: 'root' },
+    { type: 'putUser', user: 'operator' },
+    { type: 'enable' },
+  ] as const
+  return { ...standing, actions: ask(asked, changes) }
+}
+
+function keepOn(asked: Asked): Standing {
+  const { facts, auth, report } = asked
+  const { record } = auth
+  const secret = secretName(facts)
+  if (report.operator !== 'accepted') {
+    if (report.root !== 'accepted') return accessDenied(facts)
+    const actions =
+      record?.isBegun === true
+        ? ask(asked, [{ type: 'putUser', user: 'operator' }], 'root')
+        : [write(asked, 'begun')]
+    return {
+      reason: 'Enabling',
+      message: `auth is on; user ${OPERATOR_USER} is being made`,
+      actions,
+    }
+  }
+  if (report.root === 'accepted') {
+    const message = `auth is on, and ${ROOT_USER} has the password in Secret ${secret}`
+    const actions = record?.root === 'same' ? [] : [write(asked, 'applied')]
+    return { reason: 'AuthEnabled', message, actions }
+  }
+  if (report.root === undefined) return unheard(facts, auth)
+  if (record?.root === 'same') {
+    const message =
+      `somebody has changed the password of ${ROOT_USER}, and the one in Secret ${secret} does not work any more: put ` +
+      'the password in force into the Secret, or a new one, which the operator then sets'
+    return { reason: 'PasswordChangedByHand', message }
+  }
+  const message = `${ROOT_USER} gets the password in Secret ${secret}`
+  const set = ask(asked, [{ type: 'setRootPassword' }], 'operator')
+  const first = record?.root === 'other' && set.length > 0 ? [write(asked, 'changing')] : []
+  return { reason: 'ChangingPassword', message, actions: [...first, ...set] }
+}
+
+/** Only what the operator has turned on or taken over. Users and roles stay, but for its own. */
+function towardsOff(facts: Facts, auth: AuthObserved): Standing | undefined {
+  if (auth.forbidden !== undefined) {
+    const wasWanted = facts.cluster.status.conditions?.some(({ type }) => type === 'AuthReady')
+    return wasWanted === true ? forbidden(auth.forbidden) : undefined
+  }
+  if (auth.record?.isBegun !== true) return undefined
+  const { report } = auth
+  if (report === undefined) return unheard(facts, auth)
+  const asked = { facts, auth, report }
+  const standing = { reason: 'Disabling', message: 'auth is being turned off' } as const
+  if (!report.isEnabled) {
+    const deleted = ask(asked, [{ type: 'deleteOperator' }])
+    return { ...standing, actions: deleted.length === 0 ? [] : [...deleted, write(asked, 'ended')] }
+  }
+  const user = (['operator', 'root'] as const).find((one) => report[one] === 'accepted')
+  if (user === undefined) return accessDenied(facts)
+  return { ...standing, actions: ask(asked, [{ type: 'disable' }], user) }
+}
+
+function forbidden(said: string): Standing {
+  const message = `the operator may not read the Secrets of spec.auth (${said}): install its chart with rbac.secrets for this namespace`
+  return { reason: 'Forbidden', message }
+}
+
+function accessDenied(facts: Facts): Standing {
+  const name = secretName(facts)
+  const secret = name === undefined ? 'a Secret' : `Secret ${name}`
+  const named = name === undefined ? ', and name it in spec.auth.rootCredentialsSecretRef' : ''
+  const message =
+    `auth is on, and the members let the operator in neither as ${OPERATOR_USER} nor as ${ROOT_USER}: ` +
+    `put the password that ${ROOT_USER} has now into ${secret}${named}`
+  return { reason: 'AccessDenied', message }
+}
+
+function unheard(facts: Facts, { silence }: AuthObserved): Standing {
+  if (silence !== undefined) {
+    const message = `the leader does not answer about users (${silence}): network policies have to let the operator reach port ${PORTS.client} of the members`
+    return { reason: 'Unreachable', message }
+  }
+  if (isOpenAgainstSpec(facts)) return { reason: 'Enabling', message: 'waiting for a leader' }
+  return { reason: 'Unobserved', message: 'no leader could be asked about users' }
+}
+
+/** None while the report is an old one. */
+function ask(
+  { facts, auth }: Asked,
+  changes: readonly AuthChange[],
+  as?: AuthUser,
+): readonly Action[] {
+  const pod = facts.observed.pods.find(({ name }) => name === auth.asked)
+  const baseUrl = pod === undefined ? undefined : memberBaseUrl(pod, PORTS.client)
+  if (pod === undefined || baseUrl === undefined) return []
+  if (facts.cluster.spec.auth?.enabled === true && pod.isSecure !== true) return []
+  const login = as === undefined ? {} : { as }
+  return changes.map((change) => ({
+    type: 'changeAuth',
+    member: pod.name,
+    baseUrl,
+    change,
+    ...login,
+  }))
+}
+
+function write({ facts, auth: { record } }: Asked, state: RecordState): Action {
+  const over = record === undefined ? {} : { over: overOf(record) }
+  return { type: 'recordAuth', secret: recordName(facts), state, ...over }
+}
+
+function recordName({ cluster }: Facts): string {
+  return authRecordName(cluster.metadata.name)
+}
+
+function secretName({ cluster }: Facts): string | undefined {
+  return cluster.spec.auth?.rootCredentialsSecretRef?.name
+}
+
+/** What is worth telling once a change has been carried out. `occasion` tells it from the one before. */
+export function authEvents(
+  { change, as }: Extract<Action, { type: 'changeAuth' }>,
+  occasion: string,
+): readonly PlannedEvent[] {
+  const base = { type: 'Normal', action: 'ChangeAuth', occasion } as const
+  if (change.type === 'enable') {
+    return [{ ...base, reason: 'AuthEnabled', message: 'auth is on: every client needs a user' }]
+  }
+  if (change.type === 'disable') {
+    const message = 'auth is off: every client that connects may do everything'
+    return [{ ...base, reason: 'AuthDisabled', message }]
+  }
+  if (change.type === 'setRootPassword') {
+    const message = `${ROOT_USER} has the new password of its Secret`
+    return [{ ...base, reason: 'PasswordRotated', message }]
+  }
+  if (change.type !== 'putUser' || as === undefined) return []
+  const message = `user ${OPERATOR_USER} was missing or changed, and is made anew`
+  return [{ ...base, reason: 'OperatorUserRestored', message }]
+}

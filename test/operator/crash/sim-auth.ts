@@ -1,0 +1,96 @@
+// The users of a cluster, by etcd's rules as far as the operator meets them. auth.process.test.ts asks real members the same.
+
+import type {
+  AuthAnswer,
+  AuthRefusal,
+  AuthRequest,
+} from '../../../operator/src/member-client/member-client.ts'
+
+const DONE = { kind: 'done' } as const
+
+export class SimAuth {
+  readonly users = new Map<string, { password: string; isRoot: boolean }>()
+  isEnabled = false
+  loginCount = 0
+  #hasRole = false
+  #revision = 1
+  readonly #tokens = new Map<string, string>()
+
+  /** Whether `USER:PASSWORD` may do everything. */
+  admits(login = ''): boolean {
+    const [name = '', ...rest] = login.split(':')
+    const user = this.users.get(name)
+    return user?.isRoot === true && user.password === rest.join(':')
+  }
+
+  /** As an administrator with etcdctl. */
+  byHand(request: AuthRequest): void {
+    const answer = this.#change(request)
+    if (answer.kind !== 'done') throw new Error(answer.detail)
+  }
+
+  call(request: AuthRequest, token: string | undefined): AuthAnswer {
+    const { isEnabled } = this
+    if (request.type === 'status') return { ...DONE, isEnabled, revision: this.#revision }
+    if (request.type === 'login') return this.#login(request.user, request.password)
+    const caller = this.users.get(this.#tokens.get(token ?? '') ?? '')
+    if (isEnabled && caller === undefined) return refused('invalid auth token')
+    if (request.type === 'getUser') {
+      return { ...DONE, roles: this.users.get(request.user)?.isRoot === true ? ['root'] : [] }
+    }
+    if (isEnabled && caller?.isRoot !== true) return refused('permission denied')
+    return this.#change(request)
+  }
+
+  #login(name: string, password: string): AuthAnswer {
+    if (!this.isEnabled) return refused('authentication is not enabled')
+    this.loginCount += 1
+    if (this.users.get(name)?.password !== password) return refused('failed', 'wrongPassword')
+    const token = `token.${this.loginCount}`
+    this.#tokens.set(token, name)
+    return { ...DONE, token }
+  }
+
+  #change(request: AuthRequest): AuthAnswer {
+    if (request.type === 'enable') {
+      if (this.users.get('root')?.isRoot !== true) return refused('root user does not exist')
+      this.isEnabled = true
+      return DONE
+    }
+    const refusal = 'user' in request ? this.#changeUser(request) : undefined
+    if (refusal !== undefined) return refusal
+    if (request.type === 'addRole') {
+      if (this.#hasRole) return refused('role name already exists', 'exists')
+      this.#hasRole = true
+    }
+    if (request.type === 'disable') {
+      this.isEnabled = false
+      this.#tokens.clear()
+    }
+    this.#revision += 1
+    return DONE
+  }
+
+  #changeUser(request: Extract<AuthRequest, { user: string }>): AuthAnswer | undefined {
+    const user = this.users.get(request.user)
+    if (request.type === 'addUser') {
+      if (user !== undefined) return refused('user name already exists', 'exists')
+      this.users.set(request.user, { password: request.password, isRoot: false })
+      return undefined
+    }
+    if (user === undefined) return refused('user name not found', 'noUser')
+    if (request.type === 'grantRole') {
+      user.isRoot = true
+      return undefined
+    }
+    if (request.type === 'setPassword') user.password = request.password
+    else if (this.isEnabled && request.user === 'root') return refused('invalid auth management')
+    else this.users.delete(request.user)
+    for (const [token, name] of this.#tokens) if (name === request.user) this.#tokens.delete(token)
+    return undefined
+  }
+}
+
+function refused(detail: string, reason?: AuthRefusal): AuthAnswer {
+  return { kind: 'refused', detail, ...(reason === undefined ? {} : { reason }) }
+}

@@ -1,0 +1,11 @@
+story: no password is set while a pod serves without TLS
+spec:
+  version: 0.2.0
+  tls: { client: { source: SelfManaged } }
+  auth: { enabled: true, rootCredentialsSecretRef: { name: demo-root } }
+everyPod: { isSecure: true }
+everyMember: { version: 0.2.0, featureLevel: 1, knownFeatureLevel: 1 }
+auth:
+  asked: demo-0
+  report: { isEnabled: false, revision: 1 }
+pod: { 2: { isSecure: false } }

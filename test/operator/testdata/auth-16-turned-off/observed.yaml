@@ -1,0 +1,11 @@
+story: auth is turned off with the operator's user
+spec:
+  version: 0.2.0
+  tls: { client: { source: SelfManaged } }
+  auth: { enabled: false, rootCredentialsSecretRef: { name: demo-root } }
+everyPod: { isSecure: true }
+everyMember: { version: 0.2.0, featureLevel: 1, knownFeatureLevel: 1 }
+auth:
+  record: { uid: uid-of-record, isOurs: true, isBegun: true, root: same }
+  asked: demo-0
+  report: { isEnabled: true, revision: 6, operator: accepted, root: accepted }

@@ -1,0 +1,11 @@
+story: once auth is off, the operator's user goes, and the record last
+spec:
+  version: 0.2.0
+  tls: { client: { source: SelfManaged } }
+  auth: { enabled: false, rootCredentialsSecretRef: { name: demo-root } }
+everyPod: { isSecure: true }
+everyMember: { version: 0.2.0, featureLevel: 1, knownFeatureLevel: 1 }
+auth:
+  record: { uid: uid-of-record, isOurs: true, isBegun: true, root: same }
+  asked: demo-0
+  report: { isEnabled: false, revision: 1 }

@@ -1,0 +1,11 @@
+story: both users are made, then auth is turned on
+spec:
+  version: 0.2.0
+  tls: { client: { source: SelfManaged } }
+  auth: { enabled: true, rootCredentialsSecretRef: { name: demo-root } }
+everyPod: { isSecure: true }
+everyMember: { version: 0.2.0, featureLevel: 1, knownFeatureLevel: 1 }
+auth:
+  record: { uid: uid-of-record, isOurs: true, isBegun: true, root: none }
+  asked: demo-0
+  report: { isEnabled: false, revision: 1 }

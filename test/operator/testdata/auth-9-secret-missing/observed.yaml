@@ -1,0 +1,11 @@
+story: a missing Secret is named, and the cluster is not ready
+spec:
+  version: 0.2.0
+  tls: { client: { source: SelfManaged } }
+  auth: { enabled: true, rootCredentialsSecretRef: { name: demo-root } }
+everyPod: { isSecure: true }
+everyMember: { version: 0.2.0, featureLevel: 1, knownFeatureLevel: 1 }
+auth:
+  asked: demo-0
+  report: { isEnabled: false, revision: 1 }
+  problem: { reason: SecretMissing, message: Secret demo-root does not exist }
