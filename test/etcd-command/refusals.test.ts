@@ -130,27 +130,27 @@ test.skipIf(ETCD === undefined)(
   },
 )
 
-describe('a data directory that etcd wrote', { timeout: TEST_MS }, () => {
-  /** By the real one where it is found. */
-  async function written(machine: Machine): Promise<string> {
-    const directory = join(machine.directory, 'data')
-    if (ETCD === undefined) {
-      for (const name of ['wal', 'snap'])
-        mkdirSync(join(directory, 'member', name), { recursive: true })
-      writeFileSync(join(directory, 'member/snap/db'), 'pages')
-      return directory
-    }
-    const etcd = machine.run([ETCD, '--name=a', '--data-dir=data', ...urlFlags(await freeUrls())])
-    await etcd.prints('ready to serve client requests')
-    await etcd.stop()
+/** A data directory of etcd: by the real one where it is found. */
+async function written(machine: Machine): Promise<string> {
+  const directory = join(machine.directory, 'data')
+  if (ETCD === undefined) {
+    for (const name of ['wal', 'snap'])
+      mkdirSync(join(directory, 'member', name), { recursive: true })
+    writeFileSync(join(directory, 'member/snap/db'), 'pages')
     return directory
   }
+  const etcd = machine.run([ETCD, '--name=a', '--data-dir=data', ...urlFlags(await freeUrls())])
+  await etcd.prints('ready to serve client requests')
+  await etcd.stop()
+  return directory
+}
 
-  function listing(directory: string): readonly string[] {
-    const paths = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
-    return paths.map((path) => `${path} ${statSync(join(directory, path)).mtimeMs}`)
-  }
+function listing(directory: string): readonly string[] {
+  const paths = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
+  return paths.map((path) => `${path} ${statSync(join(directory, path)).mtimeMs}`)
+}
 
+describe('a data directory that etcd wrote', { timeout: TEST_MS }, () => {
   test('is refused untouched, by both commands, and the cure is raftbase migrate', async () => {
     const machine = new Machine('raftbase')
     const directory = await written(machine)

@@ -63,10 +63,14 @@ onEachProgram((kind) => {
     const machine = new Machine(kind)
     const socketPath = join(machine.directory, 'etcd.sock')
     const run = machine.start([
-      ...['--listen-client-urls', `unix://${socketPath}`],
-      ...['--advertise-client-urls', 'http://127.0.0.111:0'],
-      ...['--listen-peer-urls', 'http://127.0.0.1:0'],
-      ...['-quota-backend-bytes', '8589934592'],
+      '--listen-client-urls',
+      `unix://${socketPath}`,
+      '--advertise-client-urls',
+      'http://127.0.0.111:0',
+      '--listen-peer-urls',
+      'http://127.0.0.1:0',
+      '-quota-backend-bytes',
+      '8589934592',
     ])
     await run.prints(INSECURE)
     const { members } = await call('http://localhost/v3/cluster/member/list', {}, { socketPath })
@@ -74,9 +78,11 @@ onEachProgram((kind) => {
     expect(members).toMatchObject([{ name: 'default', ...urls }])
     expect(await run.stop()).toBe('SIGTERM')
     expect(existsSync(join(machine.directory, 'default.etcd'))).toBe(true)
+    // etcd logs the end of its own listeners as an error.
+    const levels = kind === 'etcd' ? /^(info|warn|error)$/ : /^(info|warn)$/
     for (const line of run.lines) {
       expect(line).toMatchObject({
-        level: kind === 'etcd' ? expect.any(String) : expect.stringMatching(/^(info|warn)$/),
+        level: expect.stringMatching(levels),
         ts: expect.stringMatching(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d{4})$/),
         caller: expect.stringMatching(/^[\w@./-]+:\d+$/),
         msg: expect.any(String),

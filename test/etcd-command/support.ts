@@ -18,10 +18,12 @@ export type Environment = Readonly<Record<string, string>>
 export type LogLine = Readonly<Record<string, unknown>>
 
 export function onEachProgram(define: (kind: Kind) => void): void {
-  describe('raftbase', { timeout: TEST_MS }, () => define('raftbase'))
-  describe.skipIf(ETCD === undefined)('etcd', { timeout: TEST_MS, retry: ETCD_RETRIES }, () =>
-    define('etcd'),
-  )
+  describe('raftbase', { timeout: TEST_MS }, () => {
+    define('raftbase')
+  })
+  describe.skipIf(ETCD === undefined)('etcd', { timeout: TEST_MS, retry: ETCD_RETRIES }, () => {
+    define('etcd')
+  })
 }
 
 export class Process {
