@@ -192,6 +192,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/grpc/message-reader.ts' },
     ],
   },
+  {
+    // Copies one cluster into another, as a client of both.
+    root: 'member/src/migrate/',
+    facade: ['migration.ts'],
+    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
+  },
   { root: 'member/src/limits.ts', imports: [LIB] },
   { root: 'member/src/' },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
