@@ -12,6 +12,7 @@ import { noteCommonName } from './common-name.ts'
 import { answerWithoutTls, whyNoHandshake } from './handshake-failure.ts'
 import { type CertificateRefusal, judgeCaller } from './judge.ts'
 import { readShown, type ShownCertificates } from './shown.ts'
+import { noteNames } from './verified-names.ts'
 
 interface SecureServerOptions {
   readonly context: SecureContextOptions
@@ -96,6 +97,7 @@ export function secureServer(server: Server, options: SecureServerOptions): Secu
           return
         }
         if (options.requiresCertificate) noteCommonName(secured, certificate.subject?.CN)
+        if (options.requiresCertificate) noteNames(secured, shown!.leaf)
         options.onSecure?.(secured)
         serve.call(server, secured)
       },
