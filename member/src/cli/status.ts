@@ -5,7 +5,7 @@ import type { Node, Status } from '../rest/contract.ts'
 import { runClientCommand } from './client-command.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import type { Command } from './command.ts'
-import type { MemberClient } from './member-client.ts'
+import { isOfUser, type MemberClient } from './member-client.ts'
 import { renderTable } from './table.ts'
 
 /** One member as `-o json` shows it; what only the member itself can say is null while it does not answer. */
@@ -47,6 +47,7 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
   try {
     nodes = (await cluster.nodes()).nodes
   } catch (error) {
+    if (isOfUser(error)) throw error
     const parked = await askEndpoints(cluster)
     if (parked.length === 0) throw error
     return describeMembers(parked)

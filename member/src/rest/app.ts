@@ -20,11 +20,12 @@ import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
 import type { Admission } from '../node/requests/admission.ts'
+import { RequestAccess } from './access.ts'
 import { readBody } from './body.ts'
 import { clientErrorText } from './client-error.ts'
 import { methodsAt, routerPath } from './endpoints.ts'
 import { type Answer, isFault, problemAnswer } from './errors.ts'
-import { Gate } from './gate.ts'
+import { Gate, timeoutMsOf } from './gate.ts'
 import { KeyStreams } from './key-streams.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS, type RestLimits } from './limits.ts'
@@ -49,6 +50,8 @@ interface RestAppOptions {
 export type RestServer = FastifyInstance
 
 const ANY_TYPE = 'application/octet-stream'
+/** Of a request whose user is judged again, because the users changed while it was under way. */
+const ATTEMPTS_MAX = 3
 
 /** What Fastify is told beside our limits: everything that it would do by itself is off. */
 const QUIET = {
@@ -261,9 +264,31 @@ class RestApp {
     this.#refuse(request.raw, route)
     if (scope.standing === 'last') return pipelinedAnswer()
     if (route === undefined) return unmatchedAnswer(path)
-    const parameters =
-      route.parameters === undefined ? new Map() : parseQuery(query, route.parameters)
-    return await route.handle(this.#call(scope, path, parameters))
+    let parsed: ReadonlyMap<string, string> | undefined
+    const parameters = (): ReadonlyMap<string, string> =>
+      (parsed ??= route.parameters === undefined ? new Map() : parseQuery(query, route.parameters))
+    const asked = { rule: route.rule, request: request.raw, path, query: parameters }
+    const access = new RequestAccess(this.#services.node, asked)
+    let call: Call | undefined
+    for (let attempt = 1; ; attempt++) {
+      let isAdmitted = false
+      try {
+        if (access.isJudged) await this.#admit(scope, access)
+        isAdmitted = true
+        call ??= this.#call(scope, { path, query: parameters(), access })
+        return await route.handle(call)
+      } catch (error) {
+        const isOver = !isAdmitted || attempt === ATTEMPTS_MAX || !access.isOutdated(error)
+        if (isOver) throw access.explained(error)
+      }
+    }
+  }
+
+  /** The time that it takes counts towards the deadline of the request. */
+  async #admit(scope: RequestScope, access: RequestAccess): Promise<void> {
+    const options = { timeoutMs: timeoutMsOf(scope, this.#limits), signal: scope.signal }
+    await this.#gate.identify(scope, () => access.admit(options))
+    scope.waitedMs = Math.floor(this.#clock.monotonicMs() - scope.startedAtMs)
   }
 
   /** Throws what is the same for every route. */
@@ -290,7 +315,11 @@ class RestApp {
     ])
   }
 
-  #call(scope: RequestScope, path: string, query: ReadonlyMap<string, string>): Call {
+  #call(
+    scope: RequestScope,
+    { path, query, access }: Pick<Call, 'path' | 'query' | 'access'>,
+  ): Call {
+    let body: Uint8Array | undefined
     const limits = this.#limits
     const timeout = query.get('timeout')
     return {
@@ -298,10 +327,15 @@ class RestApp {
       path,
       query,
       headers: scope.request.headers,
-      body: ({ limitBytes, overheadBytes }) => {
+      access,
+      body: async ({ limitBytes, overheadBytes }) => {
         const bodyBytesMax = limitBytes - overheadBytes
         const options = { scope, ledger: this.#ledger, bodyBytesMax, limitBytes }
-        return this.#gate.receive(scope, () => readBody(options))
+        body ??= await this.#gate.receive(scope, () => readBody(options))
+        // A body may take a minute, and the right to send it may be gone by then.
+        const refusal = access.refusal()
+        if (refusal !== undefined) throw refusal
+        return body
       },
       options: () => {
         const range = { minMs: limits.deadlineMsMin, maxMs: limits.deadlineMsMax }
@@ -310,7 +344,11 @@ class RestApp {
             ? limits.deadlineMsDefault
             : parseDuration(timeout, { field: 'timeout', ...range })
         // From its arrival: what it has waited is gone.
-        return { timeoutMs: Math.max(1, timeoutMs - scope.waitedMs), signal: scope.signal }
+        return {
+          timeoutMs: Math.max(1, timeoutMs - scope.waitedMs),
+          signal: scope.signal,
+          caller: access.caller,
+        }
       },
     }
   }

@@ -100,6 +100,8 @@ const PUBLIC_DETAILS = [
   'leaderApiUrls',
 ] as const
 
+const CHALLENGES = 'Basic realm="raftbase", charset="UTF-8", Bearer realm="raftbase"'
+
 interface ProblemOptions {
   /** Instead of the code's own status: 408 and 431 have no code of their own. */
   readonly status?: number
@@ -127,6 +129,7 @@ export function problemAnswer(error: unknown, options: ProblemOptions = {}): Ans
   if (meaning.retryAfterSeconds !== undefined) {
     headers['retry-after'] = String(meaning.retryAfterSeconds)
   }
+  if (status === 401) headers['www-authenticate'] = CHALLENGES
   return { status, headers: { ...headers, ...options.headers }, body: JSON.stringify(problem) }
 }
 

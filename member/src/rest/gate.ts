@@ -71,6 +71,24 @@ export class Gate {
     return body
   }
 
+  /**
+   * Finds out by `admit` who has sent a request. One that has to wait for that, as for the hash of its password, gives its place
+   * back meanwhile: a storm of logins keeps nobody out who is known already. Rejects as `receive` does.
+   */
+  async identify(scope: RequestScope, admit: () => Promise<void>): Promise<void> {
+    if (!scope.hasPlace) return admit()
+    let isWaiting = true
+    this.#options.timers.endOfTurn(() => {
+      if (isWaiting) this.leave(scope)
+    })
+    try {
+      await admit()
+    } finally {
+      isWaiting = false
+    }
+    if (!scope.hasPlace) await this.#enterAgain(scope)
+  }
+
   /** The request is over, or what is left of it is up to its client. To be called once at least. */
   leave(scope: RequestScope): void {
     if (!scope.hasPlace) return
@@ -94,6 +112,7 @@ export class Gate {
     scope.isReading = true
     // Then neither of the two below is called.
     const gone = new RaftbaseError('INVALID_ARGUMENT', 'client has gone')
+    if (scope.isAborted) return Promise.reject(gone)
     scope.signal.addEventListener('abort', () => entered.reject(gone), { once: true })
     admission.wait({
       timeoutMs: Math.max(1, timeoutMsOf(scope, limits) - scope.waitedMs),
@@ -160,8 +179,8 @@ function refusal(error: RaftbaseError): Refusal {
 }
 
 /** The request's own patience; what is malformed is found later, by the handler. */
-function timeoutMsOf({ request }: RequestScope, limits: RestLimits): number {
-  const { query } = parseTarget(request.url ?? '/')
+export function timeoutMsOf({ target }: RequestScope, limits: RestLimits): number {
+  const { query } = parseTarget(target)
   const text = /(?:^|&)timeout=([0-9a-z]+)(?:&|$)/.exec(query ?? '')?.[1]
   if (text === undefined) return limits.deadlineMsDefault
   try {

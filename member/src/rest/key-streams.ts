@@ -5,6 +5,7 @@
 import type { ServerResponse } from 'node:http'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { Caller } from '../node/auth-node.ts'
 import type { KeyChange, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
 import { EventStream, HEARTBEAT_MS } from './event-stream.ts'
 import { entryJson, keyJson } from './key-json.ts'
@@ -20,6 +21,7 @@ interface KeyStreamRequest {
   readonly prefix: Uint8Array
   /** Changes after this revision; undefined: from now on. */
   readonly since?: number
+  readonly caller?: Caller | undefined
 }
 
 export class KeyStreams {
@@ -104,6 +106,7 @@ class KeyStream implements KeyListener {
     this.ended()
   }
 
+  /** Also when the user has lost the right to it: the reader learns that when it comes back. */
   ended(): void {
     this.#events?.end()
   }

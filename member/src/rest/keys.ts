@@ -28,11 +28,13 @@ export async function getKeys(call: Call): Promise<Answer> {
 
 /** A browser that comes back says where it was. */
 export function watchKeys(call: Call): StreamedAnswer {
-  const { query, headers, services } = call
+  const { query, headers, services, access } = call
   const last = headers['last-event-id']
   const since = typeof last === 'string' && last !== '' ? last : query.get('since')
   const from = since === undefined ? {} : { since: parsePositiveInteger(since, 'since') }
-  return { stream: services.keyStreams.open({ prefix: prefixOf(call), ...from }) }
+  return {
+    stream: services.keyStreams.open({ prefix: prefixOf(call), ...from, caller: access.caller }),
+  }
 }
 
 function prefixOf({ query }: Call): Uint8Array {

@@ -20,6 +20,8 @@ interface Connection {
 export class RequestScope {
   readonly request: IncomingMessage
   readonly response: ServerResponse
+  /** As on the request line: the framework puts a constant path in its place. */
+  readonly target: string
   /** Undefined when no route has this path and method. */
   readonly route: Route | undefined
   readonly startedAtMs: number
@@ -39,6 +41,7 @@ export class RequestScope {
   constructor(options: EnterOptions) {
     this.request = options.request
     this.response = options.response
+    this.target = options.request.url ?? '/'
     this.route = options.route
     this.startedAtMs = options.nowMs
   }

@@ -2,6 +2,7 @@
 // it. The committed copy is member/openapi.json; a test compares the two and rewrites it with UPDATE_GOLDEN=1.
 
 import type { TSchema } from 'typebox'
+import { ACCESS_RULES, type AccessRule } from './access.ts'
 import {
   AddMemberRequestSchema,
   ClusterSchema,
@@ -28,7 +29,7 @@ import { ENDPOINTS, type Endpoint, type EndpointId, type Method } from './endpoi
 import { REST_LIMITS } from './limits.ts'
 
 /** Of this API: the second number grows when something is added, the first when something breaks. */
-const API_VERSION = '1.1.0'
+const API_VERSION = '1.2.0'
 
 const SCHEMAS = {
   Cluster: ClusterSchema,
@@ -312,7 +313,8 @@ const PARAMETERS = {
 
 const PROBLEM_TITLES: Readonly<Record<number, string>> = {
   400: 'The request is malformed.',
-  403: 'A browser sent it for a page of another site.',
+  401: 'Authentication is on, and the credentials are missing or wrong; not applied.',
+  403: 'No role of the user allows it, or a browser sent it for a page of another site; not applied.',
   404: 'There is no such key.',
   409: 'Not the leader, a stale epoch, or a change that is not safe now; the problem says which.',
   410: 'The revision was compacted.',
@@ -322,6 +324,29 @@ const PROBLEM_TITLES: Readonly<Record<number, string>> = {
   503: 'Not now; not applied. Try again.',
   504: 'The deadline passed; `outcome` says whether it may have been applied.',
   507: 'The space quota is used up; not applied.',
+}
+
+const SECURITY_SCHEMES = {
+  password: { type: 'http', scheme: 'basic', description: 'Name and password of a user.' },
+  token: { type: 'http', scheme: 'bearer', description: 'From Authenticate on the client URL.' },
+  certificate: { type: 'mutualTLS', description: 'Its common name is the user.' },
+}
+
+/** The empty one is for a cluster whose authentication is off. */
+const SECURITY = [{}, ...Object.keys(SECURITY_SCHEMES).map((name) => ({ [name]: [] }))]
+
+const NEEDS: Readonly<Record<AccessRule['needs'], string>> = {
+  nothing: 'no credentials',
+  user: 'any user',
+  root: 'the role root',
+  readKey: 'the right to read the key',
+  writeKey: 'the right to write the key, and with a condition to read it',
+  readPrefix: 'the right to read every key with the prefix',
+}
+
+const OPERATOR_SHOWS = {
+  certificate: ", or the operator's certificate",
+  nothing: ', except at a member that the operator runs',
 }
 
 /** The document, formatted, with a newline at its end. */
@@ -334,7 +359,8 @@ export function renderOpenApi(): string {
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
     paths: paths(),
-    components: { schemas: SCHEMAS },
+    security: SECURITY,
+    components: { schemas: SCHEMAS, securitySchemes: SECURITY_SCHEMES },
   }
   return `${JSON.stringify(document, null, 2)}\n`
 }
@@ -355,12 +381,17 @@ function operation(endpoint: Endpoint, method: Method): object {
   const isHead = method === 'HEAD'
   const description = DESCRIPTIONS[endpoint.id]
   const names: readonly (keyof typeof PARAMETERS)[] = endpoint.parameters ?? []
+  const { needs, operatorShows } = ACCESS_RULES[endpoint.id]
+  const or = operatorShows === undefined ? '' : OPERATOR_SHOWS[operatorShows]
+  const refusals = needs === 'nothing' ? [] : [401, 403, 503, 504]
   return {
     operationId: isHead ? endpoint.id.replace('get', 'head') : endpoint.id,
     summary: isHead ? 'As GET, without the body' : description.summary,
+    description: `With authentication on it needs ${NEEDS[needs]}${or}.`,
+    ...(needs === 'nothing' ? { security: [] } : {}),
     ...(names.length === 0 ? {} : { parameters: names.map((name) => PARAMETERS[name]) }),
     ...(description.body === undefined ? {} : { requestBody: description.body }),
-    responses: responses(description),
+    responses: responses({ ...description, problems: [...description.problems, ...refusals] }),
   }
 }
 

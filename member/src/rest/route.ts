@@ -3,15 +3,21 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Registry } from '../../../lib/metrics.ts'
+import type { AuthNode } from '../node/auth-node.ts'
 import type { KeyNode } from '../node/key-node.ts'
 import type { CallOptions, MemberNode } from '../node/member-node.ts'
+import type { AccessRule, RequestAccess } from './access.ts'
 import type { EndpointId, Method } from './endpoints.ts'
 import type { Answer } from './errors.ts'
 import type { KeyStreams } from './key-streams.ts'
 import type { RestLimits } from './limits.ts'
 import type { StatusStreams } from './status-stream.ts'
 
-export type RestNode = MemberNode & { readonly keys: KeyNode }
+export type RestNode = MemberNode & {
+  readonly keys: KeyNode
+  /** Undefined until the member has read its log. */
+  readonly access: AuthNode | undefined
+}
 
 /** What the server gives to every handler. */
 export interface Services {
@@ -32,12 +38,13 @@ export interface Call {
   readonly path: string
   readonly query: ReadonlyMap<string, string>
   readonly headers: IncomingHttpHeaders
+  readonly access: Pick<RequestAccess, 'caller' | 'refusal'>
   /** The raw body. Rejects as body.ts says. `overheadBytes` counts towards the limit. */
   readonly body: (options: {
     readonly limitBytes: number
     readonly overheadBytes: number
   }) => Promise<Uint8Array>
-  /** From `?timeout=`, counted from now; its signal aborts when the client goes away. */
+  /** From `?timeout=`, counted from now; its signal aborts when the client goes away. It has the caller. */
   readonly options: () => CallOptions
 }
 
@@ -59,5 +66,6 @@ export interface Route {
   readonly isProbe: boolean
   /** Whether it is work that there may be too much of, and not what a person or an operator needs to look after it. */
   readonly isAdmitted: boolean
+  readonly rule: AccessRule
   readonly handle: Handler
 }

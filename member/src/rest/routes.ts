@@ -1,5 +1,6 @@
 // Endpoints with their handlers.
 
+import { ACCESS_RULES } from './access.ts'
 import { finalize, getCluster, getNodes, postLeader } from './cluster.ts'
 import { ENDPOINTS, type EndpointId, KV_PATH, LIST_PATH } from './endpoints.ts'
 import {
@@ -55,5 +56,6 @@ const HANDLERS = {
 export const ROUTES: readonly Route[] = ENDPOINTS.map((endpoint) => ({
   ...endpoint,
   isAdmitted: endpoint.path === KV_PATH || endpoint.path === LIST_PATH,
+  rule: ACCESS_RULES[endpoint.id],
   handle: HANDLERS[endpoint.id],
 }))

@@ -11,6 +11,8 @@ import { EventStream, HEARTBEAT_MS } from './event-stream.ts'
 
 interface Watcher {
   readonly stream: EventStream
+  /** Whether its user may still be told. */
+  readonly isAllowed: () => boolean
   /** What it has not been sent, because the connection takes no more. */
   pending: string | undefined
 }
@@ -40,14 +42,14 @@ export class StatusStreams {
   }
 
   /** Throws OVERLOADED when there are too many. The response belongs to the stream from now on. */
-  admit(): (response: ServerResponse) => void {
+  admit(isAllowed: () => boolean): (response: ServerResponse) => void {
     const { streamsMax } = this.#options
     if (this.#watchers.size >= streamsMax) {
       throw new RaftbaseError('OVERLOADED', 'too many status streams', {
         details: { reason: `${streamsMax} streams` },
       })
     }
-    return (response) => this.#open(response)
+    return (response) => this.#open(response, isAllowed)
   }
 
   /** Tells every watcher how it is a last time, and ends the streams. */
@@ -56,12 +58,12 @@ export class StatusStreams {
     for (const { stream } of this.#watchers) stream.end()
   }
 
-  #open(response: ServerResponse): void {
+  #open(response: ServerResponse, isAllowed: () => boolean): void {
     const stream = new EventStream(response, {
       onDrain: () => this.#drain(watcher),
       onClose: () => this.#leave(watcher),
     })
-    const watcher: Watcher = { stream, pending: undefined }
+    const watcher: Watcher = { stream, isAllowed, pending: undefined }
     this.#watchers.add(watcher)
     this.#unsubscribe ??= this.#options.node.onChange(() => this.#tellSoon())
     this.#heartbeat ??= this.#options.timers.every(HEARTBEAT_MS, () => this.#beat())
@@ -95,7 +97,8 @@ export class StatusStreams {
   }
 
   #send(watcher: Watcher, event: string): void {
-    if (watcher.stream.isBlocked) watcher.pending = event
+    if (!watcher.isAllowed()) this.#turnAway(watcher)
+    else if (watcher.stream.isBlocked) watcher.pending = event
     else watcher.stream.write(event)
   }
 
@@ -106,7 +109,17 @@ export class StatusStreams {
   }
 
   #beat(): void {
-    for (const { stream } of this.#watchers) stream.beat()
+    for (const watcher of this.#watchers) {
+      if (watcher.isAllowed()) watcher.stream.beat()
+      else this.#turnAway(watcher)
+    }
+  }
+
+  /** The reader learns why when it comes back. */
+  #turnAway(watcher: Watcher): void {
+    watcher.pending = undefined
+    watcher.stream.end()
+    this.#leave(watcher)
   }
 
   #leave(watcher: Watcher): void {

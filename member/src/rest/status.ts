@@ -44,8 +44,8 @@ export function getStatus({ services }: Call): Answer {
   return jsonAnswer(body)
 }
 
-export function watchStatus({ services }: Call): StreamedAnswer {
-  return { stream: services.streams.admit() }
+export function watchStatus({ services, access }: Call): StreamedAnswer {
+  return { stream: services.streams.admit(() => access.refusal() === undefined) }
 }
 
 function identityOf({ clusterId, memberId, incarnation }: NodeStatus) {

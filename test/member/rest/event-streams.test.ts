@@ -159,7 +159,7 @@ test('a slow reader of the status is told the newest, and never again what was b
   node.status = () => ({ ...status, name })
   const timers = new ManualTimers()
   const streams = new StatusStreams({ node, timers, streamsMax: 2 })
-  const client = new Reader(await listen((response) => streams.admit()(response)))
+  const client = new Reader(await listen((response) => streams.admit(() => true)(response)))
   await client.until('id: 1\n')
   const change = async (changed: string): Promise<void> => {
     name = changed

@@ -5,6 +5,7 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { admissionLimits } from '../../../member/src/limits.ts'
+import type { AuthNode, Caller } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import { Gate } from '../../../member/src/rest/gate.ts'
 import { RequestLedger } from '../../../member/src/rest/ledger.ts'
@@ -36,6 +37,34 @@ test('a request waits for its turn, and is carried out then', async () => {
   expect((await first).status).toBe(504)
   expect((await second).status).toBe(200)
   expect((await send(port, 'GET', '/v1/kv/a')).body.toString()).toBe('2')
+  await until(() => admission.running === 0)
+})
+
+test('requests whose passwords wait to be checked keep no place from a known user (X11)', async () => {
+  const caller: Caller = { user: 'shop', revision: 1 }
+  const checked = Promise.withResolvers<Caller>()
+  const deadlines: number[] = []
+  const access: AuthNode = {
+    isEnabled: true,
+    revision: 1,
+    admit: () => Promise.resolve(caller),
+    admitByPassword: (_login, _need, { timeoutMs }) => {
+      deadlines.push(timeoutMs)
+      return checked.promise
+    },
+    errorOf: () => undefined,
+    onChange: () => () => undefined,
+  }
+  const { app, admission } = testApp({}, { ...ONE, waitMsMax: 20_000 }, undefined, access)
+  const port = await listen(app)
+  const head = `Host: x\r\nAuthorization: Basic ${btoa('shop:x')}\r\n\r\n`
+  const storm = [1, 2, 3].map(() =>
+    new RawClient(port).send(`GET /v1/kv/a?timeout=1m HTTP/1.1\r\n${head}`),
+  )
+  await expect.poll(() => deadlines, { timeout: 20_000 }).toEqual([60_000, 60_000, 60_000])
+  expect((await send(port, 'PUT', '/v1/kv/a', Buffer.from('1'))).status).toBe(200)
+  checked.resolve(caller)
+  for (const client of storm) expect(await client.untilReceived(/HTTP.1.1 \d+/)).toContain(' 200 ')
   await until(() => admission.running === 0)
 })
 

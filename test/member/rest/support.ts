@@ -8,6 +8,7 @@ import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/metrics.ts'
 import { type AdmissionLimits, admissionLimits } from '../../../member/src/limits.ts'
+import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import { createRestApp } from '../../../member/src/rest/app.ts'
 import { REST_LIMITS, type RestLimits } from '../../../member/src/rest/limits.ts'
@@ -32,6 +33,7 @@ export function testApp(
   limits: Partial<RestLimits> = {},
   admissions: AdmissionLimits = admissionLimits(1000),
   timers: Timers = systemTimers,
+  access?: AuthNode,
 ): TestApp {
   const node = new MemoryMemberNode()
   const metrics = new Registry()
@@ -52,7 +54,7 @@ export function testApp(
     read: () => Promise.resolve(),
   })
   const app = createRestApp({
-    node,
+    node: Object.assign(node, { access }),
     admission,
     log,
     metrics,

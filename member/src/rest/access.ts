@@ -1,0 +1,173 @@
+// Who may use which endpoint once authentication is on. The table has a row for each endpoint, or this file does not compile.
+// A request is judged here before its handler runs; the member judges keys again, at the moment when it reads or writes them.
+
+import { Buffer } from 'node:buffer'
+import type { IncomingMessage } from 'node:http'
+import { prefixEnd } from '../../../lib/bytes.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
+import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../node/auth-node.ts'
+import type { CallOptions, MemberView } from '../node/member-node.ts'
+import { parseAuthorization } from './authorization.ts'
+import { type EndpointId, KV_PREFIX } from './endpoints.ts'
+import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
+import { percentDecode } from './target.ts'
+
+export interface AccessRule {
+  /** `readKey` and `writeKey` are about the key of the path, `readPrefix` about every key that could begin so. */
+  readonly needs: 'nothing' | 'user' | 'root' | 'readKey' | 'writeKey' | 'readPrefix'
+  /**
+   * What is enough instead at a member that the operator runs. It reads the status with nothing: where clients show no
+   * certificates it has none, and a password that is lost must not leave it blind.
+   */
+  readonly operatorShows?: 'certificate' | 'nothing'
+}
+
+const OPEN: AccessRule = { needs: 'nothing' }
+const OBSERVE: AccessRule = { needs: 'user', operatorShows: 'nothing' }
+const LOOK: AccessRule = { needs: 'user', operatorShows: 'certificate' }
+const ADMINISTER: AccessRule = { needs: 'root', operatorShows: 'certificate' }
+
+export const ACCESS_RULES: Readonly<Record<EndpointId, AccessRule>> = {
+  getHealth: OPEN,
+  getStartup: OPEN,
+  getLiveness: OPEN,
+  getReadiness: OPEN,
+  getMetrics: OPEN,
+  getOpenApi: { needs: 'user' },
+  getStatus: OBSERVE,
+  watchStatus: OBSERVE,
+  getCluster: LOOK,
+  getNodes: LOOK,
+  getMembers: LOOK,
+  transferLeader: ADMINISTER,
+  finalize: ADMINISTER,
+  addMember: ADMINISTER,
+  removeMember: ADMINISTER,
+  updateMember: ADMINISTER,
+  promoteMember: ADMINISTER,
+  replaceMember: ADMINISTER,
+  getSnapshot: { needs: 'root' },
+  compact: { needs: 'root' },
+  getKeys: { needs: 'readPrefix' },
+  watchKeys: { needs: 'readPrefix' },
+  getKey: { needs: 'readKey' },
+  putKey: { needs: 'writeKey' },
+  deleteKey: { needs: 'writeKey' },
+}
+
+const FIRST_KEY = new Uint8Array(1)
+
+type JudgingNode = Pick<MemberView, 'status'> & { readonly access: AuthNode | undefined }
+
+interface Asked {
+  readonly rule: AccessRule
+  readonly request: IncomingMessage
+  /** Undecoded. */
+  readonly path: string
+  /** Throws where the query is malformed. */
+  readonly query: () => ReadonlyMap<string, string>
+}
+
+/** Who sent a request, and whether that user may have it carried out. */
+export class RequestAccess {
+  readonly #node: JudgingNode
+  readonly #asked: Asked
+  /** Undefined until it is admitted, and while authentication is off. */
+  caller: Caller | undefined
+
+  constructor(node: JudgingNode, asked: Asked) {
+    this.#node = node
+    this.#asked = asked
+  }
+
+  /** A member that has not read its log knows no users. It has no keys and no membership to give away either. */
+  get isJudged(): boolean {
+    return this.#asked.rule.needs !== 'nothing' && this.#node.access?.isEnabled === true
+  }
+
+  /** To be called while `isJudged`. Rejects with UNAUTHENTICATED and PERMISSION_DENIED, also with OVERLOADED and TIMEOUT. */
+  async admit(options: CallOptions): Promise<void> {
+    this.caller = this.#isOperator() ? OWN_WORK : await this.#identify(this.#node.access!, options)
+  }
+
+  /** By the users as they are now: for a request that has waited for its body, or whose answer lasts. */
+  refusal(): RaftbaseError | undefined {
+    if (!this.isJudged || this.#isOperator()) return undefined
+    const caller = this.caller === undefined ? undefined : { ...this.caller, isPinned: false }
+    return this.#node.access!.errorOf(caller, needOf(this.#asked))
+  }
+
+  /** Whether `error` may only mean that the users have changed since the request was admitted. Nothing was done then. */
+  isOutdated(error: unknown): boolean {
+    if (!(error instanceof RaftbaseError) || error.code !== 'UNAUTHENTICATED') return false
+    return this.isJudged && (this.caller === undefined || error.details['reason'] === 'oldRevision')
+  }
+
+  /** A refusal in words that say what to send instead; any other error as it is. */
+  explained(error: unknown): unknown {
+    if (!(error instanceof RaftbaseError)) return error
+    const { code, details } = error
+    if (code !== 'UNAUTHENTICATED' && code !== 'PERMISSION_DENIED') return error
+    const message =
+      MESSAGES.get(details['reason']) ??
+      (code === 'PERMISSION_DENIED' ? LACKS[this.#asked.rule.needs] : error.message)
+    return new RaftbaseError(code, message, { details, cause: error })
+  }
+
+  #isOperator(): boolean {
+    const { rule, request } = this.#asked
+    if (rule.operatorShows === undefined || !hasOperator(this.#node)) return false
+    return rule.operatorShows === 'nothing' || showsOperatorCertificate(request.socket)
+  }
+
+  #identify(access: AuthNode, options: CallOptions): Promise<Caller | undefined> {
+    const { headers, socket } = this.#asked.request
+    const given = parseAuthorization(headers.authorization)
+    const need = needOf(this.#asked)
+    if (given?.type === 'password') return access.admitByPassword(given, need, options)
+    return access.admit({ token: given?.token, commonName: verifiedCommonName(socket) }, need)
+  }
+}
+
+function needOf({ rule, path, query }: Asked): Need {
+  const { needs } = rule
+  if (needs === 'root') return ROOT
+  if (needs === 'user' || needs === 'nothing') return USER
+  try {
+    if (needs === 'readPrefix') {
+      const prefix = Buffer.from(query().get('prefix') ?? '')
+      const key = prefix.length === 0 ? FIRST_KEY : prefix
+      return { type: 'read', key, rangeEnd: prefixEnd(prefix) }
+    }
+    const key = percentDecode(path.slice(KV_PREFIX.length), 'key')
+    return key.length === 0 ? USER : { type: needs === 'readKey' ? 'read' : 'write', key }
+  } catch {
+    // The handler meets the same mistake, and tells a user of it.
+    return USER
+  }
+}
+
+const MESSAGES: ReadonlyMap<unknown, string> = new Map([
+  [
+    'userEmpty',
+    'authentication is on: send a password (Basic) or a token (Bearer) in Authorization',
+  ],
+  ['authFailed', 'the user or the password is wrong'],
+  ['noPassword', 'the user has no password: show its certificate, and send no Authorization'],
+  ['invalidToken', 'the token is unknown here or has run out: log in again'],
+  ['oldRevision', 'users or roles have changed since the login: log in again'],
+  ['userNotFound', 'there is no such user: root can add one for the common name of a certificate'],
+])
+
+const NO_ROLE = 'no role of the user allows this'
+
+const LACKS: Readonly<Record<AccessRule['needs'], string>> = {
+  nothing: NO_ROLE,
+  user: NO_ROLE,
+  root: 'only a user with the role root may do this',
+  readKey: 'no role of the user may read this key: root can grant it',
+  writeKey: 'no role of the user may write this key, or read it for a condition: root can grant it',
+  readPrefix:
+    'the user may not read every key with this prefix: give a longer one, or have root grant it',
+}

@@ -1,0 +1,143 @@
+// `connect` as a user: it logs in, renews its token, and applies nothing twice, with both kinds of token (X11).
+
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { connect, type ConnectedCluster } from '../../member/src/embed/index.ts'
+import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
+import { onEachLoneServer } from './support/lone-servers.ts'
+
+vi.setConfig({ testTimeout: 90_000 })
+
+const PATIENCE = { timeout: 30_000 }
+const SUM = {
+  name: 'sum',
+  version: 1,
+  initial: () => ({ sum: 0 }),
+  apply: (state: { sum: number }, n: number) => (state.sum += n),
+}
+
+async function tokenFlag(kind: string, directory: string): Promise<string> {
+  if (kind === 'simple') return '--auth-token=simple'
+  const path = join(directory, 'jwt.key')
+  await writeFile(path, 'a secret that signs the tokens of this test')
+  return `--auth-token=jwt,priv-key=${path},sign-method=HS256,ttl=10m`
+}
+
+describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
+  onEachLoneServer(
+    async ({ directory, ports }) => [
+      `--listen-client-urls=http://127.0.0.1:${ports[0]}`,
+      `--advertise-client-urls=http://127.0.0.1:${ports[0]}`,
+      '--bcrypt-cost=4',
+      await tokenFlag(kind, directory),
+    ],
+    (server) => {
+      const url = (): string => `http://127.0.0.1:${server.ports[0]}`
+      const connected = (login?: Login): ConnectedCluster => {
+        const cluster = connect({ endpoints: url(), ...login })
+        onTestFinished(() => cluster.close())
+        return cluster
+      }
+      let admin: UserAdmin
+      let shop: Login
+      beforeAll(async () => {
+        admin = new UserAdmin(url())
+        await admin.addRoot()
+        const prefixes = ['shop/', 'lock/till/', 'lead/boss/', 'machine/sum/']
+        shop = await admin.addUser('shop', [
+          ...prefixes.map((prefix) => ({ may: 'READWRITE', prefix }) as const),
+          { may: 'READ', key: 'motto' },
+        ])
+        await admin.turn('on')
+      }, 60_000)
+
+      test('a program that names its user goes on when authentication is turned on', async () => {
+        await admin.turn('off')
+        const { kv } = connected(shop)
+        await kv.put('elsewhere', 'while it is off')
+        await admin.turn('on')
+        await kv.put('shop/early', '1')
+        await expect(kv.put('elsewhere', '')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+      })
+
+      test.each([
+        ['no user', undefined, 'UNAUTHENTICATED', /give user and password/],
+        ['a wrong password', { user: 'shop', password: 'x' }, 'UNAUTHENTICATED', /is wrong/],
+        ['no right', 'shop', 'PERMISSION_DENIED', /no role of the user/],
+      ] as const)('with %s every kind of call is refused', async (_, who, code, message) => {
+        const cluster = connected(who === 'shop' ? shop : who)
+        const calls = [
+          () => cluster.kv.put('other', '1'),
+          () => cluster.kv.get('other'),
+          () => cluster.watch({ prefix: 'other' }).next(),
+          () => cluster.lock('other', () => 1),
+          () => cluster.lead('other', () => 1),
+          () => cluster.machine({ ...SUM, name: 'other' }),
+        ]
+        for (const call of calls) {
+          const refused = call()
+          await expect(refused).rejects.toMatchObject({ name: 'RaftbaseError', code })
+          await expect(refused).rejects.toThrow(message)
+        }
+        expect((await connected(ROOT_LOGIN).kv.get('other')).value).toBeUndefined()
+      })
+
+      test('the right to one key is enough to follow it from what is there', async () => {
+        await connected(ROOT_LOGIN).kv.put('motto', 'open')
+        const changes = connected(shop).watch({ key: 'motto', isComplete: true })
+        expect((await changes.next()).value).toMatchObject({ entry: { value: 'open' } })
+        await changes.return()
+      })
+
+      test('writes, a watch, a lock, a leader and a machine go on while tokens end', async () => {
+        const cluster = connected(shop)
+        const { revision: since } = await cluster.kv.put('shop/count', 0)
+        const seen: number[] = []
+        const watching = (async () => {
+          for await (const change of cluster.watch({ key: 'shop/count', since })) {
+            if (change.type === 'put' && seen.push(Number(change.entry.value)) === 24) return
+          }
+        })()
+        using machine = await cluster.machine(SUM)
+        const work = async ({ kv }: Pick<ConnectedCluster, 'kv'>): Promise<void> => {
+          for (let n = 1; n <= 24; n++) {
+            // Before, under and after writes.
+            const ending = n % 4 === 0 ? admin.setPassword(shop) : undefined
+            if (n % 8 === 0) await ending
+            await (n % 3 === 0 ? kv : cluster.kv).put('shop/count', n)
+            expect(await machine.propose(1)).toBe(n)
+            await ending
+          }
+        }
+        let turns = 0
+        await cluster.lead('boss', () => {
+          turns++
+          return cluster.lock('till', work, { ttlSeconds: 60 })
+        })
+        await watching
+        expect(seen).toEqual(Array.from({ length: 24 }, (_, i) => i + 1))
+        expect(turns).toBe(1)
+        expect(await Array.fromAsync(cluster.kv.list({ prefix: 'lock/till/' }))).toEqual([])
+      })
+
+      test('a watch goes on with a new token after a restart', async () => {
+        const cluster = connected(shop)
+        const { revision: since } = await cluster.kv.put('shop/door', 'shut')
+        const seen: unknown[] = []
+        const watching = (async () => {
+          for await (const change of cluster.watch({ key: 'shop/door', since })) {
+            if (seen.push(change.type) === 2) return
+          }
+        })()
+        await cluster.kv.put('shop/door', 'open')
+        await expect.poll(() => seen, PATIENCE).toEqual(['put'])
+        await admin.setPassword(shop)
+        await server.restart()
+        await connected(ROOT_LOGIN).kv.delete('shop/door')
+        await watching
+        expect(seen).toEqual(['put', 'delete'])
+      })
+    },
+  )
+})

@@ -1,0 +1,118 @@
+// Certificates at the REST API once authentication is on: the common name is a user, and the operator keeps its rights and gets
+// no others (X1, X10).
+
+import { writeFileSync } from 'node:fs'
+import { Agent } from 'node:https'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import type { CertificatePair } from '../../../lib/pki/certificate.ts'
+import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
+import { OPERATOR_COMMON_NAME } from '../../../member/src/rest/operator-certificate.ts'
+import { leavesOf } from '../../../operator/src/api/certificates.ts'
+import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
+import { authority, leaf } from '../../support/certificates.ts'
+import { Operated } from '../../support/operated-cluster.ts'
+import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
+import { requestsOf, statusOf } from './users-support.ts'
+
+vi.setConfig({ testTimeout: 90_000 })
+
+const ca = authority()
+const HOSTS = ['*.demo-peer.prod.svc', 'localhost', '127.0.0.1']
+const own = leaf(ca, { commonName: 'demo-server', hosts: HOSTS })
+const client = (commonName: string) => leaf(ca, { commonName, hosts: [], usages: ['client'] })
+const GUARDED = requestsOf(ENDPOINTS).filter(({ path }) => !/z$|^\/metrics$/.test(path))
+const STATUS = ['/v1/status', '/v1/status/stream']
+
+function lines(isMeant: (path: string) => boolean): readonly string[] {
+  return GUARDED.filter(({ path }) => isMeant(path)).map(({ method, path }) => `${method} ${path}`)
+}
+
+function isOfOperator(path: string): boolean {
+  return STATUS.includes(path) || path.startsWith('/cluster')
+}
+
+test('members know the common name that the operator gives itself, and no other of its certificates has it', () => {
+  const tls = { peer: { duration: '24h' }, client: { duration: '24h' } }
+  const cluster = { metadata: { name: 'raftbase-operator' }, spec: { tls } } as RaftCluster
+  const named = leavesOf(cluster).filter(({ commonName }) => commonName === OPERATOR_COMMON_NAME)
+  expect(named.map(({ use }) => use)).toEqual(['operator'])
+})
+
+describe.each([true, false])('a member whose operator exists: %s', (hasOperator) => {
+  let operated: Operated
+  let api: string
+  let admin: UserAdmin
+  let shop: Login
+
+  beforeAll(async () => {
+    operated = await Operated.create(1)
+    const { cluster } = operated
+    const member = cluster.members[0]!
+    const files = { cert: own.certificate, key: own.key, 'trusted-ca': ca.certificate }
+    const certificates = Object.entries(files).map(([name, text]) => {
+      writeFileSync(join(cluster.directory, name), text)
+      return `-${name}-file=${join(cluster.directory, name)}`
+    })
+    await operated.publish(operated.document())
+    const flags = hasOperator ? operated.flags(member) : cluster.flags(member)
+    cluster.start(member, [...flags, ...certificates, '-bcrypt-cost=4'])
+    api = member.api.replace('http:', 'https:')
+    admin = new UserAdmin(`http://127.0.0.1:${member.clientPort}`)
+    await admin.addRoot()
+    shop = await admin.addUser('shop', [{ may: 'READWRITE', prefix: 'shop/' }])
+    await admin.turn('on')
+  }, 90_000)
+
+  afterAll(() => operated.cluster.destroy())
+
+  function showing({ certificate, key }: CertificatePair) {
+    const agent = new Agent({ ca: ca.certificate, cert: certificate, key })
+    onTestFinished(() => agent.destroy())
+    return (method: string, path: string, headers: Record<string, string> = {}) =>
+      statusOf(`${api}${path}`, { method, headers, agent })
+  }
+
+  /** The requests that are not refused. */
+  async function pathsOpenTo(pair: CertificatePair, headers = {}): Promise<readonly string[]> {
+    const send = showing(pair)
+    const open = new Set<string>()
+    for (const { method, path } of GUARDED) {
+      if (![401, 403].includes(await send(method, path, headers))) open.add(`${method} ${path}`)
+    }
+    return [...open]
+  }
+
+  test.each([
+    ['its own certificate', client(OPERATOR_COMMON_NAME)],
+    ['that of the members', own],
+    ['a renewed one', leaf(ca, { commonName: 'demo-server', hosts: [...HOSTS, 'more.svc'] })],
+  ])('the operator with %s administers, and has no keys', async (_, pair) => {
+    // A header that names nobody: what is left is what the certificate opens beside its user.
+    const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
+    expect(open).toEqual(hasOperator ? lines(isOfOperator) : [])
+    expect(await showing(pair)('GET', '/v1/kv/shop/a')).toBe(403)
+    expect(await showing(pair)('POST', '/cluster/finalize')).toBe(hasOperator ? 200 : 403)
+  })
+
+  test.each([
+    ['as the operator makes it', client('demo-client')],
+    ['with the subject of the members', leaf(ca, { commonName: 'demo-server' })],
+    ['with their names', leaf(ca, { commonName: 'demo-client', hosts: HOSTS })],
+  ])('the certificate of an application %s changes nothing', async (_, pair) => {
+    const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
+    expect(open).toEqual(hasOperator ? lines((path) => STATUS.includes(path)) : [])
+    expect(await showing(pair)('POST', '/cluster/finalize')).toBe(403)
+  })
+
+  test('the common name is the user, unless a header names another', async () => {
+    const send = showing(client('shop'))
+    expect(await send('PUT', '/v1/kv/shop/a')).toBe(200)
+    expect(await send('PUT', '/v1/kv/other')).toBe(403)
+    expect(await send('PUT', '/v1/kv/other', basic(ROOT_LOGIN))).toBe(200)
+    const asRoot = showing(client('root'))
+    expect(await asRoot('GET', '/v1/snapshot')).toBe(200)
+    expect(await asRoot('GET', '/v1/snapshot', basic(shop))).toBe(403)
+    expect(await asRoot('GET', '/v1/snapshot', { authorization: 'Basic' })).toBe(401)
+  })
+})

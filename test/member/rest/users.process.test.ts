@@ -1,0 +1,239 @@
+// The REST API and the commands of three real members whose authentication is on (X1, X10, X11).
+
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
+import { ask } from '../../etcd-api/support/http-client.ts'
+import { eventually, ProcessCluster } from '../../support/process-cluster.ts'
+import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
+import { raftbase } from '../cli/support.ts'
+import { requestsOf, statusOf } from './users-support.ts'
+
+vi.setConfig({ testTimeout: 90_000 })
+
+const ROOT = basic(ROOT_LOGIN)
+const WRONG = basic({ user: 'root', password: 'x' })
+const PATIENCE = { timeout: 30_000 }
+/** Everything else needs credentials, also what is added later. */
+const OPEN = ['/healthz', '/startupz', '/livez', '/readyz', '/metrics']
+/** Everything else needs more than a user without a role. */
+const FOR_ANY_USER = /^(GET|HEAD) \/(v1\/status|cluster|openapi)/
+
+let cluster: ProcessCluster
+let admin: UserAdmin
+let api: string
+let nobody: Login
+let shop: Login
+let statusWhileOff: number
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.create(3, ['-bcrypt-cost=4'])
+  cluster.startAll()
+  const leader = await cluster.agreedLeader({ timeoutMs: 30_000 })
+  // Users change at one member, and are asked for at another.
+  api = cluster.members.find((member) => member !== leader)!.api
+  admin = new UserAdmin(`http://127.0.0.1:${leader.clientPort}`)
+  await admin.addRoot()
+  nobody = await admin.addUser('nobody', [])
+  shop = await admin.addUser('shop', [
+    { may: 'READWRITE', prefix: 'shop/' },
+    { may: 'READ', prefix: 'news/' },
+    { may: 'WRITE', prefix: 'inbox/' },
+    { may: 'READ', key: 'motto' },
+  ])
+  statusWhileOff = await send('PUT /v1/kv/motto', { authorization: 'Basic nonsense' })
+  await admin.turn('on')
+  for (const member of cluster.members) {
+    const isOn = async () => (await statusOf(`${member.api}/cluster`)) === 401 || undefined
+    await eventually('authentication that is on', isOn, { timeoutMs: 30_000, everyMs: 20 })
+  }
+}, 90_000)
+
+afterAll(() => cluster.destroy())
+
+function send(line: string, headers: Record<string, string> = {}): Promise<number> {
+  const [method, path] = line.split(' ')
+  return statusOf(`${api}${path}`, { method, headers })
+}
+
+/** What a stream has told so far, and whether it has ended. */
+async function follow(path: string, headers: Record<string, string>) {
+  const stream = { text: '', isOver: false }
+  const sent = request(`${api}${path}`, { headers, agent: false }, (response) => {
+    response.on('data', (chunk: Buffer) => (stream.text += chunk.toString()))
+    response.on('end', () => (stream.isOver = true))
+  }).end()
+  onTestFinished(() => void sent.destroy())
+  await expect.poll(() => stream.text, PATIENCE).toContain('retry:')
+  return stream
+}
+
+test('the header was ignored while authentication was off', () => {
+  expect(statusWhileOff).toBe(200)
+})
+
+test.each(OPEN)('%s needs no credentials, and minds no wrong ones', async (path) => {
+  const both = () => Promise.all([send(`GET ${path}`), send(`GET ${path}`, WRONG)])
+  await expect.poll(both, PATIENCE).toEqual([200, 200])
+})
+
+test.each(requestsOf(ENDPOINTS).filter(({ path }) => !OPEN.includes(path)))(
+  '$method $path is refused without the right credentials (X1)',
+  async ({ method, path }) => {
+    const line = `${method} ${path}`
+    const { status, headers } = await ask(`${api}${path}`, { method })
+    expect([status, headers['www-authenticate']]).toEqual([401, expect.stringMatching(/^Basic /)])
+    expect(await send(line, WRONG)).toBe(401)
+    expect(await send(line, { authorization: 'Bearer abcdefghijklmnop.1' })).toBe(401)
+    expect(await send(line, basic(nobody))).toBe(FOR_ANY_USER.test(line) ? 200 : 403)
+    // Without a body, and about a member that does not exist: no member comes or goes.
+    expect([401, 403]).not.toContain(await send(line, ROOT))
+  },
+)
+
+test.each<[string, Record<string, string>, number]>([
+  ['PUT /v1/kv/shop/a', {}, 200],
+  ['GET /v1/kv/shop%2Fa?consistency=linearizable', {}, 200],
+  ['PUT /v1/kv/shop/a', { 'if-none-match': '*' }, 412],
+  ['DELETE /v1/kv/shop/a', { 'if-match': '*' }, 200],
+  ['PUT /v1/kv/shop', {}, 403],
+  ['PUT /v1/kv/shop0', {}, 403],
+  ['GET /v1/kv/news/none', {}, 404],
+  ['PUT /v1/kv/news/a', {}, 403],
+  ['DELETE /v1/kv/news/a', {}, 403],
+  ['PUT /v1/kv/news/a', { 'if-match': '"1-0"' }, 403],
+  ['PUT /v1/kv/inbox/a', {}, 200],
+  ['HEAD /v1/kv/inbox/a', {}, 403],
+  ['GET /v1/kv/inbox/a?consistency=serializable', {}, 403],
+  ['GET /v1/kv/inbox/a?revision=2', {}, 403],
+  // A condition would tell what is there.
+  ['PUT /v1/kv/inbox/a', { 'if-none-match': '*' }, 403],
+  ['PUT /v1/kv/inbox/a', { 'if-match': '"1-0"' }, 403],
+  ['DELETE /v1/kv/inbox/a', { 'if-match': '*' }, 403],
+  ['DELETE /v1/kv/inbox/a', {}, 200],
+  ['GET /v1/kv/motto', {}, 200],
+  ['GET /v1/kv/motto%00', {}, 403],
+  ['GET /v1/kv/%zz', {}, 400],
+  ...['/v1/kv', '/v1/watch'].flatMap((path): [string, Record<string, string>, number][] => [
+    [`GET ${path}?prefix=shop/`, {}, 200],
+    [`GET ${path}?prefix=news/today`, {}, 200],
+    [`GET ${path}?prefix=shop`, {}, 403],
+    [`GET ${path}?prefix=motto`, {}, 403],
+    [`GET ${path}?prefix=inbox/`, {}, 403],
+    [`GET ${path}?prefix=`, {}, 403],
+    [`GET ${path}?prefix=shop/&prefix=`, {}, 400],
+  ]),
+])('%s with %j is judged by its range: %i (X10)', async (line, headers, status) => {
+  expect(await send(line, { ...basic(shop), ...headers })).toBe(status)
+})
+
+test('a list does not begin before its prefix, whatever `after` says', async () => {
+  await send('PUT /v1/kv/secret', ROOT)
+  const after = Buffer.from('a').toString('base64url')
+  const { body } = await ask(`${api}/v1/kv?prefix=shop/&after=${after}`, { headers: basic(shop) })
+  expect(JSON.parse(body)).toMatchObject({ keys: [] })
+})
+
+test('a token of the client URL is good at once, and ends with its password (X11)', async () => {
+  const login = await admin.addUser('clerk', [{ may: 'READ', key: 'motto' }])
+  const token = await admin.tokenOf(login)
+  const ways = [{ authorization: `Bearer ${token}` }, { authorization: token }, basic(login)]
+  const read = () => Promise.all(ways.map((headers) => send('GET /v1/kv/motto', headers)))
+  expect(await read()).toEqual([200, 200, 200])
+  const changed = { ...login, password: 'another' }
+  await admin.setPassword(changed)
+  expect(await send('GET /v1/kv/motto', basic(changed))).toBe(200)
+  expect(await read()).toEqual([401, 401, 401])
+})
+
+test.each(['Basic', 'Basic !!!', `Basic ${btoa('root')}`, `Basic ${btoa(':x')}`, 'Digest a=b c'])(
+  'the header "%s" is refused with what it should be',
+  async (authorization) => {
+    const { body } = await ask(`${api}/cluster`, { headers: { authorization } })
+    expect(JSON.parse(body)).toMatchObject({ status: 401, field: 'authorization' })
+  },
+)
+
+test('streams end when their user loses the right, and tell nothing more (X10)', async () => {
+  const login = await admin.addUser('reader', [{ may: 'READ', prefix: 'news/' }])
+  const keys = await follow('/v1/watch?prefix=news/', basic(login))
+  const status = await follow('/v1/status/stream', basic(login))
+  await admin.addUser('bystander', [])
+  await send('PUT /v1/kv/news/early', ROOT)
+  await expect.poll(() => keys.text, PATIENCE).toContain('news/early')
+  await admin.ask('user/revoke', { name: 'reader', role: 'reader' })
+  await send('PUT /v1/kv/news/late', ROOT)
+  await expect.poll(() => keys.isOver, PATIENCE).toBe(true)
+  expect(keys.text).not.toContain('news/late')
+  expect(status.isOver).toBe(false)
+  await admin.ask('user/delete', { name: 'reader' })
+  await expect.poll(() => status.isOver, PATIENCE).toBe(true)
+})
+
+test('a right that goes while the body is awaited is not used', async () => {
+  const login = await admin.addUser('deputy', [])
+  await admin.ask('user/grant', { user: 'deputy', role: 'root' })
+  const headers = { ...basic(login), expect: '100-continue', 'content-length': 2 }
+  const sent = request(`${api}/cluster/leader`, { method: 'POST', headers, agent: false })
+  onTestFinished(() => void sent.destroy())
+  sent.flushHeaders()
+  await once(sent, 'continue')
+  await admin.ask('user/revoke', { name: 'deputy', role: 'root' })
+  await send('GET /v1/kv/motto', ROOT)
+  expect(await once(sent.end('{}'), 'response')).toMatchObject([{ statusCode: 403 }])
+})
+
+test('writes with a password succeed, each once, while users change', async () => {
+  const changes = (async () => {
+    for (let n = 0; n < 10; n++) await admin.setPassword(shop)
+  })()
+  for (let version = 1; version <= 40; version++) {
+    const { body } = await ask(`${api}/v1/kv/shop/n`, { method: 'PUT', headers: basic(shop) })
+    expect(JSON.parse(body)).toMatchObject({ version })
+  }
+  await changes
+})
+
+function as({ user, password }: Login): readonly string[] {
+  return ['--user', user, '--password', password]
+}
+
+test('commands work as a user, and say what to do when they are refused', async () => {
+  const backup = join(cluster.directory, 'backup.snap')
+  const cases = [
+    [['put', 'shop/b', '1', ...as(shop)], 0, /^revision/],
+    [['status', ...as(nobody)], 0, /leader/],
+    [['snapshot', 'save', backup, ...as(ROOT_LOGIN)], 0, /backup.snap/],
+    [['status'], 1, /give -user NAME.*\(UNAUTHENTICATED\)/],
+    [['get', 'motto', '--user=shop:x'], 1, /password is wrong.*\(UNAUTHENTICATED\)/],
+    [['watch', ...as(shop)], 1, /give a longer one.*\(PERMISSION_DENIED\)/],
+    [['snapshot', 'save', `${backup}2`, ...as(shop)], 1, /role root.*\(PERMISSION_DENIED\)/],
+    [['member', 'remove', 'n3', ...as(shop)], 1, /role root.*\(PERMISSION_DENIED\)/],
+  ] as const
+  for (const [argv, code, said] of cases) {
+    const { stdout, stderr, ...ended } = await raftbase(
+      ...argv,
+      '--endpoints',
+      api,
+      '--timeout=30s',
+    )
+    expect({ argv, ...ended, said: stdout + stderr }).toEqual({
+      argv,
+      code,
+      said: expect.stringMatching(said),
+    })
+  }
+})
+
+test('a member that is left alone still knows its users, and has logged no password', async () => {
+  const others = cluster.members.filter((member) => member.api !== api)
+  const login = await admin.addUser('late', [{ may: 'READ', key: 'motto' }])
+  await send('GET /v1/kv/motto', ROOT)
+  for (const member of others) await cluster.kill(member)
+  expect(await send('GET /v1/status', basic(login))).toBe(200)
+  expect(await send('GET /v1/kv/motto?consistency=serializable', basic(login))).toBe(200)
+  expect(await send('GET /v1/status', basic({ ...login, password: 'x' }))).toBe(401)
+  for (const { output } of cluster.members) expect(output).not.toMatch(/root-secret|\$\$ word/)
+})
