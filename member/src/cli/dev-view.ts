@@ -4,10 +4,10 @@ import type { Status } from '../rest/contract.ts'
 import type { PlannedMember } from './dev-plan.ts'
 import { renderTable } from './table.ts'
 
-/** One member as it was seen last: its own words, `silent` (running but without an answer) or `down` (ended). */
+/** One member as it was seen last: its own words, `silent` (running but without an answer), `refusing` (asks for a user) or `down` (ended). */
 export interface MemberView {
   readonly plan: PlannedMember
-  readonly seen: Status | 'silent' | 'down'
+  readonly seen: Status | 'silent' | 'refusing' | 'down'
 }
 
 export interface Leadership {
@@ -27,7 +27,7 @@ export function findLeadership(views: readonly MemberView[]): Leadership | undef
   if (leader === undefined) return undefined
   const { memberId } = leader.status
   const isAgreed = views.every(
-    ({ seen }) => seen === 'down' || (seen !== 'silent' && seen.leader === memberId),
+    ({ seen }) => seen === 'down' || (typeof seen !== 'string' && seen.leader === memberId),
   )
   return { leader: leader.name, isAgreed }
 }

@@ -18,7 +18,7 @@ import { findObstacle, type PlannedMember, planMembers } from './dev-plan.ts'
 import { findLeadership, type MemberView, renderViews } from './dev-view.ts'
 import { lifelineCut } from './lifeline.ts'
 import { type LogLine, renderLogLine } from './log-line.ts'
-import { MemberClient } from './member-client.ts'
+import { isOfUser, MemberClient } from './member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
 const ANSWER_TIMEOUT_MS = 500
@@ -76,6 +76,7 @@ class DevCluster {
   readonly #allEnded = Promise.withResolvers<undefined>()
   #stopping = false
   #shownLeader: string | undefined
+  #wasRefused = false
   /** Who leads by the last look, undefined for nobody, and since when. */
   #leader: string | undefined
   #leaderSinceMs = systemClock.monotonicMs()
@@ -165,7 +166,8 @@ class DevCluster {
         if (!this.#members.isRunning(plan.name)) return { plan, seen: 'down' }
         try {
           return { plan, seen: await this.#client.status(plan.apiUrl) }
-        } catch {
+        } catch (error) {
+          if (isOfUser(error)) return { plan, seen: 'refusing' }
           // It starts, stops or hangs: all of them show in the table as what they are, an answer that is missing.
           return { plan, seen: 'silent' }
         }
@@ -176,6 +178,13 @@ class DevCluster {
   /** Returns whether there is nothing left to show. */
   #maybeShow(views: readonly MemberView[]): boolean {
     const nowMs = systemClock.monotonicMs()
+    const isRefused = views.some(({ seen }) => seen === 'refusing')
+    if (isRefused && !this.#wasRefused) process.stdout.write(howToLook(this.#plan[0]!.apiUrl))
+    this.#wasRefused = isRefused
+    if (isRefused) {
+      this.#leaderSinceMs = nowMs
+      return true
+    }
     const leadership = findLeadership(views)
     if (leadership?.leader !== this.#leader) {
       this.#leader = leadership?.leader
@@ -214,6 +223,11 @@ function howToConnect({ authority, client }: DevCertificates, apiUrl: string): s
     return shown.startsWith('..') ? path : shown
   })
   return `curl --cacert ${ca} --cert ${cert} --key ${key} ${apiUrl}/cluster/nodes`
+}
+
+function howToLook(apiUrl: string): string {
+  const command = `raftbase status --endpoints ${apiUrl} --user NAME:PASSWORD`
+  return `authentication is on, so members tell only users who leads: ${command}\n`
 }
 
 function complain(what: string): number {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { eventually } from '../../support/process-cluster.ts'
+import { UserAdmin } from '../../support/user-admin.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../member/raftbase.js')
 const START_MS = 20_000
@@ -210,3 +211,12 @@ describe('one member', () => {
     )
   })
 })
+
+test('once authentication is on it says how to look, and not that there is no leader', async () => {
+  const dev = await startDev(1)
+  const admin = new UserAdmin(`http://127.0.0.1:${2379 + dev.portOffset}`)
+  await admin.addRoot()
+  await admin.turn('on')
+  await expect.poll(() => dev.stdout, { timeout: START_MS }).toMatch(/raftbase status .* --user/)
+  expect(dev.stderr).not.toContain('no leader')
+}, 90_000)
