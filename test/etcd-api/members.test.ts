@@ -6,6 +6,7 @@ import type { Membership } from '../../member/src/rest/contract.ts'
 import type { Member } from '../../member/src/wire/cluster.gen.ts'
 import { ETCDCTL, Session } from '../clients/support/etcdctl.ts'
 import { Operated } from '../support/operated-cluster.ts'
+import { eventually } from '../support/process-cluster.ts'
 import { memberStatus } from './support/administration-client.ts'
 import {
   ChangingCluster,
@@ -189,7 +190,7 @@ describe.each([
   const withEtcdctl = { ...options, skip: skip || ETCDCTL === undefined }
   test('a member joins with what etcdctl prints', withEtcdctl, async (context) => {
     const { cluster, machines } = await create(system, context)
-    const [m1, m2, m3, m4] = machines
+    const [m1, m2, m3, m4, m5] = machines
     const add = async (machine: Machine, more: string): Promise<string> => {
       const printed = await etcdctl(m1, `member add ${machine.name} ${more}`)
       expect(printed).toContain('ETCD_INITIAL_CLUSTER_STATE="existing"')
@@ -222,6 +223,17 @@ describe.each([
       'removed from cluster',
     )
     expect(await m3.ended).toBe(0)
+
+    // With authentication on it takes root, and a member that joins needs no user.
+    await etcdctl(m1, 'user add root:secret')
+    await etcdctl(m1, 'user grant-role root root')
+    await etcdctl(m1, 'auth enable')
+    expect(await refusalOf(m1.add([m5.peerUrl], false))).toBe('3 etcdserver: user name is empty')
+    cluster.join(m5, await add(m5, `--user=root:secret --peer-urls=${m5.peerUrl}`))
+    await cluster.until('that m5 has started', async () => {
+      const listed = await etcdctl(m1, 'member list --user=root:secret')
+      return listed.includes(`started, m5, ${m5.peerUrl}, ${m5.clientUrl}, false`) || undefined
+    })
   })
 })
 
@@ -277,7 +289,14 @@ describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
     const member = operated.cluster.members[0]!
     await operated.publish(operated.document())
     operated.start(member)
-    const { memberId } = await operated.until(member, 'is ready', ({ ready }) => ready)
+    const whenReady = async () => {
+      const status = await operated.status(member)
+      return status?.ready === true ? status : undefined
+    }
+    const { memberId } = await eventually('a member that is ready', whenReady, {
+      timeoutMs: 90_000,
+      everyMs: 100,
+    })
     const body = { ID: String(BigInt(`0x${memberId}`)), peerURLs: ['http://127.0.0.1:1'] }
     const message = expect.stringContaining('an operator manages the members of this cluster')
     for (const action of ['add', 'update', 'promote', 'remove']) {
