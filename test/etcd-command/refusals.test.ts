@@ -54,6 +54,11 @@ const REFUSED: readonly (readonly [flags: string, code: number, text: string])[]
     1,
     '--initial-cluster has a=OTHER but missing from --initial-advertise-peer-urls=PEER',
   ],
+  [
+    '--initial-cluster=a=PEER --initial-advertise-peer-urls=PEER,OTHER',
+    1,
+    '--initial-advertise-peer-urls has OTHER but missing from --initial-cluster=',
+  ],
   ['--initial-cluster=a=PEER,b=PEER', 1, 'has duplicate url'],
   ['--initial-cluster=a', 1, 'error setting up initial cluster'],
   [

@@ -217,6 +217,7 @@ describe('the file', () => {
   test.each([
     ['name: a\n data-dir: b\n', /^etcd\.yml: is neither YAML nor JSON: .* at line 1/],
     ['name: *gone\n', /^etcd\.yml: is neither YAML nor JSON: /],
+    ['', /^etcd\.yml: has no keys/],
     ['ETCD_NAME=a\n', /^etcd\.yml: has no keys/],
     ['name: a\n---\nname: b\n', /^etcd\.yml: has several documents/],
     ['name: { a: b }\n', /^invalid value .* for etcd\.yml: name: write one value/],
@@ -248,7 +249,11 @@ test.each([
       ['initial-cluster', 'etcd-0=http://etcd-0.etcd:2380'],
     ])
     const resolve = async (host: string) => [host === 'etcd-0.etcd' ? address : host]
-    const settings = await bootstrap(given, { isInitialized: false, resolve })
+    const settings = await bootstrap(given, {
+      isInitialized: false,
+      resolve,
+      found: { notices: [], problems: [] },
+    })
     expect(settings.get('initial-advertise-peer-urls')).toBe(url)
   },
 )

@@ -4,6 +4,7 @@
 import { splitList } from '../../../lib/typed-text.ts'
 import { isSecureUrl, parsePeerUrl } from '../address.ts'
 import { parseExistingCluster } from '../cluster-config.ts'
+import type { Findings } from './given.ts'
 import type { Settings } from './translation.ts'
 
 interface BootstrapOptions {
@@ -11,6 +12,7 @@ interface BootstrapOptions {
   readonly isInitialized: boolean
   /** The addresses of a host; none if it has no name. Never rejects. */
   readonly resolve: (host: string) => Promise<readonly string[]>
+  readonly found: Findings
 }
 
 const ADVERTISED = 'initial-advertise-peer-urls'
@@ -26,6 +28,13 @@ export async function bootstrap(given: Settings, options: BootstrapOptions): Pro
     return settings.set('initial-cluster-state', 'existing').set(ADVERTISED, urls.join(','))
   }
   const entry = ownEntry(given)
+  const unlisted = urls.filter((url) => !entry.includes(url))
+  if (entry.length > 0 && unlisted.length > 0 && entry.every((url) => urls.includes(url))) {
+    const cluster = `--initial-cluster=${given.get('initial-cluster')}`
+    options.found.problems.push(
+      `--${ADVERTISED} has ${unlisted.join(',')} but missing from ${cluster}`,
+    )
+  }
   // etcd takes the address of the machine where it listens on every address, and the entry says which that is.
   const isDerived = typed === undefined && listened.includes('//0.0.0.0:') && entry.length > 0
   const isEntry = isDerived || (await areSame({ urls, entry }, options.resolve))

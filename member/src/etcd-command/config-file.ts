@@ -80,7 +80,8 @@ function parseMapping(text: string): Parsed<Mapping> {
     // An alias without an anchor, or so many that they would fill the memory.
     return noYaml(cause as Error)
   }
-  const [content = {}, second] = contents
+  // etcd would start from an empty file, and make a new cluster where a deployment has failed to write it.
+  const [content, second] = contents
   if (second !== undefined) return { ok: false, reason: 'has several documents: keep one' }
   if (isMapping(content)) return { ok: true, value: content }
   return { ok: false, reason: 'has no keys: write each flag as "name: value"' }

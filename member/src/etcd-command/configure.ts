@@ -53,12 +53,13 @@ export async function gather(flags: Given, place: Place, found: Findings): Promi
     }
     return { given: withOwnVariables(given, environment), file: undefined }
   }
-  let text = ''
+  let text: string
   try {
     text = readTextFile(resolve(workingDirectory, path), CONFIG_BYTES_MAX)
   } catch (error) {
     if (!(error instanceof UnreadableFile)) throw error
     found.problems.push(`--config-file ${path} ${whyNoPath(path) ?? error.message}`)
+    return { given: new Map(), file: path }
   }
   const { readConfigFile } = await import('./config-file.ts')
   const given = readConfigFile({ path, text }, found)
@@ -73,7 +74,8 @@ export async function configure(
   const translated = translate(given, found)
   if (found.problems.length > 0) return { config: undefined, isInitialized: false }
   const isInitialized = hasMemberData(resolve(workingDirectory, translated.get('data-dir')!))
-  const settings = await bootstrap(translated, { isInitialized, resolve: addressesOf })
+  const settings = await bootstrap(translated, { isInitialized, resolve: addressesOf, found })
+  if (found.problems.length > 0) return { config: undefined, isInitialized }
   const loaded = loadMemberConfig({
     argv: [...settings].map(([name, text]) => `-${name}=${text}`),
     environment: {},
