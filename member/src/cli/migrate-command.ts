@@ -3,8 +3,6 @@
 import { OUTPUT_SETTING } from './client-settings.ts'
 import type { Command, CommandSetting } from './command.ts'
 
-export const TARGET_DEFAULT = 'http://127.0.0.1:2379'
-
 const URLS = 'http://HOST:PORT or https://HOST:PORT, several separated by commas'
 
 function accessSettings(flag: string, side: string): CommandSetting[] {
@@ -43,7 +41,7 @@ const SETTINGS: readonly CommandSetting[] = [
     name: 'to',
     aliases: [],
     help: 'client URLs of the target, a new raftbase or etcd cluster',
-    fallback: TARGET_DEFAULT,
+    fallback: 'http://127.0.0.1:2379, or https with a flag for TLS',
     accepted: URLS,
   },
   {

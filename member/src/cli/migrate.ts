@@ -17,11 +17,11 @@ import { readClientTls } from './client-tls.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { runLocalCommand } from './local-command.ts'
-import { TARGET_DEFAULT } from './migrate-command.ts'
 import { counted, progressPrinter } from './migrate-progress.ts'
 
 type Given = Omit<MigrationOptions, 'signal' | 'report'>
 
+const TARGET_DEFAULT = 'http://127.0.0.1:2379'
 const HOUR_MS = 3_600_000
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 

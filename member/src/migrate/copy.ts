@@ -14,6 +14,8 @@ import type { Change, Target } from './target.ts'
 const LOOK_MS = 20
 /** While no change comes, both sides are asked this often whether they are still there. */
 const ASK_MS = 1000
+/** A watch that begins in the past may need a while, however short the user's timeout is. */
+const SILENCE_MS_MIN = 20_000
 
 export class Copy {
   readonly source: Side
@@ -103,7 +105,7 @@ export class Copy {
 
   async #nextChanges(feed: Feed, stage: Place['stage']): Promise<Change[]> {
     const { source } = this
-    for (let waitedMs = 0; waitedMs <= source.timeoutMs; ) {
+    for (let waitedMs = 0; waitedMs <= Math.max(source.timeoutMs, SILENCE_MS_MIN); ) {
       const changes = feed.take().map(({ event: { type, kv, prevKv }, wholeRevision }): Change => {
         const isDeletion = type === EventType.DELETE
         mustBeCopyable(kv!)

@@ -1,15 +1,15 @@
 // The command moves a cluster that is being written to, while it and both sides are killed: raftbase to raftbase everywhere, and from
 // an etcd and back where one is found.
 
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
-import { put, remove } from '../../etcd-api/support/operations.ts'
 import { eventually } from '../../support/process-cluster.ts'
 import {
   ALL,
   expectSwitched,
   fill,
+  keepWriting,
   keysOf,
   type Kind,
   PATIENTLY,
@@ -36,26 +36,6 @@ async function seed(server: Server): Promise<void> {
     await client.put({ key: `leased/${i}`, value: 'mine', lease: ID })
   }
   await client.grant({ ID: 5n, TTL: 3600n })
-}
-
-/** Puts and deletes keys all over the key space until the returned function is called. */
-function keepWriting(server: Server): () => Promise<void> {
-  const writer = { isStopped: false }
-  const done = (async () => {
-    for (let n = 0; !writer.isStopped; n++) {
-      const key = (i: number): string => `key/${String((i * 37) % 2500).padStart(5, '0')}`
-      const success = [put({ key: key(n), value: `${n}` }), remove({ key: key(n + 7) })]
-      // The source is killed on the way. Whatever became of a write, the target has to show the same.
-      await server.client.txn({ success }).catch(() => undefined)
-      await new Promise((resolve) => setTimeout(resolve, 10))
-    }
-  })()
-  const stop = (): Promise<void> => {
-    writer.isStopped = true
-    return done
-  }
-  onTestFinished(stop)
-  return stop
 }
 
 /** Until a write made now has arrived. */
@@ -93,7 +73,8 @@ async function moveUnderFaults(source: Server, target: Server): Promise<void> {
 
   await stopWriting()
   const switched = await startMigrate(source, target, ...SWITCH).ended
-  expect(switched, switched.stderr).toMatchObject({
+  expect(switched.stderr).not.toContain('raftbase migrate:')
+  expect(switched).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^switched: .* 4 leases /),
   })
@@ -108,7 +89,7 @@ async function moveUnderFaults(source: Server, target: Server): Promise<void> {
   expect(new Set(queue.map(({ createRevision }) => createRevision)).size).toBe(CONTENDERS.length)
 }
 
-async function moveThrough(kinds: readonly Kind[]): Promise<void> {
+async function expectMoves(kinds: readonly Kind[]): Promise<void> {
   // Targets that take few operations make the copy slow enough to be killed in the middle.
   const servers = await Promise.all(
     kinds.map((kind, i) => startServer(kind, i === 0 ? [] : ['--max-txn-ops=16'])),
@@ -119,12 +100,12 @@ async function moveThrough(kinds: readonly Kind[]): Promise<void> {
 
 test(
   'raftbase moves to raftbase under writes, kills and a compaction',
-  () => moveThrough(['raftbase', 'raftbase']),
+  () => expectMoves(['raftbase', 'raftbase']),
   TEST_MS,
 )
 
 test.skipIf(ETCD === undefined)(
   'etcd moves to raftbase and back under writes, kills and a compaction',
-  () => moveThrough(['etcd', 'raftbase', 'etcd']),
+  () => expectMoves(['etcd', 'raftbase', 'etcd']),
   2 * TEST_MS,
 )

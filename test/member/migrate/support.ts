@@ -5,13 +5,15 @@ import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
 import type { KeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import { bytes, EtcdClient, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
-import { EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'
-import { put, ZERO } from '../../etcd-api/support/operations.ts'
+import { ETCD, EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'
+import { put, remove, ZERO } from '../../etcd-api/support/operations.ts'
 import { eventually, ProcessCluster } from '../../support/process-cluster.ts'
 import { LAUNCHER } from '../cli/support.ts'
 
 export type Kind = 'raftbase' | 'etcd'
 
+/** The side that is an etcd where one is found. */
+export const OTHER: Kind = ETCD === undefined ? 'raftbase' : 'etcd'
 export const PATIENTLY = { timeoutMs: 60_000, everyMs: 20 }
 export const TEST_MS = 180_000
 export const ALL = { key: ZERO, rangeEnd: ZERO }
@@ -60,12 +62,37 @@ export function startBoth(from: Kind, to: Kind, targetFlags: readonly string[] =
   return Promise.all([startServer(from), startServer(to, targetFlags)])
 }
 
-/** `key/00000` and so on. */
+function keyOf(i: number): string {
+  return `key/${String(i).padStart(5, '0')}`
+}
+
 export async function fill({ client }: Server, count: number): Promise<void> {
-  const keys = Array.from({ length: count }, (_, i) => `key/${String(i).padStart(5, '0')}`)
+  const keys = Array.from({ length: count }, (_, i) => keyOf(i))
   for (let i = 0; i < count; i += 100) {
     await client.txn({ success: keys.slice(i, i + 100).map((key) => put({ key, value: key })) })
   }
+}
+
+/** Puts and deletes keys all over the key space until the returned function is called. */
+export function keepWriting(server: Server): () => Promise<void> {
+  const writer = { isStopped: false }
+  const done = (async () => {
+    for (let n = 0; !writer.isStopped; n += 37) {
+      const success = [
+        put({ key: keyOf(n % 2500), value: `${n}` }),
+        remove({ key: keyOf((n + 259) % 2500) }),
+      ]
+      // The server may be killed on the way. Whatever became of a write, the target has to show the same.
+      await server.client.txn({ success }).catch(() => undefined)
+      await new Promise((resolve) => setTimeout(resolve, 10))
+    }
+  })()
+  const stop = (): Promise<void> => {
+    writer.isStopped = true
+    return done
+  }
+  onTestFinished(stop)
+  return stop
 }
 
 export async function revisionOf({ client }: Server): Promise<number> {
