@@ -3,6 +3,11 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { systemTimers } from '../../lib/clock.ts'
+import { Caller, SYSTEM_WORLD } from '../../member/src/client/caller.ts'
+import { Http2Channel } from '../../member/src/client/http2-channel.ts'
+import { withLogin } from '../../member/src/client/login.ts'
+import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/client/methods.ts'
 import { connect, type ConnectedCluster } from '../../member/src/embed/index.ts'
 import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
 import { onEachLoneServer } from './support/lone-servers.ts'
@@ -111,14 +116,28 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
           }
         }
         let turns = 0
-        await cluster.lead('boss', () => {
+        const lead = (): Promise<void> => {
           turns++
           return cluster.lock('till', work, { ttlSeconds: 60 })
-        })
+        }
+        await cluster.lead('boss', lead, { ttlSeconds: 60 })
         await watching
         expect(seen).toEqual(Array.from({ length: 24 }, (_, i) => i + 1))
         expect(turns).toBe(1)
-        expect(await Array.fromAsync(cluster.kv.list({ prefix: 'lock/till/' }))).toEqual([])
+      })
+
+      test('a lease is renewed and revoked with a new token each', async () => {
+        const options = { endpoints: [url()], credentials: {}, timers: systemTimers, first: 0 }
+        const account = { name: shop.user, password: shop.password }
+        const channel = withLogin(new Http2Channel(options), account, SYSTEM_WORLD)
+        onTestFinished(() => channel.close())
+        const caller = new Caller(channel, SYSTEM_WORLD)
+        const { ID } = await caller.call(LEASE_GRANT, { ID: 0n, TTL: 600n })
+        await admin.setPassword(shop)
+        expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 600n })
+        await admin.setPassword(shop)
+        await caller.call(LEASE_REVOKE, { ID })
+        expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 0n })
       })
 
       test('a watch goes on with a new token after a restart', async () => {

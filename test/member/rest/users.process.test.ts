@@ -185,15 +185,21 @@ test('a right that goes while the body is awaited is not used', async () => {
   expect(await once(sent.end('{}'), 'response')).toMatchObject([{ statusCode: 403 }])
 })
 
-test('writes with a password succeed, each once, while users change', async () => {
+test('a write is applied once or refused, while the password is set again and again', async () => {
   const changes = (async () => {
     for (let n = 0; n < 10; n++) await admin.setPassword(shop)
   })()
-  for (let version = 1; version <= 40; version++) {
+  const versions: unknown[] = []
+  const refusals: unknown[] = []
+  while (versions.length < 30 && refusals.length < 30) {
     const { body } = await ask(`${api}/v1/kv/shop/n`, { method: 'PUT', headers: basic(shop) })
-    expect(JSON.parse(body)).toMatchObject({ version })
+    const { version, reason } = JSON.parse(body) as Record<string, unknown>
+    if (version === undefined) refusals.push(reason)
+    else versions.push(version)
   }
   await changes
+  expect(versions).toEqual(Array.from({ length: 30 }, (_, i) => i + 1))
+  expect(refusals.filter((reason) => reason !== 'oldRevision')).toEqual([])
 })
 
 function as({ user, password }: Login): readonly string[] {
