@@ -306,6 +306,20 @@ describe('what the client of Kubernetes does wrong', () => {
     patient.close()
   })
 
+  test('a watch that ends without an event or a bookmark counts as heard, so no alert fires', async () => {
+    const time = new ManualTimers()
+    const patient = clientOf(plainAccess(server.url), { time })
+    const informer = start({ overrides: { api: patient, clock: time, timers: time } })
+    await synced(informer)
+    put('first')
+    await until('it hears what happens', () => informer.deltas.length === 1)
+    const before = informer.heard
+    time.advance(INFORMER_TIMES.watchSecondsMin * 1000 - 1)
+    server.cutWatches('end')
+    await until('it counts as heard', () => informer.heard > before)
+    patient.close()
+  })
+
   test('10: a server that does not end a watch in its time is not waited for', async () => {
     const time = new ManualTimers()
     const patient = clientOf(plainAccess(server.url), { time })
