@@ -90,10 +90,13 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
       kind: 'Namespace',
       metadata: { name: namespace },
     })
-    const spec = await acceptedSpec(SCHEMA, {
-      prng: new SeededPrng(seed),
-      create: (drafted) => create(namespace, drafted),
-    })
+    const completed = (drafted: Json): Json => (hasUsers(seed) ? withUsers(drafted) : drafted)
+    const spec = completed(
+      await acceptedSpec(SCHEMA, {
+        prng: new SeededPrng(seed),
+        create: (drafted) => create(namespace, completed(drafted)),
+      }),
+    )
     try {
       return await settlesAs(spec, { namespace, seed })
     } catch (error) {
@@ -127,6 +130,10 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
     world.members.level = 1
     await givePassword(namespace)
     await world.startPods()
+    for (let round = 0; hasUsers(seed) && !world.auth.isEnabled; round += 1) {
+      expect(round, 'auth is turned on').toBeLessThan(FORMING_MAX)
+      await world.passes(1)
+    }
     await writesNoMore(world)
     await changeSpec(world, { seed, issuer })
     await writesNoMore(world)
@@ -189,6 +196,18 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
     expect(begun).toBe(asked)
   })
 })
+
+/** By chance alone, one spec in hundreds has all that auth needs. */
+function hasUsers(seed: number): boolean {
+  return seed % 5 === 0
+}
+
+function withUsers(spec: Json): Json {
+  const tls = (spec['tls'] ?? {}) as Json
+  const client = tls['client'] ?? tls['peer'] ?? { source: 'SelfManaged' }
+  const auth = { enabled: true, rootCredentialsSecretRef: { name: 'root' } }
+  return { ...spec, tls: { ...tls, client }, auth }
+}
 
 function partlyChanged(before: Json, drafted: Json): Json {
   const parts = Object.entries(CHANGED).flatMap(([name, fields]) => {

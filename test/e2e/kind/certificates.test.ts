@@ -1,7 +1,7 @@
 // Two clusters with TLS under writes. Certificates that the operator made are lost, and it is killed while they are made anew;
 // those of the other cluster are given in a Secret, and exchanged there: a faulty one is not taken, another one is, and so is
 // one of another authority. What is new is in force within the time that a kubelet takes, and no pod and no write notices
-// (docs/testing.md, F56).
+// (docs/testing.md, F56). At last the first cluster gets users.
 
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -93,6 +93,9 @@ test.concurrent('certificates that are lost are made anew though the operator is
   expect({ ...report, failures: report.failures - failures }).toMatchObject({ failures: 0 })
   expect((await demo.get())!.status!.leader!.term).toBe(term)
   await writer.stop()
+
+  await turnAuthOn()
+  expect(await demo.lives()).toEqual(before.lives)
 }, 400_000)
 
 test.concurrent('certificates that are given are taken once nothing is wrong with them, and exchanged, and nothing restarts', async ({
@@ -139,6 +142,18 @@ test.concurrent('certificates that are given are taken once nothing is wrong wit
   expect({ ...report, failures: report.failures - failures }).toMatchObject({ failures: 0 })
   await writer.stop()
 }, 400_000)
+
+/** `AuthReady` is true once the operator has logged in as root. */
+async function turnAuthOn(): Promise<void> {
+  const where = ['--namespace', NAMESPACE]
+  const auth = { enabled: true, rootCredentialsSecretRef: { name: 'demo-root' } }
+  await kubectl(['create', 'secret', 'generic', 'demo-root', '--from-literal=password=a', ...where])
+  const patch = JSON.stringify({ spec: { auth } })
+  await kubectl(['patch', 'raftcluster', 'demo', '--type=merge', '-p', patch, ...where])
+  await demo.shows('auth to be on', 90_000, (seen) => {
+    return ['AuthReady', 'Ready'].every((type) => condition(seen, type)?.status === 'True')
+  })
+}
 
 function create(name: string, tls: Readonly<Record<string, unknown>>): Promise<RaftCluster> {
   return RaftCluster.create(NAMESPACE, name, {

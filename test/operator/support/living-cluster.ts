@@ -224,7 +224,7 @@ export class LivingCluster {
 }
 
 /** Three numbers of an address, somewhere that nobody else listens. */
-function aNetwork(): string {
+export function aNetwork(): string {
   const [first, second] = [Math.random(), Math.random()].map((share) => 2 + Math.floor(share * 250))
   return `127.${first}.${second}`
 }

@@ -1,0 +1,222 @@
+// `spec.auth` with nothing played but the kubelet: the operator's process, a real API server, and real members with TLS. What a
+// password is worth is asked of the members' REST API, which the operator does not use for users.
+
+import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest'
+import { systemTimers } from '../../lib/clock.ts'
+import { conditionOf } from '../../operator/src/api/conditions.ts'
+import { PORTS } from '../../operator/src/api/names.ts'
+import type { RaftClusterStatus } from '../../operator/src/api/raft-cluster.ts'
+import { NAMESPACES, RAFT_CLUSTERS, SECRETS } from '../../operator/src/api/resource-types.ts'
+import type { KubeClient } from '../../operator/src/kube/client.ts'
+import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
+import { AuthClient } from '../../operator/src/member-client/auth-client.ts'
+import { type Credentials, MemberTrust } from '../../operator/src/member-client/trust.ts'
+import { connectWith } from '../../operator/src/pki/secrets.ts'
+import { VERSION } from '../../operator/src/version.ts'
+import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { eventually } from '../support/process-cluster.ts'
+import { get } from '../support/secure-member.ts'
+import { clientOf } from './support.ts'
+import { installKinds } from './support/installed-kinds.ts'
+import { missingMemberPort } from './support/living-cluster.ts'
+import { OperatorProcess } from './support/operator-process.ts'
+import { RealPods } from './support/real-pods.ts'
+
+const WHAT = 'users of real members'
+const SKIPPED = missingApiServer(WHAT) ?? (await missingMemberPort(WHAT))
+
+const TOGETHER = { concurrent: true, timeout: 600_000 } as const
+const WAIT_MS = 120_000
+/** Answers about a key that does not exist. */
+const [LET_IN, NO_USER] = [404, 401]
+
+let server: ApiServer
+let client: KubeClient
+let operator: OperatorProcess
+
+class Demo {
+  readonly pods: RealPods
+  readonly #key: { readonly namespace: string; readonly name: string }
+
+  constructor(namespace: string, pods: RealPods) {
+    this.#key = { namespace, name: 'demo' }
+    this.pods = pods
+  }
+
+  static async create(namespace: string, spec: object, context: TestContext): Promise<Demo> {
+    const metadata = { name: namespace }
+    await client.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata })
+    const pods = await RealPods.start({ client, server, namespace })
+    context.onTestFinished(() => pods.stop())
+    await client.create(RAFT_CLUSTERS, {
+      apiVersion: 'raftbase.io/v1alpha1',
+      kind: 'RaftCluster',
+      metadata: { name: 'demo', namespace },
+      spec: { version: VERSION, replicas: 1, update: { minHealthySeconds: 0 }, ...spec },
+    })
+    return new Demo(namespace, pods)
+  }
+
+  async change(spec: object): Promise<void> {
+    await client.patch(RAFT_CLUSTERS, this.#key, { spec }, { fieldManager: 'somebody' })
+  }
+
+  /** As people do it. */
+  async give(name: string, password: string): Promise<void> {
+    const where = `--namespace=${this.#key.namespace}`
+    const literal = `--from-literal=password=${password}`
+    await server.mustKubectl(['create', 'secret', 'generic', name, literal, where])
+  }
+
+  /** Resolves once the status is about the newest spec, and as `isThere` wants it. */
+  async shows(what: string, isThere: (status: RaftClusterStatus) => boolean): Promise<void> {
+    let status: RaftClusterStatus = {}
+    const probe = async (): Promise<true | undefined> => {
+      expect(this.pods.failure).toBeUndefined()
+      const cluster = (await client.get(RAFT_CLUSTERS, this.#key))!
+      status = cluster['status'] ?? {}
+      return (
+        (status.observedGeneration === cluster.metadata.generation && isThere(status)) || undefined
+      )
+    }
+    const explain = (): string =>
+      [status, ...operator.log.slice(-20)].map((one) => JSON.stringify(one)).join('\n') +
+      this.pods.processes.outputs()
+    await eventually(what, probe, { timeoutMs: WAIT_MS, everyMs: 100, explain })
+  }
+
+  says(reason: string | undefined): Promise<void> {
+    return this.shows(`AuthReady says ${reason}`, ({ conditions }) => {
+      return conditionOf(conditions, 'AuthReady')?.reason === reason
+    })
+  }
+
+  /** As `etcdctl auth enable`. */
+  async enableByHand(): Promise<void> {
+    const [address, trust] = [this.pods.addressOf(0), new MemberTrust()]
+    trust.use(address, await this.#credentials())
+    const caller = new AuthClient({
+      timers: systemTimers,
+      trust,
+      mustLead: () => undefined,
+      timeoutMs: WAIT_MS,
+    })
+    const { signal } = new AbortController()
+    const url = `https://${address}:${PORTS.client}`
+    expect(await caller.call(url, { type: 'enable' }, { signal })).toEqual({ kind: 'done' })
+  }
+
+  async #credentials(): Promise<Credentials> {
+    const secret = await client.get(SECRETS, { ...this.#key, name: 'demo-client-tls' })
+    return { ...connectWith(secret!)!, servername: 'demo-client' }
+  }
+
+  /** With the certificate of applications, whose name is no user. */
+  async answerTo(password: string | undefined, ordinal = 0): Promise<number | undefined> {
+    const url = `https://${this.pods.addressOf(ordinal)}:${PORTS.api}/v1/kv/absent`
+    const login = password === undefined ? {} : { auth: `root:${password}` }
+    const options = { ...(await this.#credentials()), ...login }
+    // On a busy machine a member may have no leader for a moment.
+    const probe = async (): Promise<number | undefined> => {
+      const { status = 0 } = await get(url, options)
+      return status < 429 ? status : undefined
+    }
+    return await eventually(`an answer of ${url}`, probe, { timeoutMs: WAIT_MS, everyMs: 100 })
+  }
+}
+
+function authWith(name: string) {
+  return { enabled: true, rootCredentialsSecretRef: { name } }
+}
+
+function isWhole(size: number) {
+  return (status: RaftClusterStatus): boolean =>
+    status.phase === 'Healthy' && status.votingMembers === size && status.replicas === size
+}
+
+describe.skipIf(SKIPPED !== undefined)('users of real members', () => {
+  beforeAll(async () => {
+    server = await ApiServer.start()
+    client = clientOf(await openKubeconfigAccess(server.kubeconfig))
+    await installKinds(server)
+    operator = new OperatorProcess({ name: 'only', kubeconfig: server.kubeconfig })
+    await operator.hasStarted()
+  }, 180_000)
+
+  afterAll(async () => {
+    await operator?.end()
+    client?.close()
+    await server?.stop()
+  })
+
+  test(
+    'auth is turned on, root gets another password, and auth is turned off, without a restart; turned on by hand, the cluster still grows',
+    TOGETHER,
+    async (context) => {
+      const tls = { client: { source: 'SelfManaged' } }
+      const demo = await Demo.create('mutual', { tls }, context)
+      await demo.shows('it serves', isWhole(1))
+      expect(await demo.answerTo(undefined)).toBe(LET_IN)
+
+      await demo.change({ auth: authWith('first') })
+      await demo.says('SecretMissing')
+      await demo.give('first', 'Größe: 1')
+      await demo.says('AuthEnabled')
+      expect(await demo.answerTo('Größe: 1')).toBe(LET_IN)
+      expect([401, 403]).toContain(await demo.answerTo(undefined))
+
+      await demo.give('mistyped', 'second\n')
+      await demo.change({ auth: authWith('mistyped') })
+      await demo.says('PasswordInvalid')
+      await demo.give('second', 'second')
+      await demo.change({ auth: authWith('second') })
+      await demo.says('AuthEnabled')
+      expect(await demo.answerTo('second')).toBe(LET_IN)
+      expect(await demo.answerTo('Größe: 1')).toBe(NO_USER)
+
+      await demo.change({ auth: null })
+      await demo.says(undefined)
+      expect(await demo.answerTo(undefined)).toBe(LET_IN)
+      expect(demo.pods.startCount).toBe(1)
+      expect(JSON.stringify(operator.log)).not.toContain('Größe')
+
+      // The operator has no user now: its certificate has to do.
+      await demo.enableByHand()
+      await demo.change({ replicas: 3 })
+      await demo.shows('three members', isWhole(3))
+      expect([401, 403]).toContain(await demo.answerTo(undefined, 2))
+    },
+  )
+
+  test(
+    'without client certificates a cluster with auth grows, replaces a member, and rolls out',
+    TOGETHER,
+    async (context) => {
+      const tls = { client: { source: 'SelfManaged', mode: 'Server' } }
+      const demo = await Demo.create('server', { tls, auth: authWith('root') }, context)
+      await demo.give('root', 'secret')
+      await demo.shows('it is ready', isWhole(1))
+      expect(await demo.answerTo(undefined)).toBe(NO_USER)
+
+      await demo.change({ replicas: 3 })
+      await demo.shows('three members', isWhole(3))
+      demo.pods.loseDisk(1)
+      await demo.shows('it is replaced', (status) => {
+        return isWhole(3)(status) && status.members?.[1]?.incarnation === 2
+      })
+      await demo.change({ podMetadata: { labels: { team: 'a' } } })
+      await demo.shows(
+        'it is rolled out',
+        (status) => isWhole(3)(status) && demo.pods.startCount >= 7,
+      )
+
+      await demo.says('AuthEnabled')
+      for (const ordinal of [0, 1, 2]) {
+        expect(await demo.answerTo('secret', ordinal)).toBe(LET_IN)
+        expect(await demo.answerTo(undefined, ordinal)).toBe(NO_USER)
+        const probe = await get(`http://${demo.pods.addressOf(ordinal)}:${PORTS.metrics}/livez`)
+        expect(probe.status).toBe(200)
+      }
+    },
+  )
+})
