@@ -103,7 +103,8 @@ class Demo {
     })
     const { signal } = new AbortController()
     const url = `https://${address}:${PORTS.client}`
-    expect(await caller.call(url, { type: 'enable' }, { signal })).toEqual({ kind: 'done' })
+    const answer = await caller.call(url, { type: 'enable' }, { signal })
+    if (answer.kind !== 'done') throw new Error(answer.detail)
   }
 
   async #credentials(): Promise<Credentials> {

@@ -317,6 +317,7 @@ describe('what the client of Kubernetes does wrong', () => {
     time.advance(INFORMER_TIMES.watchSecondsMin * 1000 - 1)
     server.cutWatches('end')
     await until('it counts as heard', () => informer.heard > before)
+    expect(informer.restarts).toEqual(['ended'])
     patient.close()
   })
 
