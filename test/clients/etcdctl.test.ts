@@ -243,3 +243,46 @@ test.skipIf(ETCDCTL === undefined)(
   },
   120_000,
 )
+
+const AS_ROOT = '--user root:secret'
+const USERS: readonly Step[] = [
+  'auth enable',
+  'user add root:secret',
+  'user add app --new-user-password=one',
+  'user add service --no-password',
+  'role add reader',
+  'role grant-permission reader read --prefix app/',
+  'role grant-permission reader readwrite own',
+  'role grant-permission reader write x --from-key',
+  'user grant-role app reader',
+  'auth enable',
+  'auth status',
+  'get own',
+  '--user app:wrong get own',
+  '--user app:one put own value',
+  '--user app:one get --prefix app/',
+  '--user app:one put app/key value',
+  '--user app:one user get app --detail',
+  '--user app:one user list',
+  `${AS_ROOT} user list`,
+  `${AS_ROOT} role list`,
+  `${AS_ROOT} role get root`,
+  [`${AS_ROOT} user passwd app --interactive=false`, 'two\n'],
+  `${AS_ROOT} role revoke-permission reader own`,
+  '--user app:two get own',
+  `${AS_ROOT} user revoke-role app reader`,
+  `${AS_ROOT} role delete reader`,
+  `${AS_ROOT} user delete app`,
+  `${AS_ROOT} auth disable`,
+  'auth status',
+]
+
+test.skipIf(ETCDCTL === undefined)(
+  'users, roles and authentication',
+  async () => {
+    await expectSame(async (terminal) => {
+      for (const step of USERS) await terminal.run(step)
+    })
+  },
+  240_000,
+)

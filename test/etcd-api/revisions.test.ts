@@ -35,7 +35,6 @@ function named(name: string): Uint8Array {
 }
 
 const OK = 0
-const UNIMPLEMENTED = 12
 
 /** The header of each kind of answer about keys and leases. */
 async function headers(client: EtcdClient, key: string): Promise<ResponseHeader[]> {
@@ -159,7 +158,7 @@ onEachServer((served) => {
       for (const method of NOT_ABOUT_KEYS) {
         const request = method === 'Auth/RoleAdd' ? named('somebody') : bytes('')
         const { code } = await client.grpc.ask(`/etcdserverpb.${method}`, request)
-        expect([method, code]).toEqual([method, served.isEtcd || code === OK ? OK : UNIMPLEMENTED])
+        expect([method, code]).toEqual([method, OK])
       }
       expect(await revisionOf(client)).toBe(revision)
     })

@@ -8,6 +8,7 @@ import type { Prng } from '../../lib/prng.ts'
 import type { RequestBody } from '../../member/src/apply/request.ts'
 import type { ApplyOutcome } from '../../member/src/apply/state-machine.ts'
 import type { RangeQuery } from '../../member/src/mvcc/store.ts'
+import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import { CheckFailure } from './checkers/checker.ts'
 import type { Ask, Call, Row, Told } from './checkers/applications.ts'
@@ -169,7 +170,7 @@ function swapOf({ keys, modRevision, value }: Extract<Ask, { type: 'swap' }>) {
 }
 
 async function write(member: Member, request: RequestBody): Promise<ApplyOutcome> {
-  const call = { timeoutMs: TIMEOUT_MS }
+  const call = { timeoutMs: TIMEOUT_MS, caller: OWN_WORK }
   return member.requests.propose(request, call, ({ outcome }) => outcome)
 }
 

@@ -5,11 +5,13 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { Alarms } from './alarms.ts'
 import { Applications } from './applications.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
+import type { UsersObeyed } from './checkers/users-obeyed.ts'
 import type { SimCluster } from './cluster.ts'
 import { Compactions } from './compactions.ts'
 import { FrontEnd } from './front-end.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { OddRequests } from './odd-requests.ts'
+import { Users } from './users.ts'
 import { Watchers } from './watchers.ts'
 import { Workload } from './workload.ts'
 
@@ -25,7 +27,7 @@ export class Clients {
   readonly watchers: Watchers
   readonly #busy: readonly Client[]
 
-  constructor(cluster: SimCluster, chronicle: Chronicle) {
+  constructor(cluster: SimCluster, chronicle: Chronicle, checker: UsersObeyed) {
     const { world, plan, history } = cluster
     const { seed, applicationsRestMs, compacts, leases, watches, isOdd } = plan
     const members = (): SimCluster['members'] => cluster.members
@@ -77,6 +79,9 @@ export class Clients {
       ...(isOdd ? [oddRequests] : []),
       // Alarms need the feature level of leases.
       ...(isOdd && leases ? [new Alarms(cluster, stream(2 ** 46 + 2 ** 44))] : []),
+      ...(plan.hasUsers
+        ? [new Users({ cluster, prng: stream(2 ** 47 + 2 ** 44), frontEnd, checker })]
+        : []),
     ]
   }
 

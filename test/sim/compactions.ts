@@ -3,6 +3,7 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
+import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import type { SimMember } from './member.ts'
 import type { SimProcess } from './process.ts'
@@ -58,7 +59,7 @@ export class Compactions {
     const run = async (): Promise<void> => {
       const revision = Math.max(1, member.status().revision - kept)
       try {
-        await member.compact({ revision }, { timeoutMs: TIMEOUT_MS })
+        await member.compact({ revision }, { timeoutMs: TIMEOUT_MS, caller: OWN_WORK })
       } catch (error) {
         // Refused, or nobody knows: either is an answer.
         if (!(error instanceof RaftbaseError)) throw error

@@ -6,6 +6,7 @@ import type { Prng } from '../../lib/prng.ts'
 import type { Call, CallHandler } from '../../member/src/grpc/connection.ts'
 import { STOPPED } from '../../member/src/grpc/error-map.ts'
 import { PREFIX_BYTES } from '../../member/src/grpc/message-reader.ts'
+import { METHODS } from '../../member/src/grpc/methods.ts'
 import { type Method, Services } from '../../member/src/grpc/services.ts'
 import type { Status } from '../../member/src/grpc/status.ts'
 import { admissionLimits } from '../../member/src/limits.ts'
@@ -24,6 +25,8 @@ const PROGRESS_MS = 700
 const PATIENCE_MS = REQUEST_TIMEOUT_MS + 1000
 /** What a slow client has still to read before its member is held back. */
 const UNREAD_MS_MAX = 50
+
+const PATHS = new Map(Array.from(METHODS, ([path, method]) => [method, path]))
 
 export interface Answered {
   readonly status: Status | undefined
@@ -48,6 +51,8 @@ export interface CallOptions {
   readonly method: Method
   /** Between two messages that the client reads; 0: it reads as fast as they come. */
   readonly readMs?: number
+  /** Without one the client is root, by its certificate. */
+  readonly token?: string | undefined
 }
 
 export class FrontEnd {
@@ -59,7 +64,7 @@ export class FrontEnd {
   }
 
   /** One request and its answer, both as bytes; without a status the client does not know what became of it. */
-  ask(via: SimMember, method: Method, request: Uint8Array): Promise<Answered> {
+  ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<Answered> {
     const { process } = via
     return new Promise((resolve) => {
       let answer: Uint8Array | undefined
@@ -73,7 +78,7 @@ export class FrontEnd {
       }
       // A tick of the member may end it.
       if (process !== undefined) process.callCount++
-      const call = this.open({ via, method }, { message, ended })
+      const call = this.open({ via, method, token }, { message, ended })
       const giveUp =
         call && this.#options.world.schedule({ delayMs: PATIENCE_MS, run: () => call.cancel() })
       if (call === undefined) return ended(undefined)
@@ -135,7 +140,8 @@ interface SimCallOptions extends CallOptions {
 }
 
 export class SimCall implements Call {
-  readonly path = 'simulated'
+  readonly path: string
+  readonly commonName = 'root'
   readonly #options: SimCallOptions
   readonly #forget: () => void
   #handler: CallHandler | undefined
@@ -150,6 +156,7 @@ export class SimCall implements Call {
   constructor(options: SimCallOptions) {
     this.#options = options
     const { world, process, services, method } = options
+    this.path = PATHS.get(method) ?? 'simulated'
     this.#forget = process.onKill(() => this.#toClient(1, () => this.#over(undefined)))
     this.#toMember(() => {
       this.#handler = method(this, services)
@@ -175,8 +182,8 @@ export class SimCall implements Call {
 
   // The member's side
 
-  header(): undefined {
-    return undefined
+  header(name: string): string | undefined {
+    return name === 'token' ? this.#options.token : undefined
   }
 
   send(message: Uint8Array): boolean {

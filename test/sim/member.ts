@@ -27,6 +27,7 @@ import { type DiskSpeed, SimDisk } from './disk.ts'
 import { isBug } from './ends.ts'
 import { type LogSink, simLogger } from './log.ts'
 import type { SimNetwork } from './network.ts'
+import { SIM_LOGINS } from './logins.ts'
 import { SimProcess } from './process.ts'
 import type { Trace } from './trace.ts'
 import { SimTransport } from './transport.ts'
@@ -372,6 +373,7 @@ export class SimMember {
       joinPeers: plan.peers,
       attributes: { peerUrls: [this.listensAt], clientUrls: [], apiUrls: [], version: 'sim' },
       settings: this.settings,
+      logins: SIM_LOGINS,
       fs: this.disk.fs,
       transport,
       clock: process,

@@ -47,6 +47,8 @@ export interface MutantConditions {
   readonly watches?: boolean
   /** Somebody sends requests of every kind. */
   readonly isOdd?: boolean
+  /** Authentication is turned on. */
+  readonly hasUsers?: boolean
   /** Faults follow the state, and snapshots take long under heavy writes. */
   readonly overlaps?: boolean
 }

@@ -7,6 +7,7 @@ import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
 import type { Mutant } from './mutant.ts'
+import { USER_MUTANTS } from './user-mutants.ts'
 import { WATCH_MUTANTS } from './watch-mutants.ts'
 
 const RAFT = 'member/src/raft'
@@ -453,6 +454,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEY_SPACE_MUTANTS,
   ...LEASE_MUTANTS,
   ...ALARM_MUTANTS,
+  ...USER_MUTANTS,
   ...WATCH_MUTANTS,
   ...LOST_DISK_MUTANTS,
 ]

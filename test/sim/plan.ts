@@ -37,6 +37,8 @@ export interface Plan {
   readonly watches: boolean
   /** Whether somebody sends requests of every kind, invalid ones too (odd-requests.ts). */
   readonly isOdd: boolean
+  /** Whether authentication is turned on and off, and users come with it (users.ts). */
+  readonly hasUsers: boolean
   /** How long faults come and go. */
   readonly chaosMs: number
   /** Whether history is compacted, by leaders and by somebody who asks for it. */
@@ -89,6 +91,7 @@ interface Forced {
   readonly leases?: boolean
   readonly watches?: boolean
   readonly isOdd?: boolean
+  readonly hasUsers?: boolean
   /** Whether faults follow the state, and snapshots take long under heavy writes. */
   readonly overlaps?: boolean
 }
@@ -110,7 +113,10 @@ function served(plan: Plan, forced: Forced): Plan {
   const watches = forced.watches ?? drawsWatches
   const drawsOdd = prng.next(4) === 0
   const isOdd = forced.isOdd ?? drawsOdd
-  const drawn = { ...plan, leases, watches, isOdd }
+  const drawsUsers = prng.next(2) === 1
+  // Users need the level too, and odd requests come from nobody.
+  const hasUsers = (forced.hasUsers ?? drawsUsers) && leases && !isOdd && !plan.operates
+  const drawn = { ...plan, leases, watches, isOdd, hasUsers }
   if (!leases || plan.operates) return drawn
   const level = { knownLevel: FEATURE_LEVEL, raisesNewCluster: true }
   return { ...drawn, settings: { ...plan.settings, ...level } }
@@ -191,6 +197,7 @@ function drawPlan(seed: number, forced: Forced): Plan {
     leases: false,
     watches: false,
     isOdd: false,
+    hasUsers: false,
     electionMs,
     diskSpeed: {
       flushMs: pick(prng, [0.2, 1, 1, 5, 20]),

@@ -26,7 +26,13 @@ export class Programs {
   isOver = false
 
   constructor(seed: number, { leases }: { readonly leases: boolean }) {
-    const forced = { reconfigures: false, operates: false, overlaps: false, leases }
+    const forced = {
+      reconfigures: false,
+      operates: false,
+      overlaps: false,
+      hasUsers: false,
+      leases,
+    }
     const { applicationsRestMs: _, ...plan } = planOf(seed, forced)
     this.#plan = { ...plan, faults: plan.faults.filter(({ action }) => FAULTS.has(action.type)) }
     this.cluster = new SimCluster({ plan: this.#plan, checkers: allCheckers(), traceLevel: 'off' })

@@ -9,6 +9,7 @@ import { LeasedKeys } from './checkers/leased-keys.ts'
 import { LeaseTimes } from './checkers/lease-times.ts'
 import { Chronicle } from './checkers/chronicle.ts'
 import { SameResults } from './checkers/same-results.ts'
+import { UsersObeyed } from './checkers/users-obeyed.ts'
 import { SimCluster } from './cluster.ts'
 import { KEYS } from './applications.ts'
 import { checkApplications } from './checkers/applications.ts'
@@ -55,6 +56,9 @@ export interface RunCounts {
   readonly expiries: number
   /** Changes that watchers were told of. */
   readonly watched: number
+  /** Requests of users that needed a permission and had it, and puts that had not. */
+  readonly allowed: number
+  readonly denied: number
   readonly events: number
   /** From the moment a majority was healthy until it had acknowledged a write through each of its members. */
   readonly livenessMs: number
@@ -83,6 +87,7 @@ class Run {
   readonly #elections = new ElectionSafety()
   readonly #leaseTimes = new LeaseTimes()
   readonly #chronicle = new Chronicle()
+  readonly #users = new UsersObeyed()
   readonly #cluster: SimCluster
   readonly #clients: Clients
   readonly #injector: FaultInjector
@@ -94,12 +99,13 @@ class Run {
     this.#options = options
     const checkers: Checker[] = [this.#elections, this.#leaseTimes, ...allCheckers()]
     if (plan.isOdd) checkers.push(new SameResults())
+    if (plan.hasUsers) checkers.push(this.#users)
     if (plan.watches || plan.leases) {
       checkers.push(this.#chronicle, new LeasedKeys(this.#chronicle))
     }
     const limit = traceLinesMax === undefined ? {} : { traceLinesMax }
     this.#cluster = new SimCluster({ plan, checkers, traceLevel, ...limit })
-    this.#clients = new Clients(this.#cluster, this.#chronicle)
+    this.#clients = new Clients(this.#cluster, this.#chronicle, this.#users)
     this.#injector = new FaultInjector(this.#cluster)
   }
 
@@ -283,6 +289,8 @@ class Run {
       leases: this.#leaseTimes.grantedCount,
       expiries: this.#leaseTimes.expiredCount,
       watched: this.#clients.watchers.eventCount,
+      allowed: this.#users.allowedCount,
+      denied: this.#users.refusedCount,
       events: world.eventCount,
       livenessMs: this.#livenessMs,
     }

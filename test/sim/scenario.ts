@@ -70,6 +70,7 @@ function calmPlan(options: ScenarioOptions): Plan {
     leases: false,
     watches: false,
     isOdd: false,
+    hasUsers: false,
     reconfigures: false,
     operates: false,
     isOperated: isAlone !== true,

@@ -19,6 +19,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     leases = false,
     watches = false,
     isOdd = false,
+    hasUsers = false,
     overlaps = false,
   } = conditions
   // What is compacted cannot be looked back at: other mutants are caught sooner without.
@@ -29,6 +30,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     leases,
     watches,
     isOdd,
+    hasUsers,
     overlaps,
   })
   const { network, chaosMs, faults } = plan

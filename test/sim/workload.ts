@@ -3,6 +3,7 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
+import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import type { KeyValue } from '../../member/src/node/member-node.ts'
 import type { History, Outcome, ReadValue, Request, Response } from './checkers/history.ts'
@@ -198,7 +199,7 @@ async function perform(member: Member, request: Request, timeoutMs: number): Pro
 
 async function ask(member: Member, request: Request, timeoutMs: number): Promise<Response> {
   const key = encoder.encode(request.key)
-  const options = { timeoutMs }
+  const options = { timeoutMs, caller: OWN_WORK }
   switch (request.type) {
     case 'put': {
       const result = await member.put({ key, value: encoder.encode(request.value) }, options)

@@ -73,6 +73,8 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['X7', 'reserved names in JSON'],
   ['X8', 'paths and commands in names'],
   ['X9', 'forged requests'],
+  ['X10', 'rights of users: ranges, nested transactions, leases, watches that are open'],
+  ['X11', 'floods of logins; tokens after a change of the password'],
   ['X20', 'extreme numbers'],
   ['X12', 'costly ranges and read-only transactions: other work goes on'],
   ['X13', 'keys, values and secrets in logs, metrics or errors'],
@@ -87,8 +89,6 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 /** What no test shows yet, in whole or in part, and what it waits for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['F36', "state altered behind a member's back", 'periodic comparison of state'],
-  ['X10', 'rights of users', 'users and roles'],
-  ['X11', 'passwords', 'users and roles'],
   ['X12', 'costly ranges in transactions that write', 'applying an entry in slices'],
   ['X15', 'signatures and provenance', 'a published release'],
 ]

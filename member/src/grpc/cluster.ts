@@ -129,7 +129,7 @@ function changing<Request>({ decode, read, write }: ChangingMethod<Request>): Me
     const deadlineMs = call.clock.monotonicMs() + call.timeoutMs
     if (request.action === 'add') await new Promise<void>((resolve) => firstLevel.wait(resolve))
     const timeoutMs = deadlineMs - call.clock.monotonicMs()
-    const outcome = await clusterChanges.change(request, { timeoutMs })
+    const outcome = await clusterChanges.change(request, { timeoutMs, caller: call.caller })
     if (outcome.refusal !== undefined) return call.end(REFUSALS[outcome.refusal])
     const ID = idNumber(outcome.id)
     // A member that has removed itself may still be in its own list.

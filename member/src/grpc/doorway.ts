@@ -4,7 +4,7 @@
 import type { ServingMember } from '../node/serving-member.ts'
 import { CallRights } from './call-rights.ts'
 import type { Call, CallHandler } from './connection.ts'
-import { refusalStatus, TOO_MANY_REQUESTS } from './error-map.ts'
+import { refusalAt, TOO_MANY_REQUESTS } from './error-map.ts'
 import { METHOD_NEEDS } from './needs.ts'
 import type { Room } from './room.ts'
 import { FAILURE, type Status } from './status.ts'
@@ -76,7 +76,7 @@ class WaitingCall implements CallHandler {
       const refusal = new CallRights(this.#call, member).refusalOfMethod()
       if (refusal === undefined || METHOD_NEEDS.get(this.#call.path) === 'eachWatcher')
         this.#serve()
-      else this.#end(refusalStatus(refusal))
+      else this.#end(refusalAt(this.#call.path, refusal))
     } catch (error) {
       onFailure(error)
       this.#end(FAILURE)

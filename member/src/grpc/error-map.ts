@@ -134,6 +134,12 @@ export function refusalStatus(reason: ApplyRefusal, at?: StoreRevisions): Status
   return at === undefined || !isOfRevision ? refusal : withDetails(refusal, { ...at })
 }
 
+/** As the method at `path` tells it: etcd's services for locks and elections give every refusal the code Unknown. */
+export function refusalAt(path: string, reason: ApplyRefusal, at?: StoreRevisions): Status {
+  const refusal = refusalStatus(reason, at)
+  return path.startsWith('/v3') ? status('unknown', refusal.message) : refusal
+}
+
 /** Of those that errors of the REST API have too. */
 const TOLD = ['bytes', 'limitBytes', 'reason', 'revision', 'compactRevision'] as const
 

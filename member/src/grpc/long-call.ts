@@ -13,7 +13,7 @@ import {
   failureStatus,
   NO_LEADER,
   NOT_FOR_LEARNERS,
-  refusalStatus,
+  refusalAt,
   TOO_MANY_REQUESTS,
 } from './error-map.ts'
 import type { LastingCall, Method, Services } from './services.ts'
@@ -70,10 +70,6 @@ interface LongMethod<Request> {
 
 export function long<Request>(method: LongMethod<Request>): Method {
   return (call, services) => new LongCall(call, method, services)
-}
-
-function mustPass(refusal: AuthRefusal | undefined): void {
-  if (refusal !== undefined) throw new Ended(refusalStatus(refusal))
 }
 
 class LongCall<Request> implements CallHandler, LastingCall {
@@ -139,7 +135,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
       if (member === undefined) throw new Ended(NO_LEADER)
       if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
       const rights = new CallRights(this.#call, member)
-      mustPass(rights.refusalOfMethod())
+      this.#mustPass(rights.refusalOfMethod())
       const header = this.#services.headerOf(member)
       const last = await this.#method.answer({
         request,
@@ -149,7 +145,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
         get caller() {
           return rights.caller
         },
-        mustHave: (need) => mustPass(rights.refusalOf(need)),
+        mustHave: (need) => this.#mustPass(rights.refusalOf(need)),
         inSlices: (work) => this.#services.costlyReads.resultOf(work, this.#aborter.signal),
         begun: (revision) => {
           const w = newMessage()
@@ -165,6 +161,10 @@ class LongCall<Request> implements CallHandler, LastingCall {
     } finally {
       deadline?.cancel()
     }
+  }
+
+  #mustPass(refusal: AuthRefusal | undefined): void {
+    if (refusal !== undefined) throw new Ended(refusalAt(this.#call.path, refusal))
   }
 
   #endAfter(ms: number | undefined): TimerHandle | undefined {

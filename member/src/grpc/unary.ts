@@ -5,6 +5,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { NotBegun, Waiter } from '../node/requests/admission.ts'
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult, Need } from '../apply/state-machine.ts'
+import type { Caller } from '../auth/auth-store.ts'
 import type { Slices } from '../mvcc/store.ts'
 import type { PendingProposal } from '../node/requests/proposals.ts'
 import type { WaitingRead } from '../node/requests/reads.ts'
@@ -18,7 +19,7 @@ import {
   isTimeout,
   NO_LEADER,
   NOT_FOR_LEARNERS,
-  refusalStatus,
+  refusalAt,
   type StoreRevisions,
   TOO_MANY_REQUESTS,
 } from './error-map.ts'
@@ -103,6 +104,11 @@ export class UnaryCall<Request>
     return this.#request!
   }
 
+  /** Undefined while authentication is off. */
+  get caller(): Caller | undefined {
+    return this.#rights?.caller
+  }
+
   get clock(): Clock {
     return this.#services.clock
   }
@@ -130,7 +136,7 @@ export class UnaryCall<Request>
   /** Proposes it; `applied` of the method follows. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
-    else this.#member!.requests.enterWrite(request, this, this.timeoutMs, this.#rights?.caller)
+    else this.#member!.requests.enterWrite(request, this, this.timeoutMs, this.caller)
   }
 
   /** Makes sure that the state here is new enough; `confirmed` of the method follows. */
@@ -169,7 +175,7 @@ export class UnaryCall<Request>
 
   /** The key space refuses it. */
   turnDown(reason: ApplyRefusal, at?: StoreRevisions): void {
-    this.#finish(refusalStatus(reason, at))
+    this.#finish(refusalAt(this.#call.path, reason, at))
   }
 
   end(ending: Status): void {

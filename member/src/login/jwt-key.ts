@@ -48,8 +48,9 @@ function readPrivate(path: string): KeyObject {
 function readPublic(path: string): KeyObject {
   const decoded = decodeText(bytesOf(path))
   if (!decoded.ok) refuse(path, decoded.reason)
+  const lines = decoded.text.split(/[\r\n]+/).map((line) => line.trim())
   try {
-    return createPublicKey(decoded.text.replaceAll(/^\s+|[ \t\r]+$/gm, '').replaceAll('\r', '\n'))
+    return createPublicKey(lines.join('\n'))
   } catch {
     return refuse(path, 'has no public key in PEM: make one with `openssl pkey -pubout`')
   }

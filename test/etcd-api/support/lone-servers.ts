@@ -14,6 +14,7 @@ interface Place {
 }
 
 interface LoneServer extends Place {
+  readonly isEtcd: boolean
   /** Kills it and starts it again. */
   restart(): Promise<void>
 }
@@ -43,6 +44,7 @@ export function onEachLoneServer(
       })
     }
     const server = {
+      isEtcd: kind === 'etcd',
       directory: '',
       ports: [] as number[],
       async restart() {

@@ -193,11 +193,6 @@ test('what the JSON gateway does not have is refused as etcd refuses it', async 
   const { ask } = await serve()
   expect(await ask('/v3/kv/nothing', 'POST')).toEqual([404, '{"code":5,"message":"Not Found"}'])
   expect(await ask('/v3/kv/range')).toEqual([501, '{"code":12,"message":"Method Not Allowed"}'])
-  for (const [path, cure] of [
-    ['/v3/auth/enable', 'unknown service etcdserverpb.Auth: there are no users and roles: leave'],
-  ] as const) {
-    expect(await ask(path, 'POST')).toEqual([501, expect.stringMatching(cure)])
-  }
 })
 
 test('a bug behind a request for the JSON gateway is a 500 and a line', async () => {

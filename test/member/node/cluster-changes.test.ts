@@ -66,6 +66,26 @@ test.each([1, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16])(
   },
 )
 
+test('a member that has not heard that authentication is on makes no change for nobody (X1)', async () => {
+  const cluster = await started()
+  const [leader, behind] = [cluster.leader, cluster.followers[0]!]
+  let isCut = true
+  cluster.network.lose(
+    (message) => isCut && message.type === 'MsgApp' && message.to === behind.member!.memberId,
+  )
+  for (const change of [
+    { action: 'addUser', user: 'root', passwordHash: new Uint8Array(0), hasNoPassword: true },
+    { action: 'grantRole', user: 'root', role: 'root' },
+    { action: 'enable' },
+  ] as const) {
+    void leader.member!.requests.propose({ type: 'auth', change }, { timeoutMs: 5000 }, () => {})
+  }
+  await cluster.until('authentication', () => leader.member!.access.isEnabled)
+  expect(behind.member!.access.isEnabled).toBe(false)
+  isCut = false
+  expect(await ask(cluster, behind, ADD)).toBe('UNAUTHENTICATED')
+})
+
 test('a change that nobody answers has an unknown outcome', async () => {
   const cluster = await started()
   cluster.network.lose((message) => message.type === 'MemberAsk')

@@ -40,7 +40,7 @@ export interface AppliedEntry {
   readonly term: number
   readonly result: ApplyResult | undefined
   /** As it is now. */
-  readonly stateMachine: Pick<StateMachine, 'store' | 'alarms'>
+  readonly stateMachine: Pick<StateMachine, 'store' | 'alarms' | 'auth'>
 }
 
 /** What a client was told about its lease, or is about to do to it. */
@@ -73,7 +73,7 @@ export interface Checker {
   /** Something happened in this member; it is running. */
   onEvent?(member: SimMember, view: View): void
   /** This member has a state that it was not seen to come to: from its disk, or from a snapshot. */
-  onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases'>): void
+  onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases' | 'store' | 'auth'>): void
   /** This member applied an entry, in order from the state on that `onState` told last. */
   onApplied?(member: SimMember, entry: AppliedEntry, view: View): void
   /** Somebody who holds a lease was told something. */

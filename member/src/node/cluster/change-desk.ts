@@ -8,6 +8,7 @@ import type { Logger } from '../../../../lib/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold } from '../../transport/transport.ts'
+import type { Access } from '../auth/access.ts'
 import type { Identity } from '../identity.ts'
 import type { MemberRequests } from '../member-node.ts'
 import type { NodeSettings } from '../settings.ts'
@@ -26,6 +27,7 @@ export interface ChangeDeskOptions {
     readonly identity: Identity
     readonly leader: MemberId | undefined
     readonly stateMachine: StateMachine
+    readonly access: Pick<Access, 'mustHave'>
     readonly membership: Membership
     readonly firstLevel: FirstLevel
     readonly transferLeader: MemberRequests['transferLeader']

@@ -10,6 +10,7 @@ import { addedAs, unnamedIdOf } from '../../../../lib/identity.ts'
 import type { Prng } from '../../../../lib/prng.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
+import { type Caller, ROOT } from '../auth-node.ts'
 import type { CallOptions } from '../member-node.ts'
 import { ChangeDesk, type ChangeDeskOptions } from './change-desk.ts'
 import {
@@ -48,6 +49,7 @@ interface ClusterChangesOptions extends ChangeDeskOptions {
 /** One request of a client, over all its attempts. */
 interface Errand {
   readonly request: ClusterRequest
+  readonly caller: Caller | undefined
   readonly change: Change
   readonly deadlineMs: number
   /** The epoch in which a leader may have made the change, or may still make it. */
@@ -104,7 +106,10 @@ export class ClusterChanges {
   }
 
   /** Rejects with OUTCOME_UNKNOWN if the change may be made; after any other error or a refusal it never is. */
-  async change(request: ClusterRequest, { timeoutMs }: CallOptions): Promise<ChangeOutcome> {
+  async change(
+    request: ClusterRequest,
+    { timeoutMs, caller }: CallOptions,
+  ): Promise<ChangeOutcome> {
     const { settings, clock } = this.#options
     if (settings.changes.isManaged) return { refusal: 'managed' }
     // Without a majority no read is confirmed: the client is told why at once.
@@ -113,7 +118,7 @@ export class ClusterChanges {
     }
     const deadlineMs = clock.monotonicMs() + timeoutMs
     const change = this.#changeOf(request)
-    const errand: Errand = { request, change, deadlineMs, doubtEpoch: undefined }
+    const errand: Errand = { request, caller, change, deadlineMs, doubtEpoch: undefined }
     try {
       for (;;) {
         const outcome = await this.#attempt(errand)
@@ -134,6 +139,8 @@ export class ClusterChanges {
     const isMade = (): boolean => errand.doubtEpoch !== undefined && this.#isSo(change)
     await this.#catchUp(errand, isMade)
     if (isMade()) return 'done'
+    // The front end has judged by a state that may have been behind.
+    member.access.mustHave(errand.caller, ROOT)
     const { leader, stateMachine } = member
     const epoch = stateMachine.membershipEpoch
     if (errand.doubtEpoch !== undefined && errand.doubtEpoch !== epoch) {

@@ -123,8 +123,8 @@ export class Requests {
     const data = this.#encoder.encode({
       origin,
       sequence: proposals.nextSequence(),
-      quotaBytes: settings.quotaBytes,
       caller: caller === OWN_WORK ? ownCaller(stateMachine) : caller,
+      quotaBytes: settings.quotaBytes,
       request,
     })
     return whyTooLarge(data.length, settings, stateMachine.members) ?? data

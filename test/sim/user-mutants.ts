@@ -1,0 +1,38 @@
+// Mutants of users and their rights.
+
+import type { Mutant } from './mutant.ts'
+
+const WITH_USERS = { leases: true, hasUsers: true }
+
+export const USER_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'write-not-judged-when-applied',
+    what: 'a put needs no more than a user who is known',
+    file: 'member/src/apply/needs.ts',
+    from: "return needOfOne({ type: 'put', put: request })",
+    to: 'return USER',
+    caughtBy: ['users'],
+    seedsMax: 10,
+    with: WITH_USERS,
+  },
+  {
+    name: 'watcher-keeps-lost-right',
+    what: 'a watcher goes on after its user has lost the right',
+    file: 'member/src/grpc/watch.ts',
+    from: 'if (refusal !== undefined) this.#cancel(id, refusal)',
+    to: '',
+    caughtBy: ['users'],
+    seedsMax: 10,
+    with: WITH_USERS,
+  },
+  {
+    name: 'users-not-in-snapshot',
+    what: 'a state from a snapshot has no users',
+    file: 'member/src/apply/state-machine.ts',
+    from: 'new AuthStore(restored?.auth)',
+    to: 'new AuthStore()',
+    caughtBy: ['state-machine safety', 'users', 'chronicle'],
+    seedsMax: 20,
+    with: WITH_USERS,
+  },
+]

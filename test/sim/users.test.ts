@@ -1,0 +1,15 @@
+// Users and their rights under random faults. sim.test.ts draws such runs by chance.
+
+import { expect, test } from 'vitest'
+import { planOf } from './plan.ts'
+import { runPlan } from './run.ts'
+
+test('nobody writes, reads or watches without the right, whatever fails (X10, X11)', {
+  timeout: 120_000,
+}, async () => {
+  const forced = { leases: true, hasUsers: true, isOdd: false, operates: false, overlaps: false }
+  const { failure, counts } = await runPlan({ plan: planOf(2, forced) })
+  expect(failure?.what).toBeUndefined()
+  expect(counts.allowed).toBeGreaterThan(10)
+  expect(counts.denied).toBeGreaterThan(10)
+})
