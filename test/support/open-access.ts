@@ -12,7 +12,7 @@ export function openAccess(store = new Store()): Access {
     requests: { confirm: refuse, propose: refuse },
     hasLeader: () => false,
     clock: new ManualTimers(),
-    startIndex: 0,
+    start: { index: 0, term: 0 },
   })
 }
 

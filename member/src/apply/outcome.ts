@@ -29,6 +29,11 @@ export type ApplyRefusal =
   | 'spaceAlarm'
   | 'tooManyAlarms'
 
+export interface LogPosition {
+  readonly index: number
+  readonly term: number
+}
+
 export type ApplyOutcome =
   | { readonly type: 'put'; readonly put: PutResult }
   | { readonly type: 'deleteRange'; readonly delete: DeleteResult }
@@ -48,8 +53,8 @@ export type ApplyOutcome =
   | { readonly type: 'alarm'; readonly alarms: readonly RaisedAlarm[] }
   /** Users, roles or whether they are asked for. */
   | { readonly type: 'auth' }
-  /** With the index of its entry. */
-  | ({ readonly type: 'login'; readonly index: number; readonly caller: Caller } & Login)
+  /** With the position of its entry. */
+  | ({ readonly type: 'login'; readonly caller: Caller } & Login & LogPosition)
   /** Nothing changed. The store's revisions at the time. */
   | {
       readonly type: 'refused'

@@ -33,7 +33,7 @@ import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.
 
 export type { RaisedAlarm } from './alarms.ts'
 export { type JudgedState, type Need, refusalOfNeed, refusalOfRequest } from './needs.ts'
-export type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
+export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
 
@@ -368,7 +368,7 @@ export class StateMachine {
       }
       case 'login':
         if (!this.#auth.isEnabled || caller === undefined) return this.#refused('authNotEnabled')
-        return { ...request, index: this.#appliedIndex, caller }
+        return { ...request, caller, index: this.#appliedIndex, term: this.#appliedTerm }
       case 'leaseGrant':
         return this.#grantLease(request)
       case 'leaseRevoke': {

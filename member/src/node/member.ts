@@ -149,10 +149,11 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       onFailure: (error: unknown) => this.#fail(error),
     }
     this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
-    const startIndex = this.#driver.raft.status().lastIndex
+    const index = this.#driver.raft.status().lastIndex
+    const start = { index, term: this.#driver.raft.termAt(index) ?? 0 }
     const hasLeader = () => this.leader !== undefined
     const { requests } = this
-    this.access = new Access({ ...options, ...parts, requests, hasLeader, startIndex })
+    this.access = new Access({ ...options, ...parts, requests, hasLeader, start })
     const { contacts, gate } = createGate(options, recovered, parts)
     this.contacts = contacts
     this.#gate = gate

@@ -29,7 +29,7 @@ function scene() {
     requests: { confirm, propose: () => Promise.reject(new Error('nothing is proposed')) },
     hasLeader: () => true,
     clock: new ManualTimers(),
-    startIndex: 0,
+    start: { index: 0, term: 0 },
   })
   const room = new Room(ROOM_BYTES)
   const heard: string[] = []

@@ -10,11 +10,13 @@ const LOGIN = {
   caller: { user: 'app', revision: 3 },
   digest: digestOf(LETTERS),
   ttlSeconds: 10,
+  term: 2,
 } as const
+const EMPTY_LOG = { index: 0, term: 0 }
 
 test('a token lasts from its last use, and needs its letters and its index', () => {
   const clock = new ManualTimers()
-  const tokens = new SimpleTokens(clock, 0)
+  const tokens = new SimpleTokens(clock, EMPTY_LOG)
   tokens.add({ ...LOGIN, index: 7 })
   for (const wrong of ['', '.7', `${LETTERS}.8`, `${LETTERS.toUpperCase()}.7`, `${LETTERS}.7.`]) {
     expect(tokens.use(wrong)).toBeUndefined()
@@ -26,17 +28,19 @@ test('a token lasts from its last use, and needs its letters and its index', () 
   expect([after(9999), after(9999), after(10_000)]).toEqual([LOGIN.caller, LOGIN.caller, undefined])
 })
 
-test('a login that was in the log before the start gives no token', () => {
-  const tokens = new SimpleTokens(new ManualTimers(), 7)
-  for (const index of [7, 8]) tokens.add({ ...LOGIN, index })
-  expect([tokens.use(`${LETTERS}.7`), tokens.use(`${LETTERS}.8`)]).toEqual([
-    undefined,
-    LOGIN.caller,
-  ])
+test.each([
+  [{ index: 7, term: 2 }, false],
+  [{ index: 8, term: 1 }, false],
+  [{ index: 8, term: 2 }, true],
+  [{ index: 5, term: 3 }, true],
+])('only a login that is newer than the log at the start gives a token: %o', (at, isKnown) => {
+  const tokens = new SimpleTokens(new ManualTimers(), { index: 7, term: 2 })
+  tokens.add({ ...LOGIN, ...at })
+  expect(tokens.use(`${LETTERS}.${at.index}`) !== undefined).toBe(isKnown)
 })
 
 test('beyond the bound the token that was unused for longest is forgotten', () => {
-  const tokens = new SimpleTokens(new ManualTimers(), 0)
+  const tokens = new SimpleTokens(new ManualTimers(), EMPTY_LOG)
   for (let index = 1; index <= TOKENS_MAX; index++) tokens.add({ ...LOGIN, index })
   tokens.use(`${LETTERS}.1`)
   tokens.add({ ...LOGIN, index: TOKENS_MAX + 1 })

@@ -7,6 +7,7 @@ import type { RaftbaseError } from '../../../../lib/errors.ts'
 import {
   type ApplyOutcome,
   type JudgedState,
+  type LogPosition,
   type Need,
   refusalOfNeed,
 } from '../../apply/state-machine.ts'
@@ -26,8 +27,8 @@ interface AccessOptions {
   readonly requests: Pick<Requests, 'confirm' | 'propose'>
   readonly hasLeader: () => boolean
   readonly clock: Clock
-  /** The last index of the log when the member started. */
-  readonly startIndex: number
+  /** The end of the log when the member started. */
+  readonly start: LogPosition
   /** Absent where nobody logs in with a password, as in a benchmark. */
   readonly logins?: LoginOptions | undefined
 }
@@ -44,7 +45,7 @@ export class Access implements AuthNode {
 
   constructor(options: AccessOptions) {
     this.#options = options
-    this.#tokens = new SimpleTokens(options.clock, options.startIndex)
+    this.#tokens = new SimpleTokens(options.clock, options.start)
     this.isEnabled = this.#auth.isEnabled
   }
 

@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import type { Clock } from '../../../../lib/clock.ts'
-import type { ApplyOutcome } from '../../apply/state-machine.ts'
+import type { ApplyOutcome, LogPosition } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
 
 export const TOKEN_LETTERS = 16
@@ -25,19 +25,20 @@ export function digestOf(letters: string): Uint8Array {
 
 export class SimpleTokens {
   readonly #clock: Clock
-  readonly #startIndex: number
+  readonly #start: LogPosition
   /** By log index; the one that was used last comes last. */
   readonly #known = new Map<number, Known>()
 
-  /** `startIndex` is the end of the log at the start: applying it again must not bring expired tokens back. */
-  constructor(clock: Clock, startIndex: number) {
+  /** `start` is the end of the log at the start: applying it again must not bring expired tokens back. */
+  constructor(clock: Clock, start: LogPosition) {
     this.#clock = clock
-    this.#startIndex = startIndex
+    this.#start = start
   }
 
   add(login: Extract<ApplyOutcome, { type: 'login' }>): void {
-    const { index, caller, ttlSeconds } = login
-    if (index <= this.#startIndex) return
+    const { index, term, caller, ttlSeconds } = login
+    // A later leader may put a new login where that log had something else.
+    if (term < this.#start.term || (term === this.#start.term && index <= this.#start.index)) return
     const nowMs = this.#clock.monotonicMs()
     for (const [oldest, { usedAtMs, ttlMs }] of this.#known) {
       if (this.#known.size < TOKENS_MAX && nowMs - usedAtMs < ttlMs) break
