@@ -97,7 +97,7 @@ describeScenarios([
       world.change('no users', { auth: null })
       await isOff(world)
     },
-    2,
+    1,
   ],
 ])
 
