@@ -18,6 +18,8 @@ interface SecureServerOptions {
   readonly context: SecureContextOptions
   /** Whether a certificate that an authority of the context signed is demanded. */
   readonly requiresCertificate: boolean
+  /** Whether its common name is not to be taken for the name of the caller. */
+  readonly ignoresCommonNames?: boolean | undefined
   /** Judges a certificate that was verified. */
   readonly judge: (socket: TLSSocket, shown: ShownCertificates) => CertificateRefusal | undefined
   /** The whole answer, head and body, to somebody who may not come in. */
@@ -96,7 +98,9 @@ export function secureServer(server: Server, options: SecureServerOptions): Secu
           refuse(secured, refusal, options)
           return
         }
-        if (options.requiresCertificate) noteCommonName(secured, certificate.subject?.CN)
+        if (options.requiresCertificate && options.ignoresCommonNames !== true) {
+          noteCommonName(secured, certificate.subject?.CN)
+        }
         if (options.requiresCertificate) noteNames(secured, shown!.leaf)
         options.onSecure?.(secured)
         serve.call(server, secured)

@@ -206,6 +206,7 @@ async function frontSecurer(
       protocols,
       context: serverOptions(holder.material, versions),
       requiresCertificate: use.requiresCertificate,
+      ignoresCommonNames: use.ignoresCommonNames,
       judge: (socket, shown) => gate.judge(socket, shown),
       refusalText,
       onRefused: (refusal, { remoteAddress, certificate }) => {

@@ -25,6 +25,8 @@ export interface TlsUse {
   /** The files are made by the member itself; the other side is not checked. */
   readonly isSelfSigned: boolean
   readonly requiresCertificate: boolean
+  /** A certificate lets its client in, and names no user. */
+  readonly ignoresCommonNames?: true
   readonly allowed: {
     readonly commonNames: readonly string[]
     readonly hostNames: readonly string[]
@@ -129,7 +131,9 @@ function readUse(
     checkUse(reader, kind, { files, demands, allowed })
     if (files.certificate === undefined) return undefined
     const requiresCertificate = files.authorities !== undefined
-    return { files, isSelfSigned: false, requiresCertificate, allowed }
+    const use = { files, isSelfSigned: false, requiresCertificate, allowed }
+    const isTurnedOff = kind === 'client' && !demands && reader.isGiven(names.demand)
+    return isTurnedOff ? { ...use, ignoresCommonNames: true } : use
   }
   for (const name of [names.authorities, names.revocations, names.commonNames, names.hostNames]) {
     if (reader.isGiven(name)) reader.refuse(name, `has no effect with ${reader.field(names.auto)}`)

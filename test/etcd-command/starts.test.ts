@@ -3,8 +3,10 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { NODE_FLAGS } from '../../member/src/cli/dev-members.ts'
+import { Login, NOBODY } from '../etcd-api/support/auth-client.ts'
+import { GrpcClient } from '../etcd-api/support/grpc-client.ts'
 import { ask } from '../etcd-api/support/http-client.ts'
 import { authority, leaf } from '../support/certificates.ts'
 import {
@@ -49,9 +51,9 @@ function kubeadmFlags(name: string, urls: Urls, cluster: string): readonly strin
 }
 
 /** Returns those of a client. */
-function writeCertificates({ directory }: Machine) {
+function writeCertificates({ directory }: Machine, commonName = 'kube-apiserver') {
   const signer = authority()
-  const [server, client] = [leaf(signer), leaf(signer, { commonName: 'kube-apiserver' })]
+  const [server, client] = [leaf(signer), leaf(signer, { commonName })]
   writeFileSync(join(directory, 'ca.crt'), signer.certificate)
   writeFileSync(join(directory, 'server.crt'), server.certificate)
   writeFileSync(join(directory, 'server.key'), server.key, { mode: 0o600 })
@@ -59,7 +61,7 @@ function writeCertificates({ directory }: Machine) {
 }
 
 onEachProgram((kind) => {
-  test('the tests of Kubernetes start it on a socket, read its log, and stop it (LOG-1 to LOG-6)', async () => {
+  test('the tests of Kubernetes start it on a socket, read its log, and stop it', async () => {
     const machine = new Machine(kind)
     const socketPath = join(machine.directory, 'etcd.sock')
     const run = machine.start([
@@ -96,7 +98,7 @@ onEachProgram((kind) => {
     expect(run.lines.find(({ msg }) => msg === INSECURE)).toMatchObject(serving)
   })
 
-  test('a unit file gives variables, and those for the first start count only then (STA-1)', async () => {
+  test('a unit file gives variables, and those for the first start count only then', async () => {
     const machine = new Machine(kind)
     const { client, peer } = await freeUrls()
     const always = {
@@ -134,7 +136,7 @@ onEachProgram((kind) => {
     expect(await second.stop('SIGINT')).toBe('SIGINT')
   })
 
-  test('with a file, flags and variables do not count (CFG-3)', async () => {
+  test('with a file, flags and variables do not count', async () => {
     const machine = new Machine(kind)
     const { client, peer } = await freeUrls()
     const text = readFileSync(
@@ -155,7 +157,22 @@ onEachProgram((kind) => {
     expect(existsSync(join(machine.directory, 'state'))).toBe(true)
   })
 
-  test('kubeadm starts one member, joins a second, probes both, and removes it (K8S-15 to K8S-17)', async () => {
+  test('without --client-cert-auth a certificate lets its client in, and names no user', async () => {
+    const machine = new Machine(kind)
+    const tls = writeCertificates(machine, 'root')
+    const urls = await freeUrls('https')
+    const flags = kubeadmFlags('cp1', urls, `cp1=${urls.peer}`)
+    const run = machine.start(flags.filter((flag) => flag !== '--client-cert-auth=true'))
+    await run.prints(READY)
+    await callUntilDone(`${urls.client}/v3/auth/role/add`, { name: 'any' }, tls)
+    const grpc = new GrpcClient(urls.client, tls)
+    onTestFinished(() => grpc.close())
+    const byCertificate = new Login(grpc)
+    await byCertificate.asRoot()
+    expect(await byCertificate.try('Auth/UserList')).toBe(NOBODY)
+  })
+
+  test('kubeadm starts one member, joins a second, probes both, and removes it', async () => {
     const machine = new Machine(kind)
     const tls = writeCertificates(machine)
     const [one, two] = [await freeUrls('https'), await freeUrls('https')]
@@ -247,7 +264,7 @@ test('the etcd of the image becomes its entry point, with the flags of Node.js',
   expect(run).toMatchObject({ stdout: expect.stringMatching(/^etcd Version: /), stderr: '' })
 })
 
-test('everything that tells the version of etcd tells the one that is asked for (DEC-2)', {
+test('everything that tells the version of etcd tells the one that is asked for', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

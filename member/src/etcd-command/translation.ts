@@ -18,6 +18,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'initial-cluster-token': 'etcd-cluster',
   'max-concurrent-streams': String(STREAMS_MAX),
   cors: '*',
+  'client-cert-auth': 'false',
   'sticky-alarms': 'true',
   'trust-data-dir': 'true',
 }
