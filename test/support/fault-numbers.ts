@@ -76,7 +76,7 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['X10', 'rights of users: ranges, nested transactions, leases, watches that are open'],
   ['X11', 'floods of logins; tokens after a change of the password'],
   ['X20', 'extreme numbers'],
-  ['X12', 'costly ranges and read-only transactions: other work goes on'],
+  ['X12', 'costly ranges and transactions: other work goes on'],
   ['X13', 'keys, values and secrets in logs, metrics or errors'],
   ['X14', 'debugger or heap dump over a port'],
   ['X15', 'unlocked dependencies, install scripts'],
@@ -89,6 +89,6 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 /** What no test shows yet, in whole or in part, and what it waits for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['F36', "state altered behind a member's back", 'periodic comparison of state'],
-  ['X12', 'costly ranges in transactions that write', 'applying an entry in slices'],
+  ['X12', 'deleting very many keys in one request', 'applying a delete in slices'],
   ['X15', 'signatures and provenance', 'a published release'],
 ]
