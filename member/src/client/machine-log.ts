@@ -60,6 +60,8 @@ export interface LoadedMachine {
   readonly revision: number
 }
 
+export const MACHINES_PREFIX = 'machine/'
+
 const PIECE_BYTES = 512 * 1024
 const DELETES_MAX = 100
 /** Commands stay for longer than anybody goes on sending one whose answer was lost. */
@@ -83,11 +85,11 @@ export class MachineLog {
     this.#caller = caller
     this.#keys = keys
     this.#name = name
-    this.prefix = `machine/${name}/log/`
+    this.prefix = `${MACHINES_PREFIX}${name}/log/`
   }
 
   get #headKey(): string {
-    return `machine/${this.#name}/snapshot`
+    return `${MACHINES_PREFIX}${this.#name}/snapshot`
   }
 
   /** Returns the place of the entry. */

@@ -7,8 +7,11 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { Caller, SYSTEM_WORLD } from '../client/caller.ts'
 import { Cluster } from '../client/cluster.ts'
 import { type Account, accountOf, type LoginOptions, withLogin } from '../client/login.ts'
+import type { Machine } from '../client/machine.ts'
+import { checkDefinition, type MachineDefinition } from '../client/machine-definition.ts'
 import { CALL_KINDS, checkArgument } from '../client/options.ts'
 import { configOf } from './member-settings.ts'
+import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
 import type { MemberSettings } from './settings.gen.ts'
@@ -36,10 +39,15 @@ export interface MemberEvents {
   change: [MemberState]
   /** The disk or an invariant has failed; the member takes part no more, and `closed` rejects with the same error. */
   failed: [Error]
+  /** The cluster has commands for a machine of this name, which this program has not opened. Once for each. */
+  machineMissing: [string]
 }
 
 /** What is worse than an error has no method of its own. */
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
+
+const MACHINE_MISSING =
+  'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
 
 const THREAD = new URL(import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.js', import.meta.url)
 
@@ -100,6 +108,7 @@ export class EmbeddedMember extends Cluster {
   readonly started: Promise<void>
   readonly #channel: PortChannel
   readonly #logger: MemberLogger | undefined
+  readonly #missingMachines: MissingMachines
   readonly #starting = Promise.withResolvers<void>()
   readonly #closing = Promise.withResolvers<void>()
   #state: MemberState | undefined
@@ -120,10 +129,20 @@ export class EmbeddedMember extends Cluster {
   ) {
     const channel = new PortChannel(worker)
     const asUser = withLogin(channel, options.account, SYSTEM_WORLD)
-    super(new Caller(asUser, SYSTEM_WORLD), options.name)
+    const caller = new Caller(asUser, SYSTEM_WORLD)
+    super(caller, options.name)
     this.name = options.name
     this.#channel = channel
     this.#logger = options.logger
+    this.#missingMachines = new MissingMachines(caller, {
+      isInterested: () =>
+        this.#logger !== undefined || this.events.listenerCount('machineMissing') > 0,
+      missing: (machine) => {
+        this.#tell('warn', { machine }, MACHINE_MISSING)
+        this.events.emit('machineMissing', machine)
+      },
+      lookFailed: (err) => this.#tell('debug', { err }, 'machines could not be listed'),
+    })
     this.started = this.#starting.promise
     this.closed = this.#closing.promise
     // A program that does not ask is not ended by it; `failed` and every request tell as well.
@@ -144,8 +163,18 @@ export class EmbeddedMember extends Cluster {
     return this.#state
   }
 
+  /** @internal */
+  override async machine<State, Command, Result>(
+    definition: MachineDefinition<State, Command, Result>,
+  ): Promise<Machine<State, Command, Result>> {
+    checkDefinition(definition)
+    this.#missingMachines.opened(definition.name)
+    return super.machine(definition)
+  }
+
   /** Hands leadership over, ends what runs and closes the disk. Resolves once that is done, also when it has failed before. */
   async close(): Promise<void> {
+    this.#missingMachines.stop()
     this.#channel.stop()
     await this.closed.catch(() => undefined)
   }
@@ -168,6 +197,7 @@ export class EmbeddedMember extends Cluster {
         break
       case 'started':
         this.#starting.resolve()
+        void this.#missingMachines.run()
         break
       case 'refused':
       case 'failed':
@@ -191,8 +221,12 @@ export class EmbeddedMember extends Cluster {
   #log(line: string): void {
     const { level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>
     const method = LOG_METHODS.find((name) => name === level) ?? 'error'
+    this.#tell(method, fields, String(msg))
+  }
+
+  #tell(method: keyof MemberLogger, fields: object, message: string): void {
     try {
-      this.#logger?.[method](fields, String(msg))
+      this.#logger?.[method](fields, message)
       if (this.#droppedCount === 0) return
       const droppedCount = this.#droppedCount
       this.#droppedCount = 0
@@ -206,12 +240,14 @@ export class EmbeddedMember extends Cluster {
   #fail(error: Error): void {
     if (this.#failure !== undefined) return
     this.#failure = error
+    this.#missingMachines.stop()
     this.#channel.close()
     this.#starting.reject(error)
     this.events.emit('failed', error)
   }
 
   #over(): void {
+    this.#missingMachines.stop()
     this.#channel.close()
     this.#starting.reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
     if (this.#failure === undefined) this.#closing.resolve()

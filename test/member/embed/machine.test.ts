@@ -107,3 +107,26 @@ test('commands are applied once while members restart under their proposers', as
   expect(await machine.read((state) => state.buyers.length)).toBe(told.length)
   machine.close()
 })
+
+test('a member whose program lacks a machine says so, and can open it later', async () => {
+  const warned: unknown[] = []
+  const ignore = (): void => undefined
+  const warn = (fields: { machine?: string }): void => void warned.push(fields.machine)
+  const logger = { debug: ignore, info: ignore, warn, error: ignore }
+  const [having, lacking] = await startEmbedded(3, { logger })
+  const missing: string[] = []
+  for (const member of [having, lacking!]) {
+    member.events.on('machineMissing', (name) => missing.push(`${member.name} ${name}`))
+  }
+  await having.kv.put('machine/a-key-of-the-application', '')
+  await having.kv.put('machine/another/key', '')
+  for (const name of ['shelf', 'stock']) {
+    const machine = await having.machine({ ...stock(3), name })
+    await machine.propose({ buyer: 'first' })
+    await machine.propose({ buyer: 'second' })
+  }
+  await expect.poll(() => missing, { timeout: 30_000 }).toEqual(['n2 shelf', 'n2 stock'])
+  expect(warned).toContain('stock')
+  const late = await lacking!.machine(stock(3))
+  expect(await late.read(({ buyers }) => buyers.join(' '))).toBe('first second')
+})
