@@ -2,10 +2,19 @@
 // it. `make test-package` writes the tarball and names it; without one, there is nothing to test.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/process-cluster.ts'
 
@@ -60,6 +69,28 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
   test('runs the commands', () => {
     expect(type('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
   })
+
+  // What is committed, not the working tree: npm clones the repository and compiles it.
+  test.skipIf(!existsSync(join(ROOT, '.git')))(
+    'is the same when it is installed from git',
+    () => {
+      const cwd = mkdtempSync(join(tmpdir(), 'raftbase-from-git-'))
+      onTestFinished(() => rmSync(cwd, { recursive: true, force: true }))
+      const run = (command: string, ...argv: readonly string[]): string =>
+        execFileSync(command, argv, { cwd, encoding: 'utf8' })
+      writeFileSync(join(cwd, 'package.json'), '{ "type": "module", "private": true }\n')
+      const commit = run('git', '-C', ROOT, 'rev-parse', 'HEAD').trim()
+      const url = `git+${pathToFileURL(ROOT).href}#${commit}`
+      run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', url)
+      expect(readdirSync(join(cwd, 'node_modules'))).toEqual(
+        readdirSync(join(folder, 'node_modules')),
+      )
+      expect(run('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
+      const program = "console.log(typeof (await import('raftbase')).startMember)"
+      expect(run(process.execPath, '--input-type=module', '--eval', program)).toBe('function\n')
+    },
+    2 * INSTALL_MS,
+  )
 
   test.each(['raftbase', 'raftbase/simulator'])(
     '%s tells an old Node.js so in one line',
