@@ -26,6 +26,7 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
     await copy.catchUp()
     if (copy.writeCount !== writeCount) throw stillWritten(copy)
   }
+  await target.seal()
   const leased = await compare(copy)
   const grants = await readGrants(source, leased.leases)
   report({ type: 'leasing', leases: grants.size, keys: leased.count })

@@ -60,6 +60,8 @@ export class Target {
   #writeCount = 0
   #batchKeysMax = BATCH_KEYS_MAX
   #historyBytes = 0
+  /** From `seal` on: the revision that the target has if only this run writes. */
+  #ownRevision: number | undefined
 
   constructor(options: {
     readonly side: Side
@@ -104,6 +106,11 @@ export class Target {
     if (!this.#isOwner(await readBooks(this.side))) throw new TakenOver()
   }
 
+  /** From here on a write of another client keeps the target from being released. */
+  async seal(): Promise<void> {
+    this.#ownRevision = (await readBooks(this.side)).revision
+  }
+
   /** In their order, in as few transactions as the target takes. */
   async write(changes: readonly Change[]): Promise<void> {
     for (let from = 0; from < changes.length; ) {
@@ -125,9 +132,15 @@ export class Target {
 
   /** Afterwards the revision of the target is `revision` at least. */
   async raise(revision: number): Promise<void> {
+    if (this.side.revision >= revision) return
+    const isSealed = this.#ownRevision !== undefined
+    if (isSealed) await this.#mustBeUntouched()
+    await this.#raiseTo(revision + RAISE_AHEAD)
+    if (isSealed) await this.seal()
+  }
+
+  async #raiseTo(goal: number): Promise<void> {
     const { side } = this
-    if (side.revision >= revision) return
-    const goal = revision + RAISE_AHEAD
     if (this.#canRaise) {
       await side.call(RAISE_REVISION, { revision: BigInt(goal) })
       return
@@ -157,8 +170,23 @@ export class Target {
 
   /** Removes the bookkeeping: from here on the target is a cluster like any other. */
   async release(): Promise<void> {
+    const before = await this.#mustBeUntouched()
     const answer = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
-    if (!answer.succeeded && booksOf(answer).owner !== undefined) throw new TakenOver()
+    if (answer.succeeded) return
+    // Only a first attempt whose answer was lost removes both in the very next revision. Another run takes over first.
+    const { owner, revision } = booksOf(answer)
+    if (owner !== undefined || revision !== before + 1) throw new TakenOver()
+  }
+
+  /** Returns the revision of the target. */
+  async #mustBeUntouched(): Promise<number> {
+    const books = await readBooks(this.side)
+    if (!this.#isOwner(books)) throw new TakenOver()
+    if (books.revision === this.#ownRevision) return books.revision
+    throw new RaftbaseError(
+      'CONDITION_FAILED',
+      'not switched, because another client has written to the target during the switch: stop that client, and run the command again',
+    )
   }
 
   async #commit(changes: readonly Change[], place: Place): Promise<void> {
@@ -175,6 +203,7 @@ export class Target {
       if (!hasHappened || !this.#isOwner(books)) throw new TakenOver()
     }
     this.#placeBytes = placeBytes
+    if (this.#ownRevision !== undefined) this.#ownRevision++
     await this.#countHistory(changes.reduce((sum, change) => sum + bytesOf(change), RECORD_BYTES))
   }
 

@@ -248,3 +248,15 @@ test(
   },
   TEST_MS,
 )
+
+test(
+  'a write to the target behind the comparison stops the switch too',
+  async () => {
+    const [source, target] = await seeded('raftbase', OTHER)
+    const late = at('leasing', () => putNow(target, 'key/00007'))
+    await expect(run(source, target, late)).rejects.toThrow('has written to the target during')
+    await run(source, target)
+    await expectSwitched(source, target)
+  },
+  TEST_MS,
+)
