@@ -21,7 +21,7 @@ const ROOT: Need = { type: 'root' }
 
 export interface JudgedState {
   readonly auth: Omit<AuthStore, 'apply'>
-  readonly store: Pick<Store, 'leasedKeys'>
+  readonly store: Pick<Store, 'areLeasedKeysCovered'>
 }
 
 /** Why the caller does not have what is needed; undefined if it does, or if authentication is off. */
@@ -138,6 +138,9 @@ class KeyJudge {
   }
 
   #allowsLease(id: string, use: 'read' | 'write'): boolean {
-    return this.#store.leasedKeys(id).every((key) => this.#rights[use].covers({ key }))
+    const allowed = this.#rights[use]
+    return this.#store.areLeasedKeysCovered(id, (key, rangeEnd) =>
+      allowed.covers({ key, rangeEnd }),
+    )
   }
 }

@@ -11,30 +11,55 @@ interface LeasedKey {
   readonly leaseLow: number
 }
 
+/** Keys as text of one character a byte, which sorts as the bytes do. */
+interface Attached {
+  readonly names: Set<string>
+  /** No name lies outside of these two. They may be of keys that have gone. */
+  lowest: string
+  highest: string
+}
+
 export class LeasedKeys {
-  /** By lease. As text of one character a byte, which sorts as the bytes do. */
-  readonly #keys = new Map<string, Set<string>>()
+  readonly #leases = new Map<string, Attached>()
 
   attach({ key, leaseHigh, leaseLow }: LeasedKey): void {
     if (leaseHigh === 0 && leaseLow === 0) return
     const lease = leaseText(leaseHigh, leaseLow)
     const name = asBuffer(key).toString('latin1')
-    const keys = this.#keys.get(lease)
-    if (keys === undefined) this.#keys.set(lease, new Set([name]))
-    else keys.add(name)
+    const attached = this.#leases.get(lease)
+    if (attached === undefined) {
+      this.#leases.set(lease, { names: new Set([name]), lowest: name, highest: name })
+      return
+    }
+    attached.names.add(name)
+    if (name < attached.lowest) attached.lowest = name
+    if (name > attached.highest) attached.highest = name
   }
 
   detach({ key, leaseHigh, leaseLow }: LeasedKey): void {
     if (leaseHigh === 0 && leaseLow === 0) return
     const lease = leaseText(leaseHigh, leaseLow)
-    const keys = this.#keys.get(lease)
+    const keys = this.#leases.get(lease)?.names
     keys?.delete(asBuffer(key).toString('latin1'))
-    if (keys?.size === 0) this.#keys.delete(lease)
+    if (keys?.size === 0) this.#leases.delete(lease)
+  }
+
+  /**
+   * Whether each key of the lease is covered. `covers` must say yes to a range only if it would to each key in it: one question
+   * is enough then for a lease whose keys lie together, however many they are.
+   */
+  areCovered(lease: string, covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean): boolean {
+    const attached = this.#leases.get(lease)
+    if (attached === undefined) return true
+    const { names, lowest, highest } = attached
+    if (covers(Buffer.from(lowest, 'latin1'), Buffer.from(`${highest}\0`, 'latin1'))) return true
+    for (const name of names) if (!covers(Buffer.from(name, 'latin1'))) return false
+    return true
   }
 
   /** In key order. */
   of(lease: string): Uint8Array[] {
-    const names = this.#keys.get(lease)
+    const names = this.#leases.get(lease)?.names
     return names === undefined
       ? []
       : [...names].toSorted().map((name) => Buffer.from(name, 'latin1'))

@@ -163,6 +163,14 @@ export class Store {
     return this.#state.leased.of(lease)
   }
 
+  /** Whether `covers` holds for every key of the lease. It is asked about a range around them first. */
+  areLeasedKeysCovered(
+    lease: string,
+    covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean,
+  ): boolean {
+    return this.#state.leased.areCovered(lease, covers)
+  }
+
   /** Guards, then one of two branches, all or nothing. Its shape has been validated (validateTxn). */
   txn(request: TxnRequest, options: TxnOptions = {}): TxnResult | Refusal {
     this.#checkIdle()

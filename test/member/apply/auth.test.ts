@@ -123,3 +123,20 @@ test('users and roles have a bound, and what is deleted makes room', () => {
   ] as const
   expect(changes.map((one) => change(machine, one))).toEqual(['done', 'authFull', 'done', 'done'])
 })
+
+test('a lease needs the right to each of its keys, and not to what lies between or has gone', () => {
+  const { machine, app } = enabled()
+  const lease = '0000000000000007'
+  const put = (key: string, caller: Caller, on = lease): string =>
+    apply(machine, { ...PUT, key: Buffer.from(key), lease: on }, caller)
+  const permission = { ...PERMISSION, key: Buffer.from('z') }
+  change(machine, { action: 'grantPermission', role: 'app', permission })
+  expect(apply(machine, { type: 'leaseGrant', id: lease, ttlSeconds: 60 }, app)).toBe('done')
+  expect([put('k', app), put('z', app), put('k', app)]).toEqual(['done', 'done', 'done'])
+  for (const other of ['a', 'm', 'z\0']) {
+    put(other, ROOT)
+    expect(put('k', app)).toBe('permissionDenied')
+    put(other, ROOT, '')
+    expect(put('k', app)).toBe('done')
+  }
+})
