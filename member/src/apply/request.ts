@@ -239,8 +239,13 @@ export function decodeRequest(bytes: Uint8Array): DecodedRequest {
 const ORIGIN_TAG = (1 << 3) | 1
 const TXN_TAG = (7 << 3) | 2
 
+export interface ProposedTxn {
+  readonly txn: Extract<RequestBody, { type: 'txn' }>
+  readonly caller: DecodedRequest['caller']
+}
+
 /** The transaction in an entry's data, if there is one. Other requests are told by their first bytes, and not decoded. */
-export function txnIn(data: Uint8Array): TxnRequest | undefined {
+export function txnIn(data: Uint8Array): ProposedTxn | undefined {
   let at = data[0] === ORIGIN_TAG ? 9 : 0
   // Only numbers stand between the origin and the operation.
   while (at < data.length && (data[at]! & 7) === 0) {
@@ -250,8 +255,8 @@ export function txnIn(data: Uint8Array): TxnRequest | undefined {
   }
   if (data[at] !== TXN_TAG) return undefined
   try {
-    const { request } = decodeRequest(data)
-    return request?.type === 'txn' ? request : undefined
+    const { request, caller } = decodeRequest(data)
+    return request?.type === 'txn' ? { txn: request, caller } : undefined
   } catch (error) {
     if (isMalformed(error)) return undefined
     throw error

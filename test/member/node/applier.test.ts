@@ -2,7 +2,7 @@
 // of the log in memory.
 
 import { expect, test } from 'vitest'
-import { encodeRequest } from '../../../member/src/apply/request.ts'
+import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Applier } from '../../../member/src/node/loop/applier.ts'
 import { Proposals } from '../../../member/src/node/requests/proposals.ts'
@@ -189,8 +189,12 @@ test('a snapshot takes the place of what waits, and what comes behind it waits f
 })
 
 /** A store of 3,000 keys, whose next entry has a guard and a sorted range over all of them. Each look at the clock takes 1 ms. */
-function costlyScene(origin: string) {
-  const made = scene({ before: entries(1, 3000) })
+function costlyScene(origin: string, lastRequests: readonly RequestBody[] = []) {
+  const putCount = 3000 - lastRequests.length
+  const last = lastRequests.map((request, i): Entry => {
+    return { ...entry(putCount + 1 + i), data: encodeRequest({ origin, sequence: 1, request }) }
+  })
+  const made = scene({ before: [...entries(1, putCount), ...last] })
   let nowMs = 0
   made.timers.monotonicMs = () => nowMs++
   const all = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
@@ -224,6 +228,20 @@ test('a costly transaction leaves the event loop in between, and only its own me
     txn: { responses: [{ range: { count: 3000 } }, { delete: { deleted: 1 } }] },
   })
   expect(own.applier.stateMachine.hash()).toBe(other.applier.stateMachine.hash())
+})
+
+test('a costly transaction that its caller may not make is refused at once (X12)', () => {
+  const changes = [
+    { action: 'addUser', user: 'root', passwordHash: Buffer.from('hash'), hasNoPassword: false },
+    { action: 'grantRole', user: 'root', role: 'root' },
+    { action: 'enable' },
+  ] as const
+  const { applier } = costlyScene(OWN, [
+    { type: 'finalize', level: 1, epoch: undefined },
+    ...changes.map((change) => ({ type: 'auth', change }) as const),
+  ])
+  expect(applier.applySlice()).toBe(3002)
+  expect(applier.stateMachine.store.get(Buffer.from('k1'))).toBeDefined()
 })
 
 test('a snapshot ends the work on a costly transaction', () => {

@@ -3,8 +3,13 @@
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
-import { txnIn } from '../../apply/request.ts'
-import type { ApplyOutcome, ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import { type ProposedTxn, txnIn } from '../../apply/request.ts'
+import {
+  type ApplyOutcome,
+  type ApplyResult,
+  refusalOfRequest,
+  type StateMachine,
+} from '../../apply/state-machine.ts'
 import type { SlicedTxn, Slices, TxnRequest } from '../../mvcc/store.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'
 import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
@@ -162,16 +167,22 @@ export class Applier {
   /** Returns whether the entry is done with. */
   #step(entry: Entry): boolean {
     if (this.#costly === undefined) {
-      const txn = txnIn(entry.data)
-      if (txn === undefined || !this.#stateMachine.store.isCostlyTxn(txn)) {
+      const proposed = txnIn(entry.data)
+      if (proposed === undefined || !this.#isCostly(proposed)) {
         this.#answer(this.#apply(entry))
         return true
       }
-      this.#costly = this.#applyInSlices(entry, txn)
+      this.#costly = this.#applyInSlices(entry, proposed.txn)
     }
     if (this.#costly.next().done !== true) return false
     this.#costly = undefined
     return true
+  }
+
+  /** A transaction that its caller may not make is refused without a look at any key. */
+  #isCostly({ txn, caller }: ProposedTxn): boolean {
+    const state = this.#stateMachine
+    return state.store.isCostlyTxn(txn) && refusalOfRequest(state, caller, txn) === undefined
   }
 
   *#applyInSlices(entry: Entry, txn: TxnRequest): Slices<void> {
