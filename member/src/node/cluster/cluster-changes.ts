@@ -76,7 +76,7 @@ export class ClusterChanges {
     const { stateMachine, identity } = this.#options.member
     const { voters, learners } = stateMachine.confState
     // A member that joins knows no voters until its first snapshot has come.
-    return !this.#wasAddedAsVoter && (voters.length === 0 || learners.includes(identity.memberId))
+    return voters.length === 0 || (!this.#wasAddedAsVoter && learners.includes(identity.memberId))
   }
 
   /** As clients see them, sorted by id. */
