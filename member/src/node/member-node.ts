@@ -310,7 +310,7 @@ export interface MemberRequests {
    */
   changeMembership(
     request: MembershipRequest,
-    options: CallOptions & { readonly expectedEpoch?: number },
+    options: CallOptions & { readonly expectedEpoch?: number; readonly mustBeAllowed?: () => void },
   ): Promise<MembershipOutcome>
   /**
    * Any member, safe to repeat: what has been raised stays so. Rejects with LEVEL_UNSUPPORTED while a member does not

@@ -73,7 +73,11 @@ function parsePeerUrls(peerUrls: unknown): readonly string[] {
 async function change(call: Call, request: MembershipRequest): Promise<Answer> {
   const { node } = call.services
   const expectedEpoch = expectedEpochOf(call)
-  const options = { ...call.options(), ...defined({ expectedEpoch }) }
+  const mustBeAllowed = (): void => {
+    const refusal = call.access.refusal()
+    if (refusal !== undefined) throw refusal
+  }
+  const options = { ...call.options(), ...defined({ expectedEpoch }), mustBeAllowed }
   try {
     const { epoch, id } = await node.mustServe().changeMembership(request, options)
     return jsonAnswer({ ...membership(call), epoch, ...defined({ id }) })

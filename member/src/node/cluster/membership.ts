@@ -31,6 +31,8 @@ export type MembershipChange =
 export interface MembershipCall extends CallOptions {
   /** The membership the caller means: that whose last change has this index. Another one: MEMBERSHIP_CONFLICT. */
   readonly expectedEpoch?: number
+  /** Throws if the caller may not. Asked after catching up, which may have brought other users. */
+  readonly mustBeAllowed?: () => void
 }
 
 export interface MembershipResult {
@@ -107,6 +109,7 @@ export class Membership {
     mustLead(this.#options)
     if (this.#needsNews(change)) {
       await confirm(call)
+      call.mustBeAllowed?.()
       mustLead(this.#options)
     }
     if (this.#isSo(change)) return this.#now()
