@@ -110,9 +110,8 @@ test('commands are applied once while members restart under their proposers', as
 
 test('a member whose program lacks a machine says so, and can open it later', async () => {
   const warned: unknown[] = []
-  const ignore = (): void => undefined
   const warn = (fields: { machine?: string }): void => void warned.push(fields.machine)
-  const logger = { debug: ignore, info: ignore, warn, error: ignore }
+  const logger = { debug() {}, info() {}, warn, error() {} }
   const [having, lacking] = await startEmbedded(3, { logger })
   const missing: string[] = []
   for (const member of [having, lacking!]) {

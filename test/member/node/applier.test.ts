@@ -21,6 +21,8 @@ const CONF_STATE = {
   learnersNext: [],
   autoLeave: false,
 }
+const NO_URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }
+const MEMBER = { id: CONF_STATE.voters[0]!, name: 'n1', version: '0.2.0', level: 1, ...NO_URLS }
 
 function entry(index: number, { term = 1, sequence = index, origin = OWN, bytes = 1 } = {}): Entry {
   const request = {
@@ -37,7 +39,7 @@ function entries(from: number, to: number, options?: Parameters<typeof entry>[1]
 }
 
 function stateAt(index: number): StateMachine {
-  const machine = new StateMachine({ members: [], confState: CONF_STATE })
+  const machine = new StateMachine({ members: [MEMBER], confState: CONF_STATE })
   for (let i = 1; i <= index; i++) machine.applyNormal(i, 1, new Uint8Array(0))
   return machine
 }
@@ -56,7 +58,7 @@ function scene({
     limits: { proposalsMax: 1000, proposalBytesMax: 1_000_000 },
   })
   const reads = new Reads({ clock: timers, readsMax: 10, retryMs: 1000, origin: OWN })
-  const stateMachine = new StateMachine({ members: [], confState: CONF_STATE })
+  const stateMachine = new StateMachine({ members: [MEMBER], confState: CONF_STATE })
   const applyNormal = stateMachine.applyNormal.bind(stateMachine)
   stateMachine.applyNormal = (...entryOf) => {
     timers.advance(pace.entryMs)
