@@ -13,6 +13,7 @@ export const SHARING_SCENARIOS = ['upgrade', 'bootstrap', 'deletion', 'member-lo
 const SCENARIOS_ALONE = [
   'leader-pod-deleted',
   'certificates',
+  'store',
   'operator-killed',
   'pod-unschedulable',
   'scaling',
