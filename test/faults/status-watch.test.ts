@@ -10,6 +10,9 @@ const SEEN = {
   membershipEpoch: 3,
   members: [{ id: 'a1', role: 'voter' }],
   term: 5,
+  lastLogTerm: 5,
+  lastIndex: 40,
+  persistedIndex: 40,
   committed: 40,
   revision: 9,
   ready: true,
@@ -28,6 +31,13 @@ function violations(...seen: readonly (readonly [number, Partial<MemberStatus>])
 test('a term that falls over a restart is seen, also after a status that said nothing of terms', () => {
   const silent = { term: undefined, committed: undefined, revision: undefined } as object
   expect(violations([1, {}], [2, silent], [2, { term: 4 }])).toEqual(['n1: term 5 -> 4'])
+})
+
+test('a term that may not have reached the disk is lost with its process, and only with that', () => {
+  const unflushed = { term: 6, lastLogTerm: 6, lastIndex: 41 }
+  expect(violations([1, {}], [1, unflushed], [2, {}])).toEqual([])
+  expect(violations([1, {}], [1, { term: 6 }], [2, {}])).toEqual([])
+  expect(violations([1, { term: 6 }], [1, {}])).toEqual(['n1: term 6 -> 5'])
 })
 
 test('revision and commit index may begin lower in a new life, until it is ready', () => {

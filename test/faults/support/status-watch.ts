@@ -1,7 +1,7 @@
 // Asks every member for its status all the time. MONO: term, commit index and revision never go down while a process lives;
-// over a restart the term never does, and the others not once the member says it is ready (a commit index is made durable
-// lazily: a restarted member knows less until it has heard from a leader, and serves nothing linearizable before). The epoch of
-// its configuration file never goes down in one life. ELEC: how many leaders there were.
+// over a restart the term never falls below that of its flushed log (a status may tell a term that is still on its way to the
+// disk), and the others not once the member says it is ready (a commit index is made durable lazily). The epoch of its
+// configuration file never goes down in one life. ELEC: how many leaders there were.
 
 import { type AcknowledgedChange, CheckFailure } from '../../sim/checkers/checker.ts'
 import { OneClusterRecord } from '../../sim/checkers/one-cluster.ts'
@@ -35,6 +35,7 @@ export interface MemberStatus {
   readonly applied: number
   readonly firstIndex: number
   readonly lastIndex: number
+  readonly lastLogTerm: number
   readonly persistedIndex: number
   readonly revision: number
   readonly compactRevision: number
@@ -65,6 +66,8 @@ export class StatusRecord {
   readonly violations: string[] = []
   /** By name and id: a disk that replaces a lost one begins at nothing, under an id of its own. */
   readonly #seen = new Map<string, Seen>()
+  /** The term that a process has told, and the one that was on the disk of a member. */
+  readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
   readonly #leaders = new Map<number, string>()
   readonly #oneCluster = new OneClusterRecord()
@@ -95,13 +98,13 @@ export class StatusRecord {
     if (leader !== undefined) this.#addLeader(term, leader)
     this.#addMembership(name, status)
     const key = `${name} ${memberId}`
+    this.#addTerm(name, pid, status)
     const seen = this.#seen.get(key)
     if (seen === undefined) {
       this.#seen.set(key, { pid, term, committed, revision })
       return
     }
     const isSameLife = seen.pid === pid
-    if (term < seen.term) this.violations.push(`${name}: term ${seen.term} -> ${term}`)
     if (isSameLife || ready) {
       if (committed < seen.committed)
         this.violations.push(`${name}: committed ${seen.committed} -> ${committed}`)
@@ -112,6 +115,16 @@ export class StatusRecord {
     seen.term = Math.max(seen.term, term)
     seen.committed = Math.max(seen.committed, committed)
     seen.revision = Math.max(seen.revision, revision)
+  }
+
+  #addTerm(name: string, pid: number | undefined, status: MemberStatus): void {
+    const { memberId, term, lastLogTerm, lastIndex, persistedIndex } = status
+    const [disk, life] = [`${name} ${memberId}`, `${name} ${memberId} ${pid}`]
+    const flushed = this.#terms.get(disk) ?? 0
+    const least = Math.max(flushed, this.#terms.get(life) ?? 0)
+    if (term < least) this.violations.push(`${name}: term ${least} -> ${term}`)
+    this.#terms.set(life, Math.max(least, term))
+    if (persistedIndex >= lastIndex) this.#terms.set(disk, Math.max(flushed, lastLogTerm))
   }
 
   #addConfigFile(life: string, { configFile }: MemberStatus): void {
