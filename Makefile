@@ -163,11 +163,16 @@ package: $(INSTALLED) ## write dist/raftbase-VERSION.tgz, for npm install: the m
 	  npm pack --silent --pack-destination $(DIST) "$$staged/package" >/dev/null
 	@echo 'wrote $(DIST)/raftbase-$(VERSION).tgz'
 
+# From a copy without the tools: npm leaves out a package that runs with ours if a tool uses it too.
 .PHONY: sbom
 sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a CycloneDX bill of materials
 	@command -v npm >/dev/null || { echo 'make $@: npm is missing' >&2; exit 1; }
 	@mkdir -p $(DIST)
-	@npm sbom --omit=dev --package-lock-only --sbom-format=cyclonedx --sbom-type=application >$(DIST)/sbom.tmp
+	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && mkdir -p "$$staged/raftbase/operator" && \
+	  cp package.json package-lock.json "$$staged/raftbase" && cp operator/package.json "$$staged/raftbase/operator" && \
+	  (cd "$$staged/raftbase" && npm pkg delete devDependencies && \
+	    npm install --package-lock-only --ignore-scripts --offline --no-audit --no-fund >/dev/null && \
+	    npm sbom --omit=dev --package-lock-only --sbom-format=cyclonedx --sbom-type=application) >$(DIST)/sbom.tmp
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
 .PHONY: bench
