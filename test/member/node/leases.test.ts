@@ -69,6 +69,7 @@ function scene() {
         ...behind,
         leases: held,
         alarms: new Alarms(),
+        auth: { isUsed: false },
       }) as unknown as StateMachine,
     clock: timers,
     timers,
