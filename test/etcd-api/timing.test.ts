@@ -1,6 +1,6 @@
 // What takes minutes to show, or needs the processors for itself: `make test-faults` runs it.
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { IS_LONG, sleep } from '../faults/support/duration.ts'
 import { onEachCluster } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
@@ -67,9 +67,10 @@ describe.runIf(IS_LONG)('given time', () => {
           refusalOf(client.range({ key: 'a', revision: BigInt(revision - by) }))
         await sleep(FIVE_MINUTES_MS / 2)
         expect(await readBack(6)).toBe('accepted')
-        await expect
-          .poll(() => readBack(6), { timeout: FIVE_MINUTES_MS, interval: 1000 })
-          .toMatch(/compacted/)
+        await vi.waitFor(async () => expect(await readBack(6)).toMatch(/compacted/), {
+          timeout: FIVE_MINUTES_MS,
+          interval: 1000,
+        })
         expect(await readBack(5)).toBe('accepted')
       },
       2 * FIVE_MINUTES_MS,

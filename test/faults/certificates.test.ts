@@ -52,10 +52,8 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   const [early, ...others] = members as [MemberProcess, MemberProcess, MemberProcess]
   const pair = leaf(second)
   secure.publish(early, { 'tls.crt': pair.certificate })
-  await allSay(
-    secure,
-    { members: [early], as: old, what: 'a word on the pair' },
-    (status) => status.tls?.peer?.problem?.includes('is not the key of') ?? false,
+  await allSay(secure, { members: [early], as: old, what: 'a word on the pair' }, ({ tls: now }) =>
+    [now?.peer, now?.client].every((use) => use?.problem?.includes('is not the key of')),
   )
   secure.publish(early, filesOf(pair))
   for (const member of others) secure.publish(member, filesOf(leaf(second)))

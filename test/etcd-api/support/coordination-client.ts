@@ -1,6 +1,6 @@
 // etcd's services for locks and elections, as a test asks them.
 
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as lock from '../../../member/src/wire/lock.gen.ts'
 import { bytes, type EtcdClient } from './etcd-client.ts'
@@ -69,5 +69,5 @@ export function observe(client: EtcdClient, name: string): GrpcCall {
 /** Resolves once this many keys stand below the name. */
 export async function standing(client: EtcdClient, name: string, count: number): Promise<void> {
   const range = { key: `${name}/`, rangeEnd: `${name}0`, countOnly: true }
-  await expect.poll(async () => (await client.range(range)).count).toBe(count)
+  await vi.waitFor(async () => expect((await client.range(range)).count).toBe(count), 10_000)
 }
