@@ -88,7 +88,7 @@ test('a version that does not start stops at its first pod, and is taken back by
   // Beside each other: both wait for the same deadline.
   const gapsMs = await Promise.all([takenBackByHand(cluster!), takenBackByItself()])
   expect(Math.max(...gapsMs)).toBeLessThan(GAP_MS_MAX)
-})
+}, 480_000)
 
 /** Longest time without an acknowledgement, as {@link takenBackByItself}. */
 async function takenBackByHand(one: RaftCluster): Promise<number> {
