@@ -10,6 +10,18 @@ export const RAFT_CLUSTERS: ResourceType = {
   namespaced: true,
 }
 
+export const RAFT_BACKUPS: ResourceType = {
+  ...RAFT_CLUSTERS,
+  resource: 'raftbackups',
+  kind: 'RaftBackup',
+}
+export const RAFT_BACKUP_SCHEDULES: ResourceType = {
+  ...RAFT_CLUSTERS,
+  resource: 'raftbackupschedules',
+  kind: 'RaftBackupSchedule',
+}
+
+export const JOBS: ResourceType = namespaced('batch', 'v1', 'jobs', 'Job')
 export const STATEFUL_SETS: ResourceType = namespaced('apps', 'v1', 'statefulsets', 'StatefulSet')
 export const PODS: ResourceType = namespaced('', 'v1', 'pods', 'Pod')
 export const SERVICES: ResourceType = namespaced('', 'v1', 'services', 'Service')
@@ -38,6 +50,10 @@ export const EVENTS: ResourceType = namespaced('events.k8s.io', 'v1', 'events', 
 export const NAMESPACES: ResourceType = clusterWide('namespaces', 'Namespace')
 export const NODES: ResourceType = clusterWide('nodes', 'Node')
 export const VOLUMES: ResourceType = clusterWide('persistentvolumes', 'PersistentVolume')
+export const STORAGE_CLASSES: ResourceType = {
+  ...clusterWide('storageclasses', 'StorageClass'),
+  group: 'storage.k8s.io',
+}
 
 /** Of cert-manager, where the operator may use it. */
 export const CERTIFICATES: ResourceType = namespaced(

@@ -1,0 +1,100 @@
+// What the backups of one cluster amount to: the condition BackupHealthy and `status.lastBackup` of its RaftCluster. It reads
+// only the status of RaftBackups and schedules, so it needs no clock. Pure.
+
+import { isGood, newestFirst, type RaftBackup, type RaftBackupSchedule } from './backup.ts'
+
+export const BACKUP_HEALTH_REASONS = [
+  'BackedUp',
+  'NotConfigured',
+  'NoBackupYet',
+  'SchedulePaused',
+  'InvalidSchedule',
+  'BackupFailed',
+  'VerifyFailed',
+  'Overdue',
+] as const
+export type BackupHealthReason = (typeof BACKUP_HEALTH_REASONS)[number]
+
+export interface BackupFinding {
+  readonly status: 'True' | 'False' | 'Unknown'
+  readonly reason: BackupHealthReason
+  readonly message: string
+}
+
+export interface LastBackup {
+  /** Of the RaftBackup. */
+  readonly name: string
+  readonly completionTime: string
+  readonly revision: number
+  readonly sizeBytes: number
+  readonly verified: boolean
+  readonly url: string
+}
+
+export interface BackupHealth {
+  readonly finding: BackupFinding
+  /** The newest good one. */
+  readonly lastBackup?: LastBackup
+}
+
+interface BackupsOfCluster {
+  /** `status.clusterId` of the RaftCluster: backups of an earlier cluster of its name say nothing of this one. */
+  readonly clusterId: string | undefined
+  /** Those whose `spec.clusterRef` names it. */
+  readonly backups: readonly RaftBackup[]
+  readonly schedules: readonly RaftBackupSchedule[]
+}
+
+export function backupHealth({ clusterId, backups, schedules }: BackupsOfCluster): BackupHealth {
+  const own = newestFirst(backups).filter(
+    ({ status }) => status.clusterId === undefined || status.clusterId === clusterId,
+  )
+  const good = own.find(isGood)
+  const finding = findingOf(own, schedules)
+  if (good === undefined) return { finding }
+  const { completionTime = '', revision = 0, sizeBytes = 0, verified, url = '' } = good.status
+  const { name } = good.metadata
+  return {
+    finding,
+    lastBackup: { name, completionTime, revision, sizeBytes, verified: verified === true, url },
+  }
+}
+
+/** How the newest of `backups` that has ended did; undefined when none has. */
+export function newestOutcome(backups: readonly RaftBackup[]): BackupFinding | undefined {
+  const ended = newestFirst(backups).find((one) => isGood(one) || one.status.phase === 'Failed')
+  if (ended === undefined) return undefined
+  const { metadata, status } = ended
+  if (status.phase === 'Failed') {
+    const reason = status.verdict === 'VerifyFailed' ? 'VerifyFailed' : 'BackupFailed'
+    const message = `RaftBackup ${metadata.name} failed: ${status.message}`
+    return { status: 'False', reason, message }
+  }
+  const message = `RaftBackup ${metadata.name} holds revision ${status.revision}`
+  return { status: 'True', reason: 'BackedUp', message }
+}
+
+function findingOf(
+  backups: readonly RaftBackup[],
+  schedules: readonly RaftBackupSchedule[],
+): BackupFinding {
+  for (const { metadata, status } of schedules) {
+    const healthy = status.conditions?.find(({ type }) => type === 'Healthy')
+    const reason = BACKUP_HEALTH_REASONS.find((known) => known === healthy?.reason)
+    if (healthy?.status !== 'False' || reason === undefined) continue
+    const message = `RaftBackupSchedule ${metadata.name}: ${healthy.message}`
+    return { status: 'False', reason, message }
+  }
+  const outcome = newestOutcome(backups)
+  if (outcome?.status === 'False') return outcome
+  if (schedules.length > 0 && schedules.every(({ spec }) => spec.paused)) {
+    const message = 'every RaftBackupSchedule of this cluster is paused'
+    return { status: 'Unknown', reason: 'SchedulePaused', message }
+  }
+  if (outcome !== undefined) return outcome
+  if (schedules.length > 0 || backups.length > 0) {
+    return { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has ended yet' }
+  }
+  const message = 'no RaftBackup and no RaftBackupSchedule names this cluster'
+  return { status: 'Unknown', reason: 'NotConfigured', message }
+}
