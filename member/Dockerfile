@@ -11,16 +11,19 @@ RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY member member
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false \
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --noCheck --declaration false --sourceMap false \
  && install -m 0755 member/etcd-in-image.js /etcd
 
-# The packages of both images are locked in one file; those of the operator's package.json stay out.
+# The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the
+# S3 library, which only `raftbase backup` loads; Node.js runs its dist-cjs.
 FROM node:24-trixie-slim AS dependencies
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
-RUN npm ci --workspaces=false --omit=dev --ignore-scripts --no-audit --no-fund \
+COPY member/s3/package.json member/s3/
+RUN npm ci --workspace=member/s3 --include-workspace-root --omit=dev --ignore-scripts --no-audit --no-fund \
  && find node_modules \( -name '*.d.ts' -o -name '*.d.mts' -o -name '*.d.cts' -o -name '*.map' -o -name '*.md' \) -delete \
- && rm -rf package-lock.json .npmrc node_modules/.package-lock.json \
+ && rm -rf node_modules/@aws-sdk/*/dist-es node_modules/@aws-sdk/*/dist-types node_modules/@smithy/*/dist-es node_modules/@smithy/*/dist-types \
+ && rm -rf package-lock.json .npmrc node_modules/.package-lock.json node_modules/raftbase-s3 \
  && mkdir /data
 
 FROM gcr.io/distroless/nodejs24-debian13:nonroot

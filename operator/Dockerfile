@@ -3,19 +3,15 @@
 #
 #   docker build -t raftbase/operator:dev -f operator/Dockerfile .      (from the repository's root)
 
-# Types are erased and nothing else: the layout below /app is the repository's. Install scripts never run. The member's
-# sources are there for the types of its REST contract; nothing of them ends up in the image.
+# Types are erased and nothing else: the layout below /app is the repository's. Install scripts never run.
 FROM node:24-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
-COPY operator/package.json operator/
-RUN npm ci --ignore-scripts --no-audit --no-fund
+RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
-COPY member member
 COPY operator operator
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false \
- && rm -rf /app/member
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --noCheck --declaration false --sourceMap false
 
 # The packages of both images are locked in one file; only those of the operator's package.json come in.
 FROM node:24-trixie-slim AS dependencies

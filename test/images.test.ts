@@ -28,21 +28,21 @@ function importedBelow(roots: readonly string[]): readonly string[] {
 describe.each([
   {
     image: 'member',
-    manifest: 'package.json',
+    manifests: ['package.json', 'member/s3/package.json'],
     roots: ['lib/', 'member/src/'],
-    choice: '--workspaces=false',
+    choice: '--workspace=member/s3 --include-workspace-root',
   },
   {
     image: 'operator',
-    manifest: 'operator/package.json',
+    manifests: ['operator/package.json'],
     roots: ['lib/', 'operator/src/'],
     choice: '--workspace=operator',
   },
-])('the image of the $image', ({ image, manifest, roots, choice }) => {
+])('the image of the $image', ({ image, manifests, roots, choice }) => {
   const dockerfile = readFileSync(join(ROOT, image, 'Dockerfile'), 'utf8')
 
   test('has the packages that its sources import, and no others', () => {
-    expect(dependenciesOf(manifest).toSorted()).toEqual(importedBelow(roots))
+    expect(manifests.flatMap(dependenciesOf).toSorted()).toEqual(importedBelow(roots))
     expect(dockerfile).toContain(`\nRUN npm ci ${choice} --omit=dev `)
   })
 

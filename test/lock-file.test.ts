@@ -44,7 +44,8 @@ test('no package that runs with ours has a script that is run when it is install
 })
 
 test('what our own packages name is exact, so that the lock file is all there is (X15)', () => {
-  const versions = ['../package.json', '../operator/package.json'].flatMap((path) => {
+  const manifests = ['../package.json', '../member/s3/package.json', '../operator/package.json']
+  const versions = manifests.flatMap((path) => {
     const text = readFileSync(new URL(path, import.meta.url), 'utf8')
     const { dependencies, devDependencies = {} } = JSON.parse(text) as Manifest
     return [dependencies, devDependencies].flatMap(Object.values<string>)
@@ -54,7 +55,7 @@ test('what our own packages name is exact, so that the lock file is all there is
 })
 
 /** Our own, and packages of nothing but types, of which nothing runs; npm lists one of several versions. */
-const LEFT_OUT = /^pkg:npm\/(raftbase-operator@|@types\/|undici-types@)/
+const LEFT_OUT = /^pkg:npm\/(raftbase-(?:operator|s3)@|@types\/|undici-types@)/
 
 function running(packages: readonly string[]): readonly string[] {
   return [...new Set(packages)].filter((one) => !LEFT_OUT.test(one)).toSorted()

@@ -1,0 +1,164 @@
+// What `raftbase backup …` tells: one line of JSON when it ends, and its progress until then. The command writes them and the
+// operator reads them, both by the types here. docs/backup-command.md describes them. Pure.
+
+/** Another try will fail in the same way. 1 is a failure that may pass, 2 a malformed command line. */
+export const EXIT_REFUSED = 3
+
+/** Each code, and whether another try may end otherwise without anybody doing something. */
+export const BACKUP_FAILURES = {
+  CONFIG_INVALID: false,
+  LIBRARY_MISSING: false,
+  CREDENTIALS_MISSING: false,
+  STORAGE_DENIED: false,
+  STORAGE_UNTRUSTED: false,
+  STORAGE_UNREACHABLE: true,
+  STORAGE_FULL: false,
+  STORAGE_FAILED: true,
+  BUCKET_NOT_FOUND: false,
+  ENCRYPTION_UNAVAILABLE: false,
+  BACKUP_EXISTS: false,
+  BACKUP_NOT_FOUND: false,
+  BACKUP_FOREIGN: false,
+  BACKUP_DAMAGED: false,
+  BACKUP_TOO_NEW: false,
+  CHECKSUM_MISMATCH: false,
+  VERIFY_FAILED: false,
+  CLUSTER_UNREACHABLE: true,
+  CLUSTER_DENIED: false,
+  DATA_DIR_UNUSABLE: false,
+  NO_SPACE: false,
+  INTERRUPTED: true,
+  INTERNAL: true,
+} as const
+
+export type BackupFailureCode = keyof typeof BACKUP_FAILURES
+
+/** What is known of a backup once all its bytes have been read. */
+export interface BackupFacts {
+  /** Of a URL, without its user, password and query. */
+  readonly location: string
+  readonly sizeBytes: number
+  /** Of the whole file, as `sha256sum` prints it. */
+  readonly sha256: string
+  readonly clusterId: string
+  readonly raftIndex: number
+  readonly raftTerm: number
+}
+
+/** What is known of a backup once its state has been built. */
+export interface BackupState {
+  readonly revision: number
+  readonly keyCount: number
+  /** Of keys, values and history. */
+  readonly hash: string
+  readonly featureLevel: number
+  readonly authEnabled: boolean
+}
+
+export interface BackupTaken extends BackupFacts {
+  readonly result: 'taken'
+  readonly revision: number
+  /** As the storage reports it: `AES256`, `aws:kms`, or `none`. */
+  readonly encryption: string
+  readonly verified: boolean
+  /** An earlier run with the same id had stored it. */
+  readonly reused: boolean
+  readonly durationMs: number
+  /** The member that it was taken from. Both are absent when it is reused. */
+  readonly member?: string
+  readonly serverVersion?: string
+  /** Both are there when it is verified. */
+  readonly keyCount?: number
+  readonly hash?: string
+}
+
+export interface BackupVerified extends BackupFacts, BackupState {
+  readonly result: 'verified'
+  readonly durationMs: number
+}
+
+export interface BackupDeleted {
+  readonly result: 'deleted' | 'absent'
+  readonly location: string
+}
+
+export interface BackupRestored {
+  readonly result: 'restored'
+  /** Of the new cluster. */
+  readonly clusterId: string
+  readonly memberId: string
+  readonly revision: number
+  readonly source: BackupFacts & BackupState
+  readonly durationMs: number
+}
+
+export interface RestoreSkipped {
+  readonly result: 'skipped'
+  readonly reason: 'HasData' | 'ClusterFormed' | 'NotAFounder'
+  /** With HasData. */
+  readonly clusterId?: string
+}
+
+export interface BackupFailed {
+  readonly result: 'failed'
+  readonly code: BackupFailureCode
+  /** The cause. */
+  readonly detail: string
+  readonly cure: string
+  readonly retryable: boolean
+  /** The backup was stored, and its verification failed. */
+  readonly stored?: BackupTaken
+}
+
+export type BackupMessage =
+  | BackupTaken
+  | BackupVerified
+  | BackupDeleted
+  | BackupRestored
+  | RestoreSkipped
+  | BackupFailed
+
+export interface BackupProgress {
+  readonly phase:
+    | 'connecting'
+    | 'uploading'
+    | 'downloading'
+    | 'verifying'
+    | 'restoring'
+    | 'deleting'
+  /** Read or sent in this phase. */
+  readonly bytes: number
+  readonly totalBytes?: number
+}
+
+const FACTS = { location: 'string', sizeBytes: 'number', sha256: 'string', revision: 'number' }
+
+/** The fields without which a message is of no use, with their types. */
+const REQUIRED: Readonly<Record<BackupMessage['result'], Readonly<Record<string, string>>>> = {
+  taken: { ...FACTS, verified: 'boolean' },
+  verified: FACTS,
+  deleted: { location: 'string' },
+  absent: { location: 'string' },
+  restored: { clusterId: 'string', revision: 'number', source: 'object' },
+  skipped: { reason: 'string' },
+  failed: { code: 'string', detail: 'string', cure: 'string' },
+}
+
+/** Undefined for any other text, such as the empty message of a container that was killed. */
+export function parseBackupMessage(text: string | undefined): BackupMessage | undefined {
+  let value: unknown
+  try {
+    value = JSON.parse(text ?? '')
+  } catch {
+    // Not of this command.
+    return undefined
+  }
+  if (typeof value !== 'object' || value === null) return undefined
+  const fields = value as Readonly<Record<string, unknown>>
+  const required = Object.entries(REQUIRED).find(([result]) => result === fields['result'])?.[1]
+  if (required === undefined) return undefined
+  const isWhole = Object.entries(required).every(
+    ([name, type]) => typeof fields[name] === type && fields[name] !== null,
+  )
+  return isWhole ? (value as BackupMessage) : undefined
+}
