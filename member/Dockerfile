@@ -11,7 +11,7 @@ RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY member member
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --noCheck --declaration false --sourceMap false \
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false \
  && install -m 0755 member/etcd-in-image.js /etcd
 
 # The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the

@@ -11,7 +11,7 @@ RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY operator operator
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --noCheck --declaration false --sourceMap false
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false
 
 # The packages of both images are locked in one file; only those of the operator's package.json come in.
 FROM node:24-trixie-slim AS dependencies
