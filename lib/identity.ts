@@ -57,6 +57,14 @@ export function restoredClusterIdOf(options: {
   return digest('restored cluster', [token, initialCluster, ...state])
 }
 
+/** Of the cluster that a survivor makes of itself, after the cluster `lostId` has lost its majority. */
+export function recoveredClusterIdOf(
+  lostId: string,
+  recovery: { readonly requestId: string; readonly survivor: string },
+): string {
+  return digest('recovered cluster', [lostId, recovery.requestId, recovery.survivor])
+}
+
 /** The canonical text of an initial cluster, `n1=http://…,n2=http://…`: sorted. */
 export function describeInitialCluster(members: readonly InitialMember[]): string {
   return members

@@ -28,7 +28,7 @@ const PROBLEMS_MAX = 8
 const MEMBERSHIP_PHASES = ['Bootstrapping', 'Running', 'Recovering'] as const
 /**
  * Bootstrapping: the voters listed make a new cluster, unless a peer already belongs to one. Running: the cluster exists;
- * a member without data joins, or waits. Recovering: nobody takes part until an operator has decided who survives.
+ * a member without data joins, or waits. Recovering: nobody takes part, and the survivor that `recovery` names prepares a new cluster.
  */
 export type MembershipPhase = (typeof MEMBERSHIP_PHASES)[number]
 
@@ -47,6 +47,16 @@ export interface MembershipEntry {
   readonly peerUrl: string
 }
 
+/** Tells one member to make a new cluster of itself. The id of that cluster is `recoveredClusterIdOf` the old id and this. */
+export interface RecoveryOrder {
+  readonly requestId: string
+  /** The name of one of the members. */
+  readonly survivor: string
+  /** Where the survivor said that its log ends. It refuses if the log ends elsewhere, so an old order does nothing. */
+  readonly lastLogTerm: number
+  readonly lastIndex: number
+}
+
 export interface MembershipDocument {
   readonly schema: typeof MEMBERSHIP_SCHEMA
   /** For people: namespace and name. */
@@ -59,7 +69,11 @@ export interface MembershipDocument {
    * blank then has to be told by a majority of the others that it is not known; it cannot make anything by itself.
    */
   readonly formed?: boolean
-  /** 16 hex digits. Given in phase Running; before, `clusterIdOf` tells what it is going to be. */
+  /** In phase Bootstrapping: the founders begin with a restored snapshot, and a blank one waits. */
+  readonly restored?: boolean
+  /** Only in phase Recovering. `clusterId` is that of the cluster which has lost its majority. */
+  readonly recovery?: RecoveryOrder
+  /** 16 hex digits. Given in phase Running; before, `clusterIdOf` tells what it is going to be, unless it is restored. */
   readonly clusterId?: string
   /** Grows with every change of this document; a member reports in its status which one it has read. */
   readonly epoch: number
@@ -85,7 +99,11 @@ export function parseMembership(text: string): ParsedMembership {
   if (value['schema'] !== MEMBERSHIP_SCHEMA) {
     return refused([`schema: is ${describe(value['schema'])}, this version reads 1`])
   }
-  const problems = [...problemsOfDocument(value), ...problemsOfMembers(value['members'])]
+  const problems = [
+    ...problemsOfDocument(value),
+    ...problemsOfMembers(value['members']),
+    ...problemsOfRecovery(value['recovery']),
+  ]
   if (problems.length > 0) return refused(problems)
   const document = value as unknown as MembershipDocument
   const contradictions = contradictionsOf(document)
@@ -105,10 +123,11 @@ export function splitInitialCluster(
 
 /** Phases, states, ids and counts as they are compared, also when they were written in capitals, in quotes or with a space behind. */
 function asMeant(value: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  const members = value['members']
+  const { members, recovery } = value
   if (!Array.isArray(members)) return spell(value)
   return {
     ...spell(value),
+    ...(isObject(recovery) ? { recovery: spell(recovery) } : {}),
     members: members.map((entry) => (isObject(entry) ? spell(entry) : entry)),
   }
 }
@@ -128,6 +147,9 @@ const SPELLINGS: Readonly<Record<string, (text: string) => Parsed<string | numbe
   schema: parseInteger,
   phase: parseWord(MEMBERSHIP_PHASES),
   formed: parseBoolean,
+  restored: parseBoolean,
+  lastLogTerm: parseInteger,
+  lastIndex: parseInteger,
   clusterId: lowerCase,
   epoch: parseInteger,
   ordinal: parseInteger,
@@ -154,11 +176,20 @@ const ENTRY_FIELDS: typeof FIELDS = {
   peerUrl: { is: isPeerUrl, says: 'is not http://HOST:PORT or https://HOST:PORT' },
 }
 
+const RECOVERY_FIELDS: typeof FIELDS = {
+  requestId: { is: isText(256), says: 'is not a text of 1 to 256 characters' },
+  survivor: ENTRY_FIELDS['name']!,
+  lastLogTerm: { is: isCount, says: 'is not a term' },
+  lastIndex: { is: isCount, says: 'is not an index' },
+}
+
 function problemsOfDocument(value: Readonly<Record<string, unknown>>): string[] {
   const problems = problemsOf(value, FIELDS, '')
-  const { clusterId, formed } = value
-  if (formed !== undefined && typeof formed !== 'boolean') {
-    problems.push('formed: is not true or false')
+  const { clusterId } = value
+  for (const flag of ['formed', 'restored']) {
+    if (value[flag] !== undefined && typeof value[flag] !== 'boolean') {
+      problems.push(`${flag}: is not true or false`)
+    }
   }
   if (clusterId !== undefined && !isId(clusterId)) {
     problems.push(`clusterId: is not 16 hex digits (${describe(clusterId)})`)
@@ -183,10 +214,25 @@ function problemsOfMembers(members: unknown): string[] {
   })
 }
 
+function problemsOfRecovery(recovery: unknown): string[] {
+  if (recovery === undefined) return []
+  if (!isObject(recovery)) return ['recovery: is not an object']
+  return problemsOf(recovery, RECOVERY_FIELDS, 'recovery.')
+}
+
+function contradictionsOfRecovery(document: MembershipDocument): string[] {
+  const { recovery, phase, clusterId, members } = document
+  if (recovery === undefined) return []
+  if (phase !== 'Recovering') return [`recovery: belongs to phase Recovering, not to ${phase}`]
+  if (clusterId === undefined) return ['clusterId: is required with recovery']
+  if (members.some(({ name }) => name === recovery.survivor)) return []
+  return [`recovery.survivor: ${recovery.survivor} is none of the members`]
+}
+
 /** What contradicts itself in a document whose fields are sound each by itself. */
 function contradictionsOf(document: MembershipDocument): string[] {
   const { token, members, phase, initialCluster, clusterId } = document
-  const problems: string[] = []
+  const problems = contradictionsOfRecovery(document)
   const names = new Set<string>()
   for (const [position, { name, incarnation, raftId }] of members.entries()) {
     const at = `members[${position}]`
@@ -211,7 +257,8 @@ function contradictionsOf(document: MembershipDocument): string[] {
   if (members.some(({ state, incarnation }) => state !== 'Voter' || incarnation !== 1)) {
     problems.push('members: a cluster is made of voters, each in its first incarnation')
   }
-  if (clusterId !== undefined && clusterId !== clusterIdOf(token, made)) {
+  const isComputed = clusterId !== undefined && document.restored !== true
+  if (isComputed && clusterId !== clusterIdOf(token, made)) {
     problems.push('clusterId: is not what token and initialCluster make')
   }
   return problems

@@ -167,8 +167,8 @@ export const ConfigFileSchema = Type.Object({
 export type ConfigFile = Static<typeof ConfigFileSchema>
 
 /**
- * Positions are absent until the log has been read, and on a member that is parked before. Raft figures (role, term,
- * leader, peers, members) come with them.
+ * Positions are absent until the log has been read, and on a member that is parked. Raft figures (role, term,
+ * leader, peers, members) come with them. A member that is parked for a recovery tells its term and where its log ends.
  */
 export const StatusSchema = Type.Object({
   clusterId: Type.Optional(Type.String({ description: 'Absent until it is known.' })),
@@ -204,6 +204,11 @@ export const StatusSchema = Type.Object({
   firstIndex: Type.Optional(count('Of the log.')),
   lastIndex: Type.Optional(count('Of the log.')),
   lastLogTerm: Type.Optional(count('Term of the entry at lastIndex.')),
+  ageSeconds: Type.Optional(
+    count(
+      'Only without a leader: since it last knew one, or since its log was last written if that was before its start.',
+    ),
+  ),
   persistedIndex: Type.Optional(count('Highest log index that is flushed here.')),
   membershipEpoch: Type.Optional(
     count('Log index of the newest membership change applied here; 0: as the cluster was made.'),

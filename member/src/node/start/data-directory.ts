@@ -44,12 +44,17 @@ export class LockedDirectory {
 
   /**
    * Rejects with DATA_DIR_LOCKED, DATA_DIR_UNUSABLE (also for an unfinished restore), METADATA_CORRUPT or DISK_FAILED, and
-   * keeps no lock then.
+   * keeps no lock then. `prepare` runs under the lock, before anything is read.
    */
-  static async open(fs: FileSystem, path: string): Promise<LockedDirectory> {
+  static async open(
+    fs: FileSystem,
+    path: string,
+    prepare?: () => Promise<void>,
+  ): Promise<LockedDirectory> {
     const lock = await lockDirectory(fs, path)
     // failpoint: await directoryLocked
     try {
+      if (prepare !== undefined) await prepare()
       const identity = await readMetadata(fs, path)
       const isTombstoned = await readTombstone(fs, path)
       const restored = identity === undefined ? await readRestored(fs, path) : undefined

@@ -8,6 +8,7 @@ import { type MembershipDocument, splitInitialCluster } from '../../../../lib/me
 import type { PeerAddress } from '../../transport/transport.ts'
 import { differencesOf, type Fact, foreignDirectory, isOwnData, whose } from './foreign.ts'
 import { awaitingReplacement } from './forgotten.ts'
+import { isOrderDone } from './recovery-order.ts'
 import { type Identity, identityOf, memberIdOf } from '../identity.ts'
 import type { DataDirectoryStatus } from '../member-node.ts'
 
@@ -62,7 +63,12 @@ export type StartPlan =
   /** Ask these who belongs to the cluster that this member is to join; join-plan.ts goes on with what they say. */
   | { readonly type: 'join'; readonly peers: readonly InitialMember[] }
   /** Stay up, take no part, look again when the file changes. */
-  | { readonly type: 'park'; readonly directory: DataDirectoryStatus }
+  | {
+      readonly type: 'park'
+      readonly directory: DataDirectoryStatus
+      /** The document of phase Recovering, where the data is of its cluster: fenced.ts goes on with it. */
+      readonly fencedBy?: MembershipDocument
+    }
   | { readonly type: 'refuse'; readonly error: RaftbaseError }
 
 export function planStart(
@@ -84,9 +90,13 @@ export function planStart(
   }
   if (directory.identity === undefined) {
     const plan = planBlank(configured, document)
-    return directory.restored === undefined || plan.type !== 'start'
-      ? plan
-      : planRestored(configured, document, directory.restored)
+    if (plan.type !== 'start') return plan
+    if (directory.restored !== undefined) {
+      return planRestored(configured, document, directory.restored)
+    }
+    return document.phase === 'Bootstrapping' && document.restored === true
+      ? park('Fresh', 'the cluster begins with a snapshot, and none was restored here')
+      : plan
   }
   return planUsed({ configured, document, identity: directory.identity, path: directory.path })
 }
@@ -128,9 +138,7 @@ function tokenOf({ token }: ConfiguredStart, recorded: Identity | undefined): st
 function planBlank(configured: ConfiguredStart, document: MembershipDocument): StartPlan {
   const { name } = configured
   const { phase, token, members } = document
-  if (phase === 'Recovering') {
-    return park('Fresh', 'the cluster is being recovered; nobody takes part meanwhile')
-  }
+  if (phase === 'Recovering') return park('Fresh', RECOVERING_TEXT)
   const own = members.find((entry) => entry.name === name)
   if (own === undefined) return park('Fresh', `the membership file does not list ${name}`)
   if (configured.advertisePeerUrls.join(',') !== own.peerUrl) {
@@ -191,12 +199,15 @@ function planUsed(options: {
   readonly path: string
 }): StartPlan {
   const { configured, document, identity } = options
+  if (identity.name === configured.name && isOrderDone(document, identity)) {
+    return { type: 'park', directory: RECOVERED }
+  }
   const here = { ...identity, name: configured.name, token: document.token }
   const clusterId = document.clusterId ?? identity.clusterId
   const differences = differencesOf(identity, { ...here, clusterId }, FILE_FACTS)
   if (differences.length > 0) return parkForeign(differences)
   if (document.phase === 'Recovering') {
-    return park('Valid', 'the cluster is being recovered; nobody takes part meanwhile')
+    return { type: 'park', directory: FENCED, fencedBy: document }
   }
   const own = document.members.find((entry) => entry.name === configured.name)
   // A file that is behind the log is no reason to stay away; one that is ahead means that this disk was given up.
@@ -216,6 +227,16 @@ export function unanswered(answers: number, needed: number): DataDirectoryStatus
 }
 
 const FILE_FACTS: readonly Fact[] = ['name', 'token', 'clusterId']
+
+const RECOVERING_TEXT = 'the cluster is being recovered; nobody takes part meanwhile'
+
+export const FENCED: DataDirectoryStatus = { state: 'Valid', detail: RECOVERING_TEXT }
+
+/** Clients write to the new cluster only once the file names it: until then another survivor may still be chosen. */
+export const RECOVERED: DataDirectoryStatus = {
+  state: 'Valid',
+  detail: 'this member has made a new cluster of itself, which starts in phase Running',
+}
 
 /** As etcd says it. */
 export const REMOVED_TEXT =
@@ -238,7 +259,7 @@ function beginRestored(identity: Identity, asks: 'whoeverAnswers' | 'aMajority')
   return found(identity, membersOf(identity.initialCluster), asks)
 }
 
-function membersOf(initialCluster: string): readonly InitialMember[] {
+export function membersOf(initialCluster: string): readonly InitialMember[] {
   if (initialCluster === '') return []
   const urls = new Map<string, string[]>()
   for (const { name, url } of splitInitialCluster(initialCluster)) {

@@ -6,8 +6,10 @@ import type { InitialMember } from '../../../../lib/identity.ts'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/logger.ts'
+import type { MembershipDocument } from '../../../../lib/membership-file.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import { type DataDirectory, LockedDirectory } from './data-directory.ts'
+import { stayFenced } from './fenced.ts'
 import type { Founder, KnownBy } from './founding.ts'
 import type { MemberHost } from '../host.ts'
 import { type FoundCluster, planJoin } from './join-plan.ts'
@@ -18,11 +20,13 @@ import type { MembershipSource } from './membership-source.ts'
 import { awaitingReplacement, type ForgetfulDirectory } from './forgotten.ts'
 import {
   type ConfiguredStart,
+  FENCED,
   planStart,
   REMOVED_TEXT,
   type StartPlan,
   unanswered,
 } from './start-plan.ts'
+import type { Survivor } from './survivor.ts'
 
 /** Who is told how far the start is, and what it came to. */
 export type StartObserver = Pick<
@@ -39,6 +43,8 @@ interface StarterOptions {
   readonly log: Logger
   /** Undefined without a membership file: then what is wrong is thrown, not waited out. */
   readonly membership: MembershipSource | undefined
+  /** Absent where no cluster is ever recovered, as in the simulator: phase Recovering only parks then. */
+  readonly survivor?: Survivor
   /** Asks each of these members that answers in time what it knows about this one. */
   readonly askPeers: (
     identity: Identity,
@@ -79,7 +85,7 @@ export class Starter {
   #isBuried = false
   /** A member that is being taken out. */
   #leaving: Promise<void> | undefined
-  /** Parked only until more peers answer: worth another try without a change of the file. */
+  /** Parked only until more peers answer or the disk has room: worth another try without a change of the file. */
   #asksAgain = false
   /** What the log said last about why this member is parked. */
   #parkedFor: string | undefined
@@ -122,7 +128,9 @@ export class Starter {
       if (this.#isStopped || this.#isBuried) return
       // Before it looks: a change while it does is another reason.
       next = this.#options.membership!.changed()
-      this.#isIn = this.#isIn ? !(await this.#maybeStayAway()) : await this.#attempt()
+      if (this.#isIn && !(await this.#maybeStayAway())) continue
+      if (this.#isStopped || this.#isBuried) return
+      this.#isIn = await this.#attempt()
     }
   }
 
@@ -135,15 +143,20 @@ export class Starter {
   }
 
   /**
-   * Takes the member out when its cluster is being recovered: the survivors must not meet a member that has not heard of it. Of
+   * Takes the member out when its cluster is being recovered, or has been: a file may change twice before it is read once. Of
    * everything else that the file says the log is the authority. Returns whether the member is parked now.
    */
   async #maybeStayAway(): Promise<boolean> {
     const { configured, membership, dataDir } = this.#options
     const member = this.#member
-    if (member === undefined || membership?.found.document?.phase !== 'Recovering') return false
+    const document = membership?.found.document
+    if (member === undefined || document === undefined) return false
+    const { token, clusterId } = member.identity
+    const isSucceeded =
+      document.phase === 'Running' && document.token === token && document.clusterId !== clusterId
+    if (document.phase !== 'Recovering' && !isSucceeded) return false
     const found = { path: dataDir, identity: member.identity, isTombstoned: false }
-    const plan = planStart(configured, found, membership.found)
+    const plan = planStart(configured, found, membership?.found)
     if (plan.type !== 'park') return false
     await this.#takeOut(member, plan.directory)
     return true
@@ -158,12 +171,12 @@ export class Starter {
 
   /** Returns whether the member takes part now; false: it is parked. */
   async #attempt(): Promise<boolean> {
-    const { dataDir, fs } = this.#options
+    const { dataDir, fs, survivor } = this.#options
     this.#asksAgain = false
     this.#enter('openingDirectory')
     let locked: LockedDirectory
     try {
-      locked = await LockedDirectory.open(fs, dataDir)
+      locked = await LockedDirectory.open(fs, dataDir, survivor && (() => survivor.finish(dataDir)))
     } catch (error) {
       return this.#parkOrThrow(error)
     }
@@ -185,7 +198,8 @@ export class Starter {
       throw plan.error
     }
     if (plan.type === 'park') {
-      this.#park(plan.directory, found.identity)
+      if (plan.fencedBy === undefined) this.#park(plan.directory, found.identity)
+      else await this.#stayFenced(locked, plan.fencedBy)
       return undefined
     }
     if (plan.asks === 'nobody') return plan
@@ -197,6 +211,22 @@ export class Starter {
     }
     this.#park(obstacle, plan.identity)
     return undefined
+  }
+
+  async #stayFenced(locked: LockedDirectory, document: MembershipDocument): Promise<void> {
+    const { survivor, log } = this.#options
+    const identity = locked.found.identity!
+    // Reading takes long. What a parked member has said stays until it knows better.
+    if (this.#parkedFor === undefined || survivor === undefined) this.#park(FENCED, identity)
+    if (survivor === undefined) return
+    try {
+      const fenced = await stayFenced({ survivor, directory: locked.use(identity), document, log })
+      this.#asksAgain = fenced.status.code === 'NO_SPACE'
+      if (!this.#isStopped) this.#park(fenced.status, fenced.identity)
+    } catch (error) {
+      if (damageOf(error) === undefined) await locked.release()
+      this.#parkOrThrow(error)
+    }
   }
 
   /** What comes of a plan once the cluster that is to be joined was asked, if one is. */

@@ -1,0 +1,53 @@
+// What a member with data does while its cluster is being recovered: it reads where its log ends, and carries out the order
+// of the membership file if it is the survivor. It stays parked either way, until the file says Running.
+
+import { hasCode, type RaftbaseError } from '../../../../lib/errors.ts'
+import type { Logger } from '../../../../lib/logger.ts'
+import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import { StateMachine } from '../../apply/state-machine.ts'
+import type { Identity } from '../identity.ts'
+import type { DataDirectoryStatus } from '../member-node.ts'
+import type { DataDirectory } from './data-directory.ts'
+import { foundersOf } from './recovery.ts'
+import { judgeOrder } from './recovery-order.ts'
+import { FENCED, membersOf, RECOVERED } from './start-plan.ts'
+import type { LogEnd, Survivor } from './survivor.ts'
+
+export interface Fenced {
+  readonly status: DataDirectoryStatus & { readonly logEnd?: LogEnd }
+  readonly identity: Identity
+}
+
+/** Rejects with the errors of Survivor, except that a status tells of a full disk. */
+export async function stayFenced(options: {
+  readonly survivor: Survivor
+  readonly directory: DataDirectory
+  readonly document: MembershipDocument
+  readonly log: Logger
+}): Promise<Fenced> {
+  const { survivor, directory, document, log } = options
+  const { identity } = directory
+  let status: Fenced['status'] = FENCED
+  try {
+    const logEnd = await survivor.readLogEnd(directory)
+    status = { ...FENCED, logEnd }
+    const verdict = judgeOrder(document, identity, logEnd)
+    if (verdict.type === 'waits') return { status, identity }
+    if (verdict.type === 'refuses') {
+      return { status: { ...status, code: 'INVALID_ARGUMENT', detail: verdict.detail }, identity }
+    }
+    const { clusterId, peerUrl } = verdict
+    const fields = { requestId: document.recovery?.requestId, ...logEnd, newCluster: clusterId }
+    log.warn(fields, 'making a new cluster of this member: what only the others had is lost')
+    const founders = new StateMachine(
+      foundersOf(identity.token, membersOf(identity.initialCluster)),
+    )
+    const made = await survivor.makeCluster({ directory, founders, clusterId, peerUrl })
+    return { status: RECOVERED, identity: made }
+  } catch (error) {
+    if (!hasCode(error, 'NO_SPACE')) throw error
+    const { code } = error as RaftbaseError
+    const detail = 'the recovery needs room for one more snapshot on this volume: make it larger'
+    return { status: { ...status, code, detail }, identity }
+  }
+}

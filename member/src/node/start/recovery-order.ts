@@ -1,0 +1,52 @@
+// PURE: what the order in a membership file of phase Recovering means for one member. An order is carried out by the member
+// that it names, on the log that it describes, and once: afterwards the directory is of another cluster than the order is for.
+
+import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
+import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import type { Identity } from '../identity.ts'
+import type { LogEnd } from './survivor.ts'
+
+type OrderVerdict =
+  /** There is no order, or it is for another member. */
+  | { readonly type: 'waits' }
+  | { readonly type: 'refuses'; readonly detail: string }
+  | { readonly type: 'survives'; readonly clusterId: string; readonly peerUrl: string }
+
+/** For a member of the document's cluster. */
+export function judgeOrder(
+  { recovery, members }: MembershipDocument,
+  { name, incarnation, clusterId }: Identity,
+  end: LogEnd,
+): OrderVerdict {
+  const own = members.find((entry) => entry.name === name)
+  if (recovery?.survivor !== name || own === undefined) return { type: 'waits' }
+  const refuses = (why: string): OrderVerdict => {
+    return { type: 'refuses', detail: `recovery ${recovery.requestId} is refused: ${why}` }
+  }
+  if (own.incarnation !== incarnation) {
+    return refuses(`it is for incarnation ${own.incarnation}, and this data is of ${incarnation}`)
+  }
+  if (end.lastIndex === 0) return refuses('this member has an empty log; choose another survivor')
+  if (end.lastIndex !== recovery.lastIndex || end.lastLogTerm !== recovery.lastLogTerm) {
+    return refuses(
+      `it is for a log that ends at ${positionOf(recovery)}, and this one ends at ${positionOf(end)}`,
+    )
+  }
+  const { peerUrl } = own
+  return { type: 'survives', clusterId: recoveredClusterIdOf(clusterId, recovery), peerUrl }
+}
+
+/** Whether this is the identity that the document's order has made. */
+export function isOrderDone(
+  { recovery, clusterId, token }: MembershipDocument,
+  identity: Identity,
+): boolean {
+  if (recovery?.survivor !== identity.name || clusterId === undefined) return false
+  return (
+    token === identity.token && identity.clusterId === recoveredClusterIdOf(clusterId, recovery)
+  )
+}
+
+function positionOf(end: Pick<LogEnd, 'lastIndex' | 'lastLogTerm'>): string {
+  return `index ${end.lastIndex} of term ${end.lastLogTerm}`
+}

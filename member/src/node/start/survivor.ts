@@ -1,0 +1,211 @@
+// The disk of a member whose cluster is being recovered: tells where its log ends, and turns it into the disk of a new cluster
+// of this member alone. Whether that may be done, recovery-order.ts decides. The caller holds the directory's lock.
+//
+// The new state is written beside the old data. Then `recovering.json` is written: before that nothing has changed, and from
+// then on every start finishes the exchange, whatever the membership file says.
+
+import { join } from 'node:path'
+import type { Clock, Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Prng } from '../../../../lib/prng.ts'
+import { FEATURE_LEVEL } from '../../apply/request.ts'
+import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
+import type { ConfState, MemberId, SnapshotMeta } from '../../raft/types.ts'
+import type { FileSystem } from '../../wal/file-system.ts'
+import { METADATA_FILE, readMetadata, writeMetadata } from '../../wal/metadata.ts'
+import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
+import { type OpenedWal, Wal, type WalOptions } from '../../wal/wal.ts'
+import { Breather } from '../breather.ts'
+import type { Identity } from '../identity.ts'
+import type { DataDirectory } from './data-directory.ts'
+import { restoreState } from './recovery.ts'
+import { ReplayedTail } from './replayed-tail.ts'
+
+/** More than the lost members can have written beyond the survivor: a year at 30,000 writes a second. */
+export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
+
+/** The identity that the member has once the exchange is finished. */
+const RECOVERING_FILE = 'recovering.json'
+/** Holds the snapshot of the new cluster until then. */
+const STAGING_DIRECTORY = 'recovery'
+
+/** Where a log ends. */
+export interface LogEnd {
+  readonly term: number
+  readonly committed: number
+  readonly lastIndex: number
+  readonly lastLogTerm: number
+}
+
+interface SurvivorOptions {
+  readonly fs: FileSystem
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly prng: Prng
+}
+
+export class Survivor {
+  readonly #options: SurvivorOptions
+
+  constructor(options: SurvivorOptions) {
+    this.#options = options
+  }
+
+  /** Verifies the newest snapshot and the log, in little memory. Rejects with the errors of SnapshotStore and Wal. */
+  async readLogEnd(directory: DataDirectory): Promise<LogEnd> {
+    const breather = this.#breather()
+    const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
+    const snapshot = await snapshots.newest()
+    if (snapshot !== undefined) await verify(snapshots.read(snapshot.path), breather)
+    const start = snapshot?.meta ?? { index: 0, term: 0 }
+    let lastLogTerm = start.term
+    const { hardState, lastIndex } = await this.#readLog(directory, snapshot?.meta, (batch) => {
+      lastLogTerm = (batch.entries.at(-1) ?? batch.snapshot)?.term ?? lastLogTerm
+      return breather.pause()
+    })
+    const committed = Math.min(lastIndex, Math.max(start.index, hardState?.commit ?? 0))
+    return { term: Math.max(hardState?.term ?? 0, lastLogTerm), committed, lastIndex, lastLogTerm }
+  }
+
+  /**
+   * Makes the cluster `clusterId` from everything in the log, committed or not; durable when it resolves. `founders` is the state
+   * before the first entry. Rejects as `readLogEnd`, and with NO_SPACE.
+   */
+  async makeCluster(options: {
+    readonly directory: DataDirectory
+    readonly founders: StateMachine
+    readonly clusterId: string
+    readonly peerUrl: string
+  }): Promise<Identity> {
+    const { directory, founders, clusterId, peerUrl } = options
+    const { fs } = this.#options
+    // Like a member that joined, it begins with a snapshot and not with founders.
+    const identity = { ...directory.identity, clusterId, initialCluster: '' }
+    const { machine, term } = await this.#applyAll(directory, founders)
+    const capture = leaveAlone(machine, { identity, peerUrl, term }).capture()
+    const staging = await this.#snapshots(join(directory.path, STAGING_DIRECTORY), identity)
+    const { path } = await staging.save({ clusterId, meta: capture.meta }, capture.chunks())
+    // The old data is given up only for a file that can be read.
+    await verify(staging.read(path), this.#breather())
+    await writeMetadata(fs, directory.path, identity, RECOVERING_FILE)
+    await this.finish(directory.path)
+    return identity
+  }
+
+  /** Finishes an exchange that was decided, and clears away one that was not. To be called before the directory is read. */
+  async finish(path: string): Promise<void> {
+    const { fs } = this.#options
+    const identity = await readMetadata(fs, path, RECOVERING_FILE)
+    if (identity !== undefined) await this.#exchange(path, identity)
+    const stagingPath = join(path, STAGING_DIRECTORY)
+    if ((await namesIn(fs, stagingPath)).length === 0) return
+    // A loss of power must not bring `recovering.json` back once its snapshot is gone.
+    await fs.flushDirectory(path)
+    await SnapshotStore.clear(fs, stagingPath)
+    await fs.flushDirectory(stagingPath)
+  }
+
+  /** Can be repeated from its beginning until its last step. */
+  async #exchange(path: string, identity: Identity): Promise<void> {
+    const { fs } = this.#options
+    const stagingPath = join(path, STAGING_DIRECTORY)
+    const [logPath, snapshotPath] = [join(path, 'wal'), join(path, 'snap')]
+    const staging = await this.#snapshots(stagingPath, identity)
+    const staged = await staging.newest()
+    if (staged === undefined) {
+      throw new RaftbaseError('SNAPSHOT_CORRUPT', 'the snapshot of the recovery is missing', {
+        details: { file: stagingPath },
+      })
+    }
+    await Wal.clear(fs, logPath)
+    await SnapshotStore.clear(fs, snapshotPath)
+    const { meta } = staged
+    const snapshots = await this.#snapshots(snapshotPath, identity)
+    await snapshots.save({ clusterId: identity.clusterId, meta }, staging.read(staged.path))
+    await this.#readLog({ logPath, identity, isInitialized: false }, meta, () => undefined)
+    await fs.rename(join(path, RECOVERING_FILE), join(path, METADATA_FILE))
+  }
+
+  /** The state after the last entry, and the newest term that this member knows. */
+  async #applyAll(
+    directory: DataDirectory,
+    founders: StateMachine,
+  ): Promise<{ readonly machine: StateMachine; readonly term: number }> {
+    const breather = this.#breather()
+    const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
+    const snapshot = await snapshots.newest()
+    const after = snapshot?.meta
+    const machine =
+      snapshot === undefined
+        ? founders
+        : await restoreState(snapshots.read(snapshot.path), breather, FEATURE_LEVEL)
+    const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0 })
+    const { hardState, lastIndex } = await this.#readLog(directory, after, (batch) => {
+      tail.add(batch)
+      return breather.pause()
+    })
+    // A follower learns of a commit later than the client: what it takes for uncommitted may have been acknowledged.
+    const term = hardState?.term ?? 0
+    const allCommitted = { term, vote: undefined, commit: lastIndex }
+    tail.add({ entries: [], snapshot: undefined, hardState: allCommitted })
+    return { machine, term: Math.max(term, machine.appliedTerm) }
+  }
+
+  /** Makes an empty log where there is none and need not be one. */
+  async #readLog(
+    directory: Pick<DataDirectory, 'logPath' | 'identity' | 'isInitialized'>,
+    after: SnapshotMeta | undefined,
+    onBatch: WalOptions['onBatch'],
+  ): Promise<Omit<OpenedWal, 'wal'>> {
+    const { clusterId, memberId } = directory.identity
+    const { wal, ...read } = await Wal.open({
+      ...this.#options,
+      directory: directory.logPath,
+      identity: { clusterId, memberId },
+      mustExist: directory.isInitialized,
+      after,
+      onBatch,
+    })
+    await wal.close()
+    return read
+  }
+
+  #snapshots(directory: string, { clusterId }: Identity): Promise<SnapshotStore> {
+    return SnapshotStore.open({ fs: this.#options.fs, directory, clusterId })
+  }
+
+  #breather(): Breather {
+    return new Breather(this.#options.clock, this.#options.timers)
+  }
+}
+
+/** The pieces of a snapshot are verified as they are read. */
+async function verify(chunks: AsyncIterator<Uint8Array>, breather: Breather): Promise<void> {
+  while ((await chunks.next()).done !== true) await breather.pause()
+}
+
+/**
+ * The state with the revision raised, and after one more entry, which removes everybody else. So no id of the old cluster is
+ * used again, and the membership's epoch grows.
+ */
+function leaveAlone(
+  old: StateMachine,
+  options: { readonly identity: Identity; readonly peerUrl: string; readonly term: number },
+): StateMachine {
+  const { memberId: id, name } = options.identity
+  const told = old.members.get(id) ?? { clientUrls: [], apiUrls: [], version: '', level: 0 }
+  const own: MemberRecord = { ...told, id, name, peerUrls: [options.peerUrl] }
+  const machine = old.refound({
+    members: [own],
+    confState: votersAre([...new Set([id, ...old.members.keys(), ...old.removed])]),
+    raiseRevisionBy: RECOVERY_REVISION_RAISE,
+    compacts: true,
+  })
+  const index = machine.appliedIndex + 1
+  machine.applyConfChange(index, options.term + 1, new Uint8Array(0), votersAre([id]))
+  return machine
+}
+
+function votersAre(voters: readonly MemberId[]): ConfState {
+  return { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+}
