@@ -71,7 +71,7 @@ export interface MembershipDocument {
   readonly formed?: boolean
   /** In phase Bootstrapping: the founders begin with a restored snapshot, and a blank one waits. */
   readonly restored?: boolean
-  /** Only in phase Recovering. `clusterId` is that of the cluster which has lost its majority. */
+  /** An order in phase Recovering, where `clusterId` is that of the lost cluster. In other phases members pass it over. */
   readonly recovery?: RecoveryOrder
   /** 16 hex digits. Given in phase Running; before, `clusterIdOf` tells what it is going to be, unless it is restored. */
   readonly clusterId?: string
@@ -222,8 +222,7 @@ function problemsOfRecovery(recovery: unknown): string[] {
 
 function contradictionsOfRecovery(document: MembershipDocument): string[] {
   const { recovery, phase, clusterId, members } = document
-  if (recovery === undefined) return []
-  if (phase !== 'Recovering') return [`recovery: belongs to phase Recovering, not to ${phase}`]
+  if (recovery === undefined || phase !== 'Recovering') return []
   if (clusterId === undefined) return ['clusterId: is required with recovery']
   if (members.some(({ name }) => name === recovery.survivor)) return []
   return [`recovery.survivor: ${recovery.survivor} is none of the members`]

@@ -70,7 +70,7 @@ describe('membership.json', () => {
 
   test('of a later operator may hold more than this version knows', () => {
     const members = [entry(0, { zone: 'a' }), entry(1), entry(2)]
-    expect(parse(document({ members, recovery: { survivor: 'demo-1' } })).ok).toBe(true)
+    expect(parse(document({ members, witness: { name: 'demo-1' } })).ok).toBe(true)
   })
 
   test('in phase Running lists learners, and members that the cluster was not made of', () => {

@@ -38,10 +38,11 @@ export function judgeOrder(
 
 /** Whether this is the identity that the document's order has made. */
 export function isOrderDone(
-  { recovery, clusterId, token }: MembershipDocument,
+  { phase, recovery, clusterId, token }: MembershipDocument,
   identity: Identity,
 ): boolean {
-  if (recovery?.survivor !== identity.name || clusterId === undefined) return false
+  if (phase !== 'Recovering' || clusterId === undefined) return false
+  if (recovery?.survivor !== identity.name) return false
   return (
     token === identity.token && identity.clusterId === recoveredClusterIdOf(clusterId, recovery)
   )
