@@ -1,6 +1,7 @@
 // The defaults of a RaftCluster's spec, equal to those of crds/raftclusters.yaml (a test compares them). The API server
 // fills in most of them; objects stored before a field existed, and optional sections, get theirs here. Pure.
 
+import { defined } from '../../../lib/defined.ts'
 import type { RaftClusterSpec, TlsSpec } from './raft-cluster.ts'
 
 export const SPEC_DEFAULTS = {
@@ -66,6 +67,7 @@ export function withDefaults(spec: unknown): RaftClusterSpec {
     },
     ...(given.tls === undefined ? {} : { tls: tlsOf(given.tls) }),
     ...(given.auth === undefined ? {} : { auth: { ...AUTH_DEFAULTS, ...given.auth } }),
+    ...defined({ backup: given.backup, bootstrap: given.bootstrap, recovery: given.recovery }),
   }
 }
 

@@ -1,7 +1,16 @@
 // The RaftCluster resource as crds/raftclusters.yaml describes it: what a user asks for and what the operator observed. The
 // API server has checked it against the schema; validate.ts reads it. Types only.
 
+import type { BackupLocation } from './backup.ts'
+import type { LastBackup } from './backup-health.ts'
 import type { Condition } from './conditions.ts'
+import type {
+  BootstrapSpec,
+  RecoverySpec,
+  RecoveryStatus,
+  RestoreStatus,
+  SurvivorStatus,
+} from './day-two.ts'
 import type { ObjectMeta } from './kube-object.ts'
 
 export type Quantity = string | number
@@ -146,6 +155,11 @@ export interface RaftClusterSpec {
   readonly tls?: TlsSpec
   /** Absent: the operator leaves users alone, once it has undone what it did for them. */
   readonly auth?: AuthSpec
+  /** Where backups go that name no location. */
+  readonly backup?: BackupLocation
+  /** Absent: the cluster begins empty. */
+  readonly bootstrap?: BootstrapSpec
+  readonly recovery?: RecoverySpec
 }
 
 export const PHASES = [
@@ -257,6 +271,15 @@ export interface RaftClusterStatus {
   readonly rendererRevision?: number
   /** By which the pods of rollbackVersion were made, where that is another one. */
   readonly rollbackRendererRevision?: number
+  /** The size that comes back: there from the beginning of a hibernation until the cluster has woken. */
+  readonly hibernatedReplicas?: number
+  /** Of the smallest volume that a member has. */
+  readonly volumeSize?: string
+  readonly restore?: RestoreStatus
+  /** Only while no majority answers; the best first. */
+  readonly survivors?: readonly SurvivorStatus[]
+  readonly recovery?: RecoveryStatus
+  readonly lastBackup?: LastBackup
   readonly clusterId?: string
   readonly membershipEpoch?: number
   readonly bootstrap?: BootstrapStatus
