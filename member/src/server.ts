@@ -19,6 +19,7 @@ import { DiskSpace } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
 import { openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from './grpc/connection.ts'
+import { LastContact } from './last-contact.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from './limits.ts'
 import { closeServer, removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
@@ -33,6 +34,7 @@ import { refuseMisplaced } from './node/start/misplaced.ts'
 import { NodeMetrics } from './metrics.ts'
 import { nodeSettings, type UserSettings } from './node/settings.ts'
 import { type OpenMemberOptions, Starter } from './node/start/starter.ts'
+import { Survivor } from './node/start/survivor.ts'
 import { askForCluster, askPeers } from './questions.ts'
 import { type MemberSecurity, openSecurity } from './security.ts'
 import {
@@ -161,6 +163,7 @@ async function openAll(
     open: async () => {
       await checkPlace(config)
       for (const address of config.listenPeer) await removeAbandoned(address, 'peer-url')
+      await followAge(config, host)
       await starter.start()
     },
     close: async () => {
@@ -191,6 +194,13 @@ function followConfig(live: LiveConfig, host: MemberHost, lifecycle: Lifecycle):
     open: () => live.start(),
     close: async () => live.stop(),
   })
+}
+
+function followAge({ dataDir }: MemberConfig, host: MemberHost): Promise<void> {
+  const contact = new LastContact(systemClock)
+  host.reportAge(() => contact.ageSeconds)
+  host.onChange(() => contact.saw({ hasLeader: host.member?.leader !== undefined }))
+  return contact.readLog(dataDir)
 }
 
 function followDisk(
@@ -224,6 +234,7 @@ function createStarter(
   // One for everything that resolves names: each name is looked up once at a time.
   const open = hasSocket(config.listenPeer) ? unixNetwork : tcpNetwork
   const network = open(options.security.peer)
+  const fs = new DiskFileSystem()
   return new Starter({
     host,
     configured: {
@@ -235,10 +246,11 @@ function createStarter(
       ...config.cluster,
     },
     dataDir: config.dataDir,
-    fs: new DiskFileSystem(),
+    fs,
     timers: systemTimers,
     log,
     membership,
+    survivor: new Survivor({ fs, clock: systemClock, timers: systemTimers, prng: systemPrng() }),
     askPeers: (identity, members) => askPeers(network, identity, members),
     askForCluster: (members) => askForCluster(network, members),
     openMember: (opening) => openMember({ ...options, ...opening, network }),

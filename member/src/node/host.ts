@@ -59,6 +59,7 @@ export class MemberHost implements MemberNode {
   #configFile: (() => ConfigFileStatus | undefined) | undefined
   #tls: (() => TlsReport) | undefined
   #disk: (() => DiskRoom | undefined) | undefined
+  #age: (() => number | undefined) | undefined
   #isStopping = false
   readonly #keys = new Keys(() => this.mustServe())
 
@@ -109,6 +110,10 @@ export class MemberHost implements MemberNode {
 
   reportDisk(room: () => DiskRoom | undefined): void {
     this.#disk = room
+  }
+
+  reportAge(seconds: () => number | undefined): void {
+    this.#age = seconds
   }
 
   reportTls(status: () => TlsReport): void {
@@ -201,6 +206,7 @@ export class MemberHost implements MemberNode {
       configFile: this.#configFile?.(),
       tls: this.#tls?.(),
       disk: this.#disk?.(),
+      ageSeconds: this.#age?.(),
     }
     const member = this.#member
     if (member === undefined) return { ...this.#blankStatus(), ...own }

@@ -52,6 +52,16 @@ export interface DataDirectoryStatus {
   /** The damaged file, and where in it. */
   readonly file?: string
   readonly offset?: number
+  /** Of a member that is parked for a recovery, once it has read its disk. */
+  readonly logEnd?: LogEnd
+}
+
+/** Where a log ends. */
+export interface LogEnd {
+  readonly term: number
+  readonly committed: number
+  readonly lastIndex: number
+  readonly lastLogTerm: number
 }
 
 export interface TlsReport {
@@ -196,6 +206,8 @@ export interface NodeStatus {
   readonly alarms: readonly Alarm[]
   /** Of the disk that the data is on; undefined where it cannot be told. */
   readonly disk: DiskRoom | undefined
+  /** Only without a leader: since it last knew one, or since its log was last written. */
+  readonly ageSeconds?: number | undefined
   /** False until the log has been read: then everything below is zero, undefined or empty, and means nothing. */
   readonly isLogRead: boolean
   /** Of the cluster. */

@@ -11,6 +11,7 @@ export function getStatus({ services }: Call): Answer {
   const { node } = services
   const status = node.status()
   const notReadyReason = node.notReadyReason()
+  const { logEnd, ...dataDirectory } = status.dataDirectory
   const body: Status = {
     ...identityOf(status),
     name: status.name,
@@ -19,7 +20,7 @@ export function getStatus({ services }: Call): Answer {
     knownFeatureLevel: status.knownFeatureLevel,
     state: status.state,
     startupPhase: status.startupPhase,
-    dataDirectory: status.dataDirectory,
+    dataDirectory,
     ...(status.membershipFile === undefined ? {} : { membershipFile: status.membershipFile }),
     ...(status.tls === undefined ? {} : { tls: tlsOf(status.tls) }),
     ...(status.configFile === undefined ? {} : { configFile: configFileOf(status.configFile) }),
@@ -28,6 +29,8 @@ export function getStatus({ services }: Call): Answer {
     alarms: [...status.alarms],
     ...(status.disk === undefined ? {} : diskOf(status.disk)),
     ...(status.isLogRead ? figuresOf(status) : {}),
+    ...(logEnd === undefined ? {} : { ...logEnd, applied: logEnd.committed }),
+    ...defined({ ageSeconds: status.ageSeconds }),
     members: status.members.map((member) => ({
       ...member,
       peerUrls: [...member.peerUrls],

@@ -11,10 +11,10 @@ import type { DataDirectory } from './data-directory.ts'
 import { foundersOf } from './recovery.ts'
 import { judgeOrder } from './recovery-order.ts'
 import { FENCED, membersOf, RECOVERED } from './start-plan.ts'
-import type { LogEnd, Survivor } from './survivor.ts'
+import type { Survivor } from './survivor.ts'
 
 export interface Fenced {
-  readonly status: DataDirectoryStatus & { readonly logEnd?: LogEnd }
+  readonly status: DataDirectoryStatus
   readonly identity: Identity
 }
 
@@ -27,7 +27,7 @@ export async function stayFenced(options: {
 }): Promise<Fenced> {
   const { survivor, directory, document, log } = options
   const { identity } = directory
-  let status: Fenced['status'] = FENCED
+  let status: DataDirectoryStatus = FENCED
   try {
     const logEnd = await survivor.readLogEnd(directory)
     status = { ...FENCED, logEnd }

@@ -17,6 +17,7 @@ import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
 import { type OpenedWal, Wal, type WalOptions } from '../../wal/wal.ts'
 import { Breather } from '../breather.ts'
 import type { Identity } from '../identity.ts'
+import type { LogEnd } from '../member-node.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { restoreState } from './recovery.ts'
 import { ReplayedTail } from './replayed-tail.ts'
@@ -28,14 +29,6 @@ export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
 const RECOVERING_FILE = 'recovering.json'
 /** Holds the snapshot of the new cluster until then. */
 const STAGING_DIRECTORY = 'recovery'
-
-/** Where a log ends. */
-export interface LogEnd {
-  readonly term: number
-  readonly committed: number
-  readonly lastIndex: number
-  readonly lastLogTerm: number
-}
 
 interface SurvivorOptions {
   readonly fs: FileSystem
