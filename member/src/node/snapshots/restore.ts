@@ -61,7 +61,7 @@ export interface SnapshotDescription {
   readonly membershipEpoch: number
 }
 
-interface LoadedSnapshot {
+export interface LoadedSnapshot {
   readonly stateMachine: StateMachine
   readonly description: SnapshotDescription
 }
@@ -133,6 +133,8 @@ export interface RestoreOptions {
   readonly compacts: boolean
   /** Of the file system that `directory` is or will be on; undefined where nobody knows. */
   readonly freeBytes: () => Promise<number | undefined>
+  /** Reads the snapshot where `file` is not on this disk. */
+  readonly load?: () => Promise<LoadedSnapshot>
 }
 
 export interface RestoredMember {
@@ -148,9 +150,9 @@ export interface RestoredMember {
  * codes, DATA_DIR_UNUSABLE (not empty) or NO_SPACE; later with DATA_DIR_LOCKED, NO_SPACE or DISK_FAILED.
  */
 export async function restoreDirectory(options: RestoreOptions): Promise<RestoredMember> {
-  const { fs, directory } = options
+  const { fs, directory, load = () => loadSnapshot(fs, options.file) } = options
   await refuseUsed(fs, directory)
-  const { stateMachine, description: source } = await loadSnapshot(fs, options.file)
+  const { stateMachine, description: source } = await load()
   await refuseWithoutSpace(options, source.bytes)
   const { machine, identity } = refound(options, stateMachine, source)
   await fs.makeDirectory(directory)
