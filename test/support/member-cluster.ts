@@ -92,6 +92,9 @@ export class MemberCluster {
         isNewCluster: true,
       }),
       initialMembers,
+      joinPeers: this.hosts
+        .filter((other) => other !== host)
+        .map(({ id, name }) => ({ id, name, peerUrls: [`http://${name}:2380`] })),
       attributes: {
         peerUrls: this.#members.find(({ name }) => name === host.name)!.peerUrls,
         clientUrls: [`http://${host.name}:2379`],

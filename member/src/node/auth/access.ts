@@ -29,6 +29,8 @@ interface AccessOptions {
   readonly clock: Clock
   /** The end of the log when the member started. */
   readonly start: LogPosition
+  /** Absent for a founder. */
+  readonly isNewcomer?: () => boolean
   /** Absent where nobody logs in with a password, as in a benchmark. */
   readonly logins?: LoginOptions | undefined
 }
@@ -53,10 +55,16 @@ export class Access implements AuthNode {
     return this.#auth.revision
   }
 
+  /** Whether the state is from before this member was added. Nobody may see it: authentication may have been off then. */
+  get isNewcomer(): boolean {
+    return this.#options.isNewcomer?.() === true
+  }
+
   /** An entry was applied. */
   applied(outcome: ApplyOutcome): void {
-    if (outcome.type === 'login') this.#tokens.add(outcome)
-    else if (outcome.type === 'auth') this.changed()
+    if (outcome.type === 'auth') this.changed()
+    // The token of a login from before this member's time may have run out long ago.
+    else if (outcome.type === 'login' && !this.isNewcomer) this.#tokens.add(outcome)
   }
 
   /** Users and roles may be others now. */
