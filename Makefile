@@ -163,6 +163,10 @@ package: $(INSTALLED) ## write dist/raftbase-VERSION.tgz, for npm install: the m
 	  npm pack --silent --pack-destination $(DIST) "$$staged/package" >/dev/null
 	@echo 'wrote $(DIST)/raftbase-$(VERSION).tgz'
 
+.PHONY: plugin
+plugin: $(INSTALLED) ## write dist/kubectl-raftbase, its archive and its krew manifest; PLUGIN_URL is where the archive will lie
+	@$(LOCKED_NODE) operator/plugin/build.ts '$(DIST)' '$(PLUGIN_URL)'
+
 # From a copy without the tools: npm leaves out a package that runs with ours if a tool uses it too.
 .PHONY: sbom
 sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a CycloneDX bill of materials

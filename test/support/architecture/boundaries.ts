@@ -144,7 +144,25 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     root: 'member/src/rest/',
     facade: ['app.ts', 'contract.ts'],
-    imports: [LIB, LIMITS, { path: 'member/src/address.ts' }, WIRE, { path: 'member/src/node/' }],
+    imports: [
+      LIB,
+      LIMITS,
+      { path: 'member/src/address.ts' },
+      WIRE,
+      { path: 'member/src/node/' },
+      { path: 'member/src/console/' },
+    ],
+  },
+  {
+    // What the console shows, and its files.
+    root: 'member/src/console/',
+    imports: [LIB, types('member/src/node/member-node.ts'), types('member/src/raft/types.ts')],
+  },
+  {
+    // Runs in the browser, which gets this folder and nothing else.
+    root: 'member/src/console/page/',
+    imports: [types('member/src/console/state.ts'), types('member/src/rest/contract.ts')],
+    externals: [],
   },
   {
     // Frames and streams of HTTP/2: it knows sockets, and nothing of what they carry.
@@ -288,6 +306,17 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     root: 'operator/src/',
     imports: [LIB, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
   },
+  {
+    // A client of the API server, bundled to one file.
+    root: 'operator/plugin/',
+    imports: [
+      LIB,
+      { path: 'operator/src/api/' },
+      { path: 'operator/src/pki/' },
+      { path: 'operator/src/version.ts' },
+      types('member/src/rest/contract.ts'),
+    ],
+  },
 ]
 
 /** What users of the package import: the one file that passes on what others declare. */
@@ -302,8 +331,14 @@ export const PACKAGE_HOMES: readonly {
   { name: 'js-yaml', homes: ['operator/src/kube/kubeconfig.ts'] },
   {
     name: 'yaml',
-    homes: ['member/src/etcd-command/config-file.ts', 'operator/generate-alerts.ts'],
+    homes: [
+      'member/src/etcd-command/config-file.ts',
+      'operator/generate-alerts.ts',
+      'operator/plugin/output.ts',
+    ],
   },
+  { name: 'ws', homes: ['operator/plugin/kube/tunnel.ts'] },
+  { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
@@ -352,11 +387,12 @@ export const SEAMS: readonly Seam[] = [
     code: /\bDate\s*\.\s*now\b|(?<![\w$.#])Date\s*\(\s*\)|\bnew\s+Date\b(?!\s*\(\s*[^)\s])|(?<![\w$.#])(?:performance|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b(?!\s*[:?])|\bprocess\s*\.\s*(?:hrtime|nextTick)\b|\bAbortSignal\s*\.\s*timeout\b/,
     modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
     within: SOURCES,
-    // The second only measures this process; the third is a client, outside every simulation.
+    // The second only measures this process; the next two are clients, outside every simulation.
     homes: [
       'lib/clock.ts',
       'lib/process-metrics.ts',
       'member/src/cli/member-client.ts',
+      'member/src/console/page/',
       ...SIMULATOR_HOMES,
     ],
   },
