@@ -1,0 +1,48 @@
+// What has to be true of a cluster after a load for its figures to count.
+
+import { SpoiledRun, WrongResult } from '../errors.ts'
+import type { Status, Witness } from '../generator/client.ts'
+import type { LoadResult } from '../generator/load.ts'
+
+/** With the statuses of all members, in the same order. */
+export function checkNoElection(before: readonly Status[], after: readonly Status[]): void {
+  const isSame = before.every(
+    ({ term, isLeader }, i) => after[i]?.term === term && after[i].isLeader === isLeader,
+  )
+  if (!isSame) throw new SpoiledRun('an election')
+}
+
+export function checkNoFailure(load: LoadResult): void {
+  const failed = load.refused + load.unknown
+  if (failed > 0)
+    throw new SpoiledRun(`${failed} calls failed, the first with ${load.firstFailure}`)
+}
+
+/** Each acknowledged write is one revision. One of unknown outcome may be one; a refused one is none. */
+export function checkRevision(
+  grownBy: number,
+  writes: { readonly acknowledged: number; readonly unknown: number },
+): void {
+  const { acknowledged, unknown } = writes
+  if (grownBy >= acknowledged && grownBy <= acknowledged + unknown) return
+  throw new WrongResult(
+    `the revision grew by ${grownBy} with ${acknowledged} writes acknowledged and ${unknown} unknown`,
+  )
+}
+
+/** The status of each member once it has applied all that was committed. */
+export function currentStatuses(witnesses: readonly Witness[]): Promise<readonly Status[]> {
+  return Promise.all(
+    witnesses.map(async (witness) => {
+      await witness.get(Buffer.from('ready'))
+      return witness.status()
+    }),
+  )
+}
+
+export async function checkHashes(witnesses: readonly Witness[]): Promise<void> {
+  const revision = Math.min(...(await currentStatuses(witnesses)).map((status) => status.revision))
+  const hashes = await Promise.all(witnesses.map((witness) => witness.hash(revision)))
+  if (new Set(hashes).size === 1) return
+  throw new WrongResult(`the members' hashes differ at revision ${revision}: ${hashes.join(', ')}`)
+}

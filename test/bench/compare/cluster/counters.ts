@@ -1,0 +1,90 @@
+// What Linux counts about a process, a disk and the whole machine. Both systems are read in the same way, from outside.
+
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { sum } from '../statistics.ts'
+
+/** USER_HZ is 100 on every architecture that Node.js runs on. */
+const TICK_US = 10_000
+const SECTOR_BYTES = 512
+
+export interface ProcessCounters {
+  /** Exact, but without threads that have ended. */
+  readonly threadsCpuUs: number
+  /** With all threads, in whole ticks. */
+  readonly ticksCpuUs: number
+  /** What the process made dirty in the page cache. */
+  readonly dirtiedBytes: number
+}
+
+export function processCounters(pid: number): ProcessCounters {
+  const threads = readdirSync(`/proc/${pid}/task`).map((thread) => threadCpuUs(pid, thread))
+  return {
+    threadsCpuUs: sum(threads),
+    ticksCpuUs: sum(statFields(pid).slice(11, 13)) * TICK_US,
+    dirtiedBytes: named(readFileSync(`/proc/${pid}/io`, 'utf8'), 'write_bytes'),
+  }
+}
+
+export function cpuUsBetween(before: ProcessCounters, after: ProcessCounters): number {
+  const atLeast = after.ticksCpuUs - before.ticksCpuUs - 2 * TICK_US
+  return Math.max(0, after.threadsCpuUs - before.threadsCpuUs, atLeast)
+}
+
+export interface Memory {
+  readonly residentMb: number
+  /** Without pages of files, which the kernel can take back: the program, and etcd's database. */
+  readonly anonymousMb: number
+}
+
+export function memoryOf(pid: number): Memory {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  return { residentMb: named(status, 'VmRSS') / 1024, anonymousMb: named(status, 'RssAnon') / 1024 }
+}
+
+export interface DiskCounters {
+  readonly writtenBytes: number
+  readonly flushes: number
+}
+
+/** Of the whole device under a directory. Undefined where the file system names none, as overlays and btrfs do. */
+export function diskCounters(directory: string): DiskCounters | undefined {
+  const { dev } = statSync(directory)
+  const path = `/sys/dev/block/${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}/stat`
+  if (!existsSync(path)) return undefined
+  const fields = readFileSync(path, 'utf8').trim().split(/\s+/).map(Number)
+  return { writtenBytes: fields[6]! * SECTOR_BYTES, flushes: fields[15] ?? 0 }
+}
+
+/** CPU time of the machine so far that went neither to this process, nor to its children that have ended, nor to `pids`. */
+export function otherCpuUs(pids: readonly number[]): number {
+  const machine = readFileSync('/proc/stat', 'utf8').split('\n', 1)[0]!.split(/\s+/).slice(1)
+  const [user, nice, system, , , interrupts, softInterrupts, stolen] = machine.map(Number)
+  const busy = sum([user!, nice!, system!, interrupts!, softInterrupts!, stolen!])
+  const ours = [process.pid, ...pids].flatMap((pid) => statFields(pid).slice(11, 15))
+  return (busy - sum(ours)) * TICK_US
+}
+
+/** From the third field on; the second is a name that may hold spaces. */
+function statFields(pid: number): readonly number[] {
+  const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
+  return text
+    .slice(text.lastIndexOf(')') + 2)
+    .split(' ')
+    .map(Number)
+}
+
+function threadCpuUs(pid: number, thread: string): number {
+  try {
+    return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')) / 1000
+  } catch (error) {
+    // The thread has ended since it was listed.
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return 0
+    throw error
+  }
+}
+
+function named(text: string, name: string): number {
+  const found = new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(text)
+  if (found === null) throw new Error(`the kernel does not tell ${name}`)
+  return Number(found[1])
+}

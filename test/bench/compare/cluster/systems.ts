@@ -1,0 +1,91 @@
+// The programs that are compared, and how a member of each is started: with addresses and otherwise its defaults.
+
+import { execFileSync } from 'node:child_process'
+import { accessSync, constants, statSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev-members.ts'
+import { Client, type Witness } from '../generator/client.ts'
+
+export const REPOSITORY = join(import.meta.dirname, '../../../..')
+
+export interface Ports {
+  readonly client: number
+  readonly peer: number
+  /** raftbase's REST API. */
+  readonly api: number
+}
+
+export interface System {
+  readonly name: string
+  /** Name, version, and how it is started. */
+  readonly description: string
+  readonly environment: Readonly<Record<string, string>>
+  /** The program and the flags that only this system has. */
+  command(ports: Ports): readonly string[]
+  metricsPort(ports: Ports): number
+  witness(ports: Ports): Witness
+}
+
+export interface RaftbaseOptions {
+  readonly name?: string
+  readonly program?: string
+  readonly nodeFlags?: readonly string[]
+  readonly flags?: readonly string[]
+}
+
+/** This working copy, with the flags for Node.js that the image has. */
+export function raftbase(options: RaftbaseOptions = {}): System {
+  const { name = 'raftbase', nodeFlags = NODE_FLAGS, flags = [] } = options
+  const program = options.program ?? join(REPOSITORY, 'member/raftbase.js')
+  const settings = Object.entries(NODE_ENVIRONMENT).map((setting) => setting.join('='))
+  return {
+    name,
+    description: `${name} on Node.js ${process.versions.node} with \`${[...settings, ...nodeFlags, ...flags].join(' ')}\``,
+    environment: NODE_ENVIRONMENT,
+    command: ({ api }) => [
+      process.execPath,
+      ...nodeFlags,
+      program,
+      `--api-addr=127.0.0.1:${api}`,
+      ...flags,
+    ],
+    metricsPort: ({ api }) => api,
+    witness: ({ client }) => new Client(client),
+  }
+}
+
+/** The program that ETCD names, or else the first on the PATH. Undefined without either. */
+export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
+  const named = environment['ETCD'] ?? ''
+  const onPath = (name: string) =>
+    (environment['PATH'] ?? '').split(delimiter).map((folder) => join(folder, name))
+  const program = (named.includes('/') ? [named] : onPath(named || 'etcd')).find(isProgram)
+  if (program === undefined) {
+    if (named === '') return undefined
+    throw new Error(`ETCD=${named} is not a program: name the binary of etcd, or unset ETCD`)
+  }
+  const output = execFileSync(program, ['--version'], { encoding: 'utf8', timeout: 30_000 })
+  const version = /^etcd Version: (\S+)/m.exec(output)?.[1]
+  // raftbase answers to the name etcd too.
+  if (version === undefined || /raftbase/i.test(output)) {
+    throw new Error(`${program} is not etcd: set ETCD to the binary of etcd`)
+  }
+  return {
+    name: 'etcd',
+    description: `etcd ${version} with its defaults`,
+    environment: {},
+    command: () => [program],
+    metricsPort: ({ client }) => client,
+    witness: ({ client }) => new Client(client),
+  }
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return statSync(path).isFile()
+  } catch {
+    // Missing, or not for us to run.
+    return false
+  }
+}

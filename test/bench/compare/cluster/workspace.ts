@@ -1,0 +1,48 @@
+// The folder on a real disk where members keep their data, and every process that a run has started. Neither outlives the run.
+
+import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const TMPFS = 0x0102_1994
+const RAMFS = 0x8584_58f6
+
+export class Workspace {
+  readonly directory: string
+  readonly #children = new Set<ChildProcess>()
+
+  constructor(parent = tmpdir()) {
+    if (process.platform !== 'linux') throw new Error('the comparison reads /proc: run it on Linux')
+    if ([TMPFS, RAMFS].includes(statfsSync(parent).type)) {
+      throw new Error(
+        `${parent} is in memory, where a flush is free: set TMPDIR to a folder on a disk`,
+      )
+    }
+    this.directory = mkdtempSync(join(parent, 'raftbase-bench-'))
+  }
+
+  get pids(): readonly number[] {
+    return [...this.#children].flatMap(({ pid }) => pid ?? [])
+  }
+
+  spawn(command: readonly string[], options: SpawnOptions): ChildProcess {
+    const child = spawn(command[0]!, command.slice(1), options)
+    this.#children.add(child)
+    child.once('exit', () => this.#children.delete(child))
+    return child
+  }
+
+  /** For a program: also Ctrl-C and a crash leave nothing behind. */
+  removeAtExit(): this {
+    process.once('exit', () => this.remove())
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+      process.once(signal, () => process.exit(130))
+    return this
+  }
+
+  remove(): void {
+    for (const child of this.#children) child.kill('SIGKILL')
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 })
+  }
+}

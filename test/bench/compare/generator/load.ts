@@ -1,0 +1,213 @@
+// The two loops of the generator. A closed loop sends a call whenever one ends, and finds what a system can do at most. An open
+// loop sends at planned times and counts each latency from the plan, so a system that stalls cannot hide the calls it held up.
+
+import { WrongResult } from '../errors.ts'
+import { Histogram, type Percentiles } from '../statistics.ts'
+import { type Channel, OK, type Receiver, RESOURCE_EXHAUSTED } from './channel.ts'
+import type { Workload } from './workloads.ts'
+
+/** After so long without the end of any call, the connections are closed and the calls count as unknown. */
+const SILENCE_MS_MAX = 30_000
+/** Timers are good to a millisecond, a sleeping thread to about this; the rest of a wait is spent looking at the clock. */
+const SPIN_MS = 0.25
+
+interface LoadOptions {
+  readonly channels: readonly Channel[]
+  readonly workload: Workload
+  /** Over all channels. */
+  readonly inFlight: number
+  /** Sending ends with the first of these three. */
+  readonly seconds?: number
+  readonly calls?: number
+  readonly until?: () => boolean
+  /** With times of `performance.now()`. */
+  readonly onSend?: (tag: number, plannedMs: number) => void
+  readonly onAcknowledged?: (plannedMs: number, nowMs: number) => void
+}
+
+export interface ClosedLoop extends LoadOptions {
+  readonly perSecond?: undefined
+}
+
+export interface OpenLoop extends LoadOptions {
+  readonly perSecond: number
+  /** What becomes of a call that is due while `inFlight` are under way. It waits, unless this says otherwise. */
+  readonly dropsWhenFull?: boolean
+}
+
+export interface LoadResult {
+  /** From the first call to the end of the last. */
+  readonly seconds: number
+  readonly acknowledged: number
+  /** Certainly without effect. */
+  readonly refused: number
+  /** Failed in another way. */
+  readonly unknown: number
+  readonly dropped: number
+  readonly firstFailure: string | undefined
+  /** Of all calls that were sent, whatever their end. */
+  readonly latencyMs: Percentiles
+  /** How long after its planned time a call left, p99. Latencies include this. */
+  readonly sentLateMs: number
+  readonly generatorCpuUsPerCall: number
+}
+
+/** Rejects with WrongResult after an answer that the workload does not accept. Calls that fail are only counted. */
+export function runLoad(options: ClosedLoop | OpenLoop): Promise<LoadResult> {
+  return new Load(options).run()
+}
+
+interface Slot {
+  readonly channel: Channel
+  tag: number
+  plannedMs: number
+  isAnswered: boolean
+}
+
+class Load implements Receiver {
+  readonly #options: ClosedLoop | OpenLoop
+  readonly #slots: readonly Slot[]
+  /** A ring of the slots without a call, so that calls go to all channels in turn. */
+  readonly #free: Uint32Array
+  readonly #latency = new Histogram()
+  readonly #lateness = new Histogram()
+  readonly #done = Promise.withResolvers<void>()
+  readonly #sleeper = new Int32Array(new SharedArrayBuffer(4))
+  readonly #startMs = performance.now()
+  #sent = 0
+  #ended = 0
+  #dropped = 0
+  #acknowledged = 0
+  #refused = 0
+  #firstFailure: string | undefined
+  #error: Error | undefined
+  #isOver = false
+  #hasTimer = false
+
+  constructor(options: ClosedLoop | OpenLoop) {
+    const { channels, inFlight } = options
+    this.#options = options
+    this.#slots = Array.from({ length: inFlight }, (_, i) => {
+      return { channel: channels[i % channels.length]!, tag: 0, plannedMs: 0, isAnswered: false }
+    })
+    this.#free = Uint32Array.from(this.#slots.keys())
+  }
+
+  async run(): Promise<LoadResult> {
+    const cpuBefore = process.cpuUsage()
+    let endedBefore = -1
+    const watchdog = setInterval(() => {
+      if (this.#ended === endedBefore && this.#sent > this.#ended) {
+        this.#isOver = true
+        this.#firstFailure ??= `no answer for ${SILENCE_MS_MAX} ms`
+        for (const channel of this.#options.channels) channel.close()
+      }
+      endedBefore = this.#ended
+    }, SILENCE_MS_MAX)
+    this.#advance(this.#startMs)
+    await this.#done.promise
+    clearInterval(watchdog)
+    if (this.#error !== undefined) throw this.#error
+    const { user, system } = process.cpuUsage(cpuBefore)
+    return {
+      seconds: (performance.now() - this.#startMs) / 1000,
+      acknowledged: this.#acknowledged,
+      refused: this.#refused,
+      unknown: this.#ended - this.#acknowledged - this.#refused,
+      dropped: this.#dropped,
+      firstFailure: this.#firstFailure,
+      latencyMs: this.#latency.percentiles(),
+      sentLateMs: this.#lateness.percentiles().p99,
+      generatorCpuUsPerCall: (user + system) / Math.max(1, this.#sent),
+    }
+  }
+
+  onMessage(index: number, bytes: Buffer, start: number, end: number): void {
+    const slot = this.#slots[index]!
+    slot.isAnswered = true
+    try {
+      this.#options.workload.check(slot.tag, bytes, start, end)
+    } catch (error) {
+      this.#abort(error as Error)
+    }
+  }
+
+  onEnd(index: number, status: number, message: string): void {
+    const slot = this.#slots[index]!
+    const nowMs = performance.now()
+    this.#free[this.#ended++ % this.#free.length] = index
+    this.#latency.add(nowMs - slot.plannedMs)
+    if (status === OK) {
+      if (!slot.isAnswered) this.#abort(new WrongResult('a call succeeded without an answer'))
+      this.#acknowledged++
+      this.#options.onAcknowledged?.(slot.plannedMs, nowMs)
+    } else {
+      if (status === RESOURCE_EXHAUSTED) this.#refused++
+      this.#firstFailure ??= `status ${status}: ${message}`
+    }
+    this.#advance(nowMs)
+  }
+
+  #abort(error: Error): void {
+    this.#error ??= error
+    this.#isOver = true
+  }
+
+  /** Sends what is due. */
+  #advance(nowMs: number): void {
+    const options = this.#options
+    while (!this.#isOver) {
+      const planned = this.#sent + this.#dropped
+      const plannedMs =
+        options.perSecond === undefined
+          ? nowMs
+          : this.#startMs + (planned * 1000) / options.perSecond
+      this.#isOver =
+        plannedMs >= this.#startMs + (options.seconds ?? Infinity) * 1000 ||
+        planned === options.calls ||
+        options.until?.() === true
+      if (this.#isOver) break
+      if (plannedMs > nowMs) {
+        this.#wake(plannedMs, nowMs)
+        return
+      }
+      if (this.#sent - this.#ended < options.inFlight) this.#send(plannedMs, nowMs)
+      else if (options.perSecond !== undefined && options.dropsWhenFull === true) this.#dropped++
+      else return
+    }
+    if (this.#sent === this.#ended) this.#done.resolve()
+  }
+
+  #send(plannedMs: number, nowMs: number): void {
+    const { workload, onSend } = this.#options
+    const index = this.#free[this.#sent % this.#free.length]!
+    const slot = this.#slots[index]!
+    slot.tag = workload.next()
+    slot.plannedMs = plannedMs
+    slot.isAnswered = false
+    this.#sent++
+    this.#lateness.add(nowMs - plannedMs)
+    onSend?.(slot.tag, plannedMs)
+    slot.channel.call(workload.path, workload.request, this, index)
+  }
+
+  /** A late timer would be most of a short latency. With one call at a time no answer can come meanwhile, so the thread sleeps. */
+  #wake(plannedMs: number, nowMs: number): void {
+    const isExact = this.#options.inFlight === 1
+    if (this.#hasTimer || (isExact && this.#sent > this.#ended)) return
+    this.#hasTimer = true
+    const onTime = () => {
+      this.#hasTimer = false
+      this.#advance(performance.now())
+    }
+    if (!isExact) {
+      setTimeout(onTime, plannedMs - nowMs)
+      return
+    }
+    setImmediate(() => {
+      Atomics.wait(this.#sleeper, 0, 0, Math.max(0, plannedMs - performance.now() - SPIN_MS))
+      while (performance.now() < plannedMs) continue
+      onTime()
+    })
+  }
+}

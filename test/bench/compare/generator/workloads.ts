@@ -1,0 +1,168 @@
+// What a load sends, and how each answer is checked. A workload has one request, which it patches for each call.
+
+import { WrongResult } from '../errors.ts'
+import { PUT, RANGE, TXN } from './client.ts'
+import { KEY_BYTES, type Keys } from './keys.ts'
+import { bytesField, Fields, numberField, revisionOf } from './protobuf.ts'
+
+export interface Workload {
+  readonly path: string
+  /** The keys that it writes; each acknowledged call is one revision. */
+  readonly writes?: Keys
+  /** Makes `request` the next call, and returns a tag that no other call has. */
+  next(): number
+  readonly request: Buffer
+  /** Throws WrongResult. */
+  check(tag: number, bytes: Buffer, start: number, end: number): void
+}
+
+function putRequest(keys: Keys): Buffer {
+  return Buffer.concat([bytesField(1, keys.key(0)), bytesField(2, keys.value(0))])
+}
+
+export function puts(keys: Keys): Workload {
+  const request = putRequest(keys)
+  const fields = new Fields()
+  return {
+    path: PUT,
+    writes: keys,
+    request,
+    next() {
+      const stamp = keys.nextStamp++
+      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(stamp))
+      request.writeUInt32BE(stamp, request.length - keys.valueBytes)
+      return stamp
+    },
+    check(stamp, bytes, start, end) {
+      keys.acknowledge(stamp, revisionOf(fields.open(bytes, start, end)))
+    },
+  }
+}
+
+/** Transactions of `size` puts each, to fill a store. */
+export function batches(keys: Keys, size: number): Workload {
+  const operation = bytesField(2, bytesField(2, putRequest(keys)))
+  const keyEnd = operation.indexOf(keys.key(0)) + KEY_BYTES
+  const request = Buffer.concat(Array.from({ length: size }, () => operation))
+  const fields = new Fields()
+  return {
+    path: TXN,
+    writes: keys,
+    request,
+    next() {
+      for (let at = 0; at < request.length; at += operation.length) {
+        const stamp = keys.nextStamp++
+        keys.patchKey(request, at + keyEnd, keys.indexOf(stamp))
+        request.writeUInt32BE(stamp, at + operation.length - keys.valueBytes)
+      }
+      return keys.nextStamp - size
+    },
+    check(first, bytes, start, end) {
+      const revision = revisionOf(fields.open(bytes, start, end))
+      for (let i = 0; i < size; i++) keys.acknowledge(first + i, revision)
+    },
+  }
+}
+
+/** Seven groups of seven bits: a number of this fixed width can be patched. */
+const REVISION_BYTES = 7
+const COMPARE_MOD_REVISION = 2
+
+/** As Kubernetes updates an object: if the key is as last seen, put it, else read it. Every comparison has to hold. */
+export function updates(keys: Keys): Workload {
+  const key = keys.key(0)
+  const modRevision = numberField(6, 128 ** (REVISION_BYTES - 1))
+  const compare = bytesField(
+    1,
+    numberField(2, COMPARE_MOD_REVISION),
+    bytesField(3, key),
+    modRevision,
+  )
+  const success = bytesField(2, bytesField(2, putRequest(keys)))
+  const request = Buffer.concat([
+    compare,
+    success,
+    bytesField(3, bytesField(1, bytesField(1, key))),
+  ])
+  const comparedEnd = compare.length - modRevision.length
+  const putEnd = compare.length + success.indexOf(key) + KEY_BYTES
+  const isUnderWay = new Uint8Array(keys.count)
+  const fields = new Fields()
+  return {
+    path: TXN,
+    writes: keys,
+    request,
+    next() {
+      for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
+        if (++skipped > keys.count) throw new Error('updates need more keys than calls in flight')
+      }
+      const stamp = keys.nextStamp++
+      const index = keys.indexOf(stamp)
+      isUnderWay[index] = 1
+      keys.patchKey(request, comparedEnd, index)
+      keys.patchKey(request, putEnd, index)
+      keys.patchKey(request, request.length, index)
+      request.writeUInt32BE(stamp, compare.length + success.length - keys.valueBytes)
+      let rest = keys.revisions[index]!
+      for (let at = compare.length - REVISION_BYTES; at < compare.length; at++) {
+        request[at] = (rest % 128) + (at < compare.length - 1 ? 128 : 0)
+        rest = Math.floor(rest / 128)
+      }
+      return stamp
+    },
+    check(stamp, bytes, start, end) {
+      if (fields.open(bytes, start, end).number(2) !== 1) {
+        throw new WrongResult('a comparison with the acknowledged revision of a key failed')
+      }
+      keys.acknowledge(stamp, revisionOf(fields.open(bytes, start, end)))
+      isUnderWay[keys.indexOf(stamp)] = 0
+    },
+  }
+}
+
+/** Single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
+export function reads(keys: Keys, options: { isSerializable: boolean }): Workload {
+  const serializable = options.isSerializable ? [numberField(7, 1)] : []
+  const request = Buffer.concat([bytesField(1, keys.key(0)), ...serializable])
+  const revisions = keys.revisions.slice()
+  const fields = new Fields()
+  let count = 0
+  return {
+    path: RANGE,
+    request,
+    next() {
+      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(count))
+      return count++
+    },
+    check(tag, bytes, start, end) {
+      const index = keys.indexOf(tag)
+      const isRight =
+        fields.open(bytes, start, end).find(2) &&
+        fields.enter().find(1) &&
+        keys.readIndex(bytes, fields.end) === index &&
+        fields.number(3) >= revisions[index]! &&
+        fields.number(5) === keys.valueBytes
+      if (!isRight) throw new WrongResult(`a read did not bring ${keys.key(index).toString()}`)
+    },
+  }
+}
+
+/** All keys in one answer. */
+export function lists(keys: Keys): Workload {
+  const { key, end: rangeEnd } = keys.range
+  const fields = new Fields()
+  let count = 0
+  return {
+    path: RANGE,
+    request: Buffer.concat([bytesField(1, key), bytesField(2, rangeEnd)]),
+    next: () => count++,
+    check(_tag, bytes, start, end) {
+      let found = 0
+      for (fields.open(bytes, start, end); fields.find(2); ) {
+        if (fields.value > KEY_BYTES + keys.valueBytes) found++
+      }
+      if (found !== keys.count)
+        throw new WrongResult(`a list has ${found} of ${keys.count} entries`)
+    },
+  }
+}
