@@ -68,6 +68,37 @@ describe('membership.json', () => {
     })
   })
 
+  test('with an order to recover says all that the survivor goes by', () => {
+    const recovery = { requestId: 'r1', survivor: 'demo-1', lastLogTerm: 2, lastIndex: 9 }
+    const fence = { phase: 'Recovering', clusterId: '00000000000000ff' }
+    const ordered = (changed: object) => ({ ...fence, recovery: { ...recovery, ...changed } })
+    const problems = [
+      ordered({}),
+      ordered({ lastIndex: '9' }),
+      { ...ordered({ survivor: 'gone' }), phase: 'Running' },
+      ordered({ survivor: 'gone' }),
+      ordered({ lastIndex: undefined }),
+      ordered({ requestId: '' }),
+      { ...ordered({}), clusterId: undefined },
+      { ...fence, recovery: true },
+    ].map((changed) => problemsOf(document(changed)))
+    expect(problems).toEqual([
+      '',
+      '',
+      '',
+      'recovery.survivor: gone is none of the members',
+      'recovery.lastIndex: is not an index (missing)',
+      'recovery.requestId: is not a text of 1 to 256 characters ("")',
+      'clusterId: is required with recovery',
+      'recovery: is not an object',
+    ])
+  })
+
+  test('of a restored cluster has an id that does not follow from its founders', () => {
+    expect(problemsOf(document({ restored: true, clusterId: '00000000000000ff' }))).toBe('')
+    expect(problemsOf(document({ restored: 'perhaps' }))).toBe('restored: is not true or false')
+  })
+
   test('of a later operator may hold more than this version knows', () => {
     const members = [entry(0, { zone: 'a' }), entry(1), entry(2)]
     expect(parse(document({ members, witness: { name: 'demo-1' } })).ok).toBe(true)

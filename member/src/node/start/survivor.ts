@@ -35,6 +35,8 @@ interface SurvivorOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly prng: Prng
+  /** Of the log that it begins; tests take small ones. */
+  readonly segmentBytes?: number
 }
 
 export class Survivor {
