@@ -271,7 +271,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
       WATCH_PROGRESS_MS_DEFAULT,
       inRange(parseDuration, WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX),
     ),
-    clientHttp2: reader.read('client-http2', 'node', oneOf(HTTP2_KINDS)),
+    clientHttp2: reader.read('client-http2', 'own', oneOf(HTTP2_KINDS)),
     grpc: readGrpc(reader),
     auth: readAuth(reader, workingDirectory),
     logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),

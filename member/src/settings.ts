@@ -331,8 +331,8 @@ export const MEMBER_SETTINGS = [
   {
     name: 'client-http2',
     aliases: [],
-    help: 'what speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor time',
-    fallback: 'node',
+    help: 'what speaks HTTP/2 at the client URLs: raftbase itself, or Node.js, which takes more processor time',
+    fallback: 'own',
     accepted: 'node or own',
   },
   {

@@ -1,18 +1,12 @@
 // Clients of etcd in Python and Go, as programs of their own. `make test-clients` prepares both and names them here.
 
-import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { GO_CLIENT, PYTHON, run } from './support/programs.ts'
 
-const PYTHON = process.env['RAFTBASE_TEST_PYTHON']
-const GO_CLIENT = process.env['RAFTBASE_TEST_GO_CLIENT']
 /** How long the Go client writes while members go and come. */
 const WRITING_SECONDS = 12
-
-const MISSING = 'make test-clients prepares it'
-if (PYTHON === undefined) console.log(`skipped, the client in Python: ${MISSING}`)
-if (GO_CLIENT === undefined) console.log(`skipped, the client in Go: ${MISSING}`)
 
 async function startCluster(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(3)
@@ -24,26 +18,6 @@ async function startCluster(): Promise<ProcessCluster> {
 
 function addresses(members: readonly MemberProcess[]): string[] {
   return members.map(({ clientPort }) => `127.0.0.1:${clientPort}`)
-}
-
-interface Result {
-  readonly code: number | null
-  readonly said: string
-  /** Read by people only: the clients' own threads may complain while the program ends. */
-  readonly complaints: string
-}
-
-function run(file: string, argv: readonly string[]): Promise<Result> {
-  const env = { ...process.env, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python' }
-  const child = spawn(file, argv, { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  let said = ''
-  let complaints = ''
-  child.stdout.on('data', (chunk: Buffer) => (said += chunk.toString()))
-  child.stderr.on('data', (chunk: Buffer) => (complaints += chunk.toString()))
-  return new Promise((resolve, reject) => {
-    child.once('error', reject)
-    child.once('close', (code) => resolve({ code, said, complaints }))
-  })
 }
 
 test.skipIf(PYTHON === undefined)(

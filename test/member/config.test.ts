@@ -58,7 +58,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     hasGateway: true,
     hasStickyAlarms: false,
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
-    clientHttp2: 'node',
+    clientHttp2: 'own',
     grpc: { txnOpsMax: 128, callsMax: 10_000, pings },
     auth: { jwt: undefined, tokenTtlSeconds: 300, bcryptCost: 10 },
     corsOrigins: [],

@@ -38,8 +38,8 @@ test('a member outlives odd requests on each of its ports', async () => {
   expect((await get(`${member.api}/readyz`)).status).toBe(200)
 })
 
-test('and so does one that speaks HTTP/2 itself', async () => {
-  const cluster = await ProcessCluster.create(1, ['-client-http2=own'])
+test('and so does one that leaves HTTP/2 to Node.js', async () => {
+  const cluster = await ProcessCluster.create(1, ['-client-http2=node'])
   onTestFinished(() => cluster.destroy())
   const member = cluster.members[0]!
   member.environment = environment

@@ -55,6 +55,7 @@ export const PREFACE = Buffer.concat([
 /** Packed fields of a request. */
 export const REQUEST = packPlain([
   [':method', 'POST'],
+  [':scheme', 'http'],
   [':path', '/'],
 ])
 

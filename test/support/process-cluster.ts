@@ -18,7 +18,7 @@ const PORT_MIN = 15_000
 const PORT_MAX = 32_000
 const PORT_RANGES = 8
 
-/** For a whole run of tests: `RAFTBASE_TEST_FLAGS=-client-http2=own`. */
+/** For a whole run of tests: `RAFTBASE_TEST_FLAGS=-client-http2=node`. */
 const TEST_FLAGS = (process.env['RAFTBASE_TEST_FLAGS'] ?? '')
   .split(' ')
   .filter((flag) => flag !== '')

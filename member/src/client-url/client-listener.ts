@@ -2,14 +2,14 @@
 // is served, rather than left to hang.
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { STATUS_CODES } from '../../../lib/node-http.ts'
 import type { Duplex } from 'node:stream'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
-import { systemTimers } from '../../../lib/clock.ts'
+import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
 import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
+import type { AnswerPlainly, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
 import type { GrpcServer } from '../grpc/server.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
@@ -72,12 +72,12 @@ export function createClientServer(options: ClientServerOptions): Server {
       }
       socket.setKeepAlive(true, KEEP_ALIVE_MS)
       const commonName = verifiedCommonName(socket)
-      const answerPlainly: Parameters<typeof grpc.serve>[1] = (stream, headers) => {
+      const answerPlainly: AnswerPlainly = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
         if (isSecure(socket)) void answerHttp2(stream, { headers, commonName }, options)
         else refuseHttp2(stream, headers)
       }
-      grpc.serve(socket, answerPlainly, !isSecure(socket))
+      grpc.serve(socket, answerPlainly)
     },
     firstByteTimeoutMs: requestTimeoutMs,
   })
@@ -90,7 +90,7 @@ export function secureBesidePlain(server: Server, secure: () => void): void {
 }
 
 /** Node.js bounds the time of a request over HTTP/1.1 only. Its answer may take as long as it likes. */
-function cutIfLate(stream: ServerHttp2Stream, timeoutMs: number): void {
+function cutIfLate(stream: PlainRequest, timeoutMs: number): void {
   if (stream.endAfterHeaders) return
   const timer = systemTimers.after(timeoutMs, () => {
     stream.close(CANCEL)
@@ -102,7 +102,7 @@ function cutIfLate(stream: ServerHttp2Stream, timeoutMs: number): void {
 }
 
 /** Without TLS only gRPC begins with HTTP/2. */
-function refuseHttp2(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+function refuseHttp2(stream: PlainRequest, headers: PlainHeaders): void {
   if (stream.destroyed || stream.closed) return
   const type = (headers['content-type'] ?? '').replaceAll(/[^ -$&-~]/g, '?')
   const ending = {
@@ -118,28 +118,29 @@ function refuseHttp2(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): v
 
 /** What `serveHttp1` and `answer` do, over HTTP/2: clients choose it by themselves where there is TLS. Never rejects. */
 async function answerHttp2(
-  stream: ServerHttp2Stream,
-  { headers, commonName }: { headers: IncomingHttpHeaders; commonName: string | undefined },
+  stream: PlainRequest,
+  { headers, commonName }: { headers: PlainHeaders; commonName: string | undefined },
   options: ClientServerOptions,
 ): Promise<void> {
   const method = headers[':method'] ?? ''
-  const send = ({ status, headers: fields, body }: ShortAnswer, invitation: object): void => {
+  const send = ({ status, headers: fields, body }: ShortAnswer, common: object): void => {
     if (stream.destroyed || stream.closed) return
-    stream.respond({ ':status': status, ...invitation, ...fields, 'cache-control': 'no-store' })
+    stream.respond({ ':status': status, ...common, ...fields, 'cache-control': 'no-store' })
     stream.end(method === 'HEAD' ? undefined : body)
   }
   try {
     const target = parseTarget(headers[':path'] ?? '/')
-    const invitation = options.pages.fieldsFor(headers)
+    const date = new Date(systemClock.wallMs()).toUTCString()
+    const common = { date, ...options.pages.fieldsFor(headers) }
     const begin: Exchange['begin'] = (status, fields) => {
       // Node.js tells of the end of a body that was broken off before it tells that the client has gone.
       if (stream.destroyed || stream.closed) return
-      stream.respond({ ':status': status, ...invitation, ...fields })
+      stream.respond({ ':status': status, ...common, ...fields })
     }
     const exchange = { headers, commonName, body: stream, answer: stream, begin }
     if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
-    send(await answer({ method, ...target }, options), invitation)
+    send(await answer({ method, ...target }, options), common)
   } catch (err) {
     options.log.error({ err, method }, 'request failed')
     if (stream.headersSent) stream.close(INTERNAL_ERROR)

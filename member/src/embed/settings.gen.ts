@@ -127,8 +127,8 @@ export interface MemberSettings {
   /** Serve JSON under /v3. Default: true. */
   readonly enableGrpcGateway?: boolean | undefined
   /**
-   * What speaks HTTP/2 with clients of etcd where there is no TLS: Node.js, or raftbase itself, for less processor
-   * time. Takes node or own. Default: node.
+   * What speaks HTTP/2 at the client URLs: raftbase itself, or Node.js, which takes more processor time. Takes
+   * node or own. Default: own.
    */
   readonly clientHttp2?: 'node' | 'own' | undefined
   /** Least severe lines to log. Takes debug, info, warn, error or fatal. Default: info. */

@@ -2,6 +2,8 @@
 // (node-http2.ts has that of Node.js, own-http2.ts our own), as JSON (client-url/json-call.ts), or from the program
 // that the member runs in (embed/port-calls.ts).
 
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Duplex } from 'node:stream'
 import type { Room } from './room.ts'
 import type { Code, Status } from './status.ts'
 
@@ -42,6 +44,25 @@ export interface CallHandler {
 
 /** Judges a new call; what it returns serves it. */
 export type Accept = (call: Call) => CallHandler
+
+/** A request on a connection of HTTP/2 that is not gRPC: its body, and its answer. */
+export interface PlainRequest extends Duplex {
+  /** Whether it came without a body. */
+  readonly endAfterHeaders: boolean
+  readonly headersSent: boolean
+  respond(headers: Record<string, string | number>, options?: { endStream: boolean }): void
+  /** Breaks it off, with a code of HTTP/2. */
+  close(code: number): void
+}
+
+/** With the pseudo-headers. */
+export type PlainHeaders = IncomingHttpHeaders & {
+  readonly ':method'?: string | undefined
+  readonly ':path'?: string | undefined
+}
+
+/** May not throw. */
+export type AnswerPlainly = (stream: PlainRequest, headers: PlainHeaders) => void
 
 /** Counts the calls of one method. */
 export interface CallMeter {

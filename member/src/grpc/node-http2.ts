@@ -1,5 +1,5 @@
-// gRPC on Node.js' HTTP/2: for clients with TLS, and for the others unless `-client-http2=own` is set. What a call needs to live
-// hangs on its stream, so that each costs one object of ours and no closure.
+// gRPC on Node.js' HTTP/2: where `-client-http2=node` is set. What a call needs to live hangs on its stream,
+// so that each costs one object of ours and no closure.
 
 import {
   constants,
@@ -12,13 +12,17 @@ import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
-import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
+import type {
+  Accept,
+  AnswerPlainly,
+  Call,
+  CallHandler,
+  CallMeter,
+  ConnectionLimits,
+} from './connection.ts'
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
 import { CODES, FAILURE, OK, type Status, status } from './status.ts'
-
-/** A request on an HTTP/2 connection that is not gRPC. */
-export type AnswerPlainly = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void
 
 interface Http2Options {
   readonly accept: Accept

@@ -1,11 +1,21 @@
-// gRPC on our own HTTP/2 (../http2/), where `-client-http2=own` is set: for clients without TLS, who send nothing else over it.
+// gRPC on our own HTTP/2 (../http2/), with TLS and without, unless `-client-http2=node` is set. Requests that are not gRPC
+// are handed on as streams of Node.js.
 
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
+import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'
 import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
+import { headersOf, PlainStream } from '../http2/plain-stream.ts'
 import type { Http2Stream, StreamUser } from '../http2/stream.ts'
-import type { Accept, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
+import type {
+  Accept,
+  AnswerPlainly,
+  Call,
+  CallHandler,
+  CallMeter,
+  ConnectionLimits,
+} from './connection.ts'
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
 import { CODES, FAILURE, OK, type Status, status } from './status.ts'
@@ -14,6 +24,7 @@ interface OwnOptions {
   readonly accept: Accept
   /** By the path of the method. */
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
+  readonly answerPlainly: AnswerPlainly
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error'>
   /** A ping of the client. Returns whether it was one too many. */
@@ -23,8 +34,9 @@ interface OwnOptions {
 
 const STREAM_WINDOW_BYTES = 256 * 1024
 const WINDOW_BYTES = 4 * 1024 * 1024
-/** Of answers that a client asks for and does not take. */
-const UNSENT_BYTES_MAX = 64 * 1024 * 1024
+/** Of answers that a client has not taken: when further calls are refused, and when it is cut off. */
+const BUSY_BYTES = 64 * 1024 * 1024
+const UNSENT_BYTES_MAX = 4 * BUSY_BYTES
 /** Pings between two messages of any kind: a client that sends more has nothing else to say. */
 const IDLE_PINGS_MAX = 100
 const GRPC_TYPE = 'application/grpc'
@@ -47,14 +59,21 @@ export class OwnConnection {
   readonly #accept: Accept
   readonly log: OwnOptions['log']
   readonly meters: OwnOptions['meters']
+  readonly #answerPlainly: AnswerPlainly
+  readonly commonName: string | undefined
   readonly #calls = new Set<OwnCall>()
+  /** Requests that are not gRPC. */
+  #plainCount = 0
   #hasRemembered = false
   #idlePings = 0
   #idleLooks = 0
 
-  constructor(socket: Duplex, { accept, limits, log, meters, onPing, onClose }: OwnOptions) {
+  constructor(socket: Duplex, options: OwnOptions) {
+    const { accept, limits, log, meters, onPing, onClose } = options
     this.#socket = socket
     this.#accept = accept
+    this.#answerPlainly = options.answerPlainly
+    this.commonName = verifiedCommonName(socket)
     this.meters = meters
     this.log = log
     this.limits = limits
@@ -64,13 +83,14 @@ export class OwnConnection {
         headerBytesMax: limits.headerBytesMax,
         streamWindowBytes: STREAM_WINDOW_BYTES,
         windowBytes: WINDOW_BYTES,
+        busyBytes: BUSY_BYTES,
         unsentBytesMax: UNSENT_BYTES_MAX,
       },
       accept: (stream, fields) => this.#begin(stream, fields),
       onPing: () => {
         this.#idleLooks = 0
         if (onPing?.() === true) return true
-        return this.#calls.size === 0 && ++this.#idlePings > IDLE_PINGS_MAX
+        return !this.#isBusy && ++this.#idlePings > IDLE_PINGS_MAX
       },
       onClose: () => onClose(this),
     })
@@ -94,7 +114,7 @@ export class OwnConnection {
   look(): void {
     this.#connection.look()
     for (const call of this.#calls) call.endIfLate()
-    this.#idleLooks = this.#calls.size > 0 ? 0 : this.#idleLooks + 1
+    this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
     if (this.#idleLooks > this.limits.idleLooksMax) this.#connection.close()
   }
 
@@ -110,18 +130,30 @@ export class OwnConnection {
     this.#calls.delete(call)
   }
 
+  get #isBusy(): boolean {
+    return this.#calls.size > 0 || this.#plainCount > 0
+  }
+
   #begin(stream: Http2Stream, fields: readonly Field[]): StreamUser {
     this.#idlePings = 0
     this.#idleLooks = 0
-    const type = fieldOf(fields, 'content-type')
-    if (type?.startsWith(GRPC_TYPE) !== true) {
-      stream.headers(wrongType(type ?? ''), true)
-      return stream
+    if (fieldOf(fields, 'content-type')?.startsWith(GRPC_TYPE) !== true) {
+      return this.#beginPlain(stream, headersOf(fields))
     }
     const call = new OwnCall(this, stream, fields)
     this.#calls.add(call)
     call.serve(this.#accept)
     return call
+  }
+
+  #beginPlain(stream: Http2Stream, headers: Record<string, string>): StreamUser {
+    const plain = new PlainStream(stream, headers[':method'])
+    this.#plainCount++
+    plain.once('close', () => this.#plainCount--)
+    // `close` follows, and says it all; a client that goes away is no failure of ours.
+    plain.on('error', () => undefined)
+    this.#answerPlainly(plain, headers)
+    return plain.user
   }
 }
 
@@ -130,20 +162,11 @@ function fieldOf(fields: readonly Field[], name: string): string | undefined {
   return undefined
 }
 
-function wrongType(type: string): Buffer {
-  const shown = type.replaceAll(/[^ -$&-~]/g, '?')
-  return packPlain([
-    [':status', '415'],
-    ['content-type', GRPC_TYPE],
-    ['grpc-status', '3'],
-    ['grpc-message', `invalid gRPC request content-type "${shown}"`],
-  ])
-}
-
 class OwnCall implements Call, StreamUser {
   readonly #connection: OwnConnection
   readonly #stream: Http2Stream
   readonly #fields: readonly Field[]
+  readonly path: string
   #reader: MessageReader | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
@@ -156,6 +179,7 @@ class OwnCall implements Call, StreamUser {
     this.#connection = connection
     this.#stream = stream
     this.#fields = fields
+    this.path = fieldOf(fields, ':path') ?? ''
     this.#meter = connection.meters?.get(this.path)
     this.#startedMs = this.#meter?.started(this) ?? 0
   }
@@ -170,8 +194,8 @@ class OwnCall implements Call, StreamUser {
 
   // Call
 
-  get path(): string {
-    return fieldOf(this.#fields, ':path') ?? ''
+  get commonName(): string | undefined {
+    return this.#connection.commonName
   }
 
   header(name: string): string | undefined {

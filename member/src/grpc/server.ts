@@ -7,11 +7,11 @@ import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { STREAMS_DEFAULT } from '../limits.ts'
 import type { ServingMember } from '../node/serving-member.ts'
-import type { Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
+import type { AnswerPlainly, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
 import { throughDoorway } from './doorway.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
-import { type AnswerPlainly, NodeConnection } from './node-http2.ts'
+import { NodeConnection } from './node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
 import { type ByteCounts, Pings, type PingTimes } from './pings.ts'
 import { Room } from './room.ts'
@@ -49,7 +49,7 @@ interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   readonly meters?: ReadonlyMap<string, CallMeter>
   readonly requestBytesMax: () => number
   readonly electionMs: number
-  /** Whether clients without TLS are spoken to by ../http2/, and not by Node.js. */
+  /** Whether clients are spoken to by ../http2/, and not by Node.js. */
   readonly hasOwnHttp2: boolean
   /** Between notices of progress to watchers that ask for them. */
   readonly progressMs: number
@@ -115,16 +115,14 @@ export class GrpcServer {
     ]
   }
 
-  /**
-   * Serves a connection whose client speaks HTTP/2; what is not gRPC is for `answerPlainly`, or refused where there is nothing but
-   * gRPC.
-   */
-  serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly, hasOnlyGrpc: boolean): void {
+  /** Serves a connection whose client speaks HTTP/2; what is not gRPC is for `answerPlainly`. */
+  serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly): void {
     const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
     const common = {
       limits: this.#limits,
       log: this.#options.log,
       meters: this.#options.meters,
+      answerPlainly,
       accept: (call: Call) => this.accept(call),
       onPing: () => pings.pinged(this.#options.clock.monotonicMs()),
       onClose: (closed: NodeConnection | OwnConnection) => {
@@ -132,10 +130,9 @@ export class GrpcServer {
         if (this.#connections.size === 0) this.#onAllClosed?.()
       },
     }
-    const connection =
-      hasOnlyGrpc && this.#options.hasOwnHttp2
-        ? new OwnConnection(socket, common)
-        : new NodeConnection(socket, { ...common, answerPlainly })
+    const connection = this.#options.hasOwnHttp2
+      ? new OwnConnection(socket, common)
+      : new NodeConnection(socket, common)
     this.#connections.set(connection, pings)
   }
 

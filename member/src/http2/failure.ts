@@ -9,20 +9,22 @@ export interface Http2Limits {
   /** Bytes a client may have on the way to us: of one stream, and of all streams. */
   readonly streamWindowBytes: number
   readonly windowBytes: number
-  /** Of answers that a client does not take, beside the largest. */
+  /** Of answers that a client has not taken: beyond this new streams are refused. */
+  readonly busyBytes: number
+  /** The same, beside the largest answer: beyond this the connection ends. */
   readonly unsentBytesMax: number
 }
 
 /** The same for every connection. */
 export const BOUNDS = {
-  /** Streams that a client may open and reset again between two looks, beside those that were answered. */
-  resets: 1000,
-  /** Of answers that wait for a client which goes on asking and does not read. */
+  /** That a socket may hold when its client asks for the answer to a ping or to settings. */
   unansweredBytes: 1024 * 1024,
-  /** Frames that say nothing, between two that do. */
-  emptyFrames: 1000,
+  /** That a socket may hold at all. Headers know no window, so only they can come so far. */
+  unreadBytes: 8 * 1024 * 1024,
   /** That a socket is given before it has taken those before: far less than it takes to be called unanswered. */
   writtenBytes: 256 * 1024,
+  /** Of a frame that we send, however large ones the client takes: a frame is given to the socket as a whole. */
+  payloadBytes: 64 * 1024,
 } as const
 
 /** Ends the connection, with a code of HTTP/2. */

@@ -61,23 +61,25 @@ export class FrameWriter {
     this.wake()
   }
 
-  headers(
-    stream: number,
-    block: Uint8Array,
-    options: { readonly isLast: boolean; readonly bytesMax: number },
-  ): void {
+  headers(stream: number, block: Uint8Array, isLast: boolean, bytesMax: number): void {
     let rest = block
     let type = HEADERS
-    let flags = options.isLast ? END_STREAM : 0
-    for (;;) {
-      const part = rest.subarray(0, options.bytesMax)
-      rest = rest.subarray(part.length)
-      this.#out.head(part.length, type, rest.length === 0 ? flags | END_HEADERS : flags, stream)
-      this.#out.raw(part)
-      if (rest.length === 0) break
+    let flags = isLast ? END_STREAM : 0
+    while (rest.length > bytesMax) {
+      this.#out.head(bytesMax, type, flags, stream)
+      this.#out.raw(rest.subarray(0, bytesMax))
+      rest = rest.subarray(bytesMax)
       type = CONTINUATION
       flags = 0
     }
+    this.#out.head(rest.length, type, flags | END_HEADERS, stream)
+    this.#out.raw(rest)
+    this.wake()
+  }
+
+  /** Of an answer without trailers. */
+  end(stream: number): void {
+    this.#out.head(0, DATA, END_STREAM, stream)
     this.wake()
   }
 
@@ -110,8 +112,9 @@ export class FrameWriter {
 
   flush(): void {
     this.#willFlush = false
-    if (this.#socket.destroyed || this.#socket.writableEnded) return
+    if (this.#out.bytes === 0) return
     const pieces = this.#out.take()
+    if (this.#socket.destroyed || this.#socket.writableEnded) return
     if (pieces.length > 1) this.#socket.cork()
     for (const piece of pieces) this.isFlowing = this.#socket.write(piece)
     if (pieces.length > 1) this.#socket.uncork()

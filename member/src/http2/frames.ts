@@ -22,6 +22,7 @@ export const WITH_PRIORITY = 0x20
 
 export const NO_ERROR = 0
 export const PROTOCOL_ERROR = 1
+export const INTERNAL_ERROR = 2
 export const FLOW_CONTROL_ERROR = 3
 export const STREAM_CLOSED = 5
 export const FRAME_SIZE_ERROR = 6
@@ -32,6 +33,7 @@ export const ENHANCE_YOUR_CALM = 11
 /** What SETTINGS can set, by its numbers. */
 export const SETTING = {
   tableBytes: 1,
+  mayPush: 2,
   streamsMax: 3,
   streamWindowBytes: 4,
   payloadBytes: 5,
@@ -41,6 +43,9 @@ export const SETTING = {
 export const HEAD_BYTES = 9
 /** Of what a frame carries, unless the other side allows more. */
 export const PAYLOAD_BYTES = 16_384
+export const INITIAL_WINDOW_BYTES = 65_535
+/** Also the mask of a stream's number. */
+export const WINDOW_MAX = 2 ** 31 - 1
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
 const BLOCK_BYTES = 16_384

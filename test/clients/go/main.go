@@ -1,12 +1,16 @@
 // What a program with etcd's own Go client meets while members come and go: its balancer and retries must carry it over, its
 // watch must hear of every write once, and its session must keep a lock. Arguments: client URLs, and for how many seconds.
+// CERTIFICATES names a folder with ca.crt, client.crt and client.key.
 package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +24,7 @@ func main() {
 	must(err)
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            strings.Split(os.Args[1], ","),
+		TLS:                  certificates(os.Getenv("CERTIFICATES")),
 		DialTimeout:          10 * time.Second,
 		DialKeepAliveTime:    2 * time.Second,
 		DialKeepAliveTimeout: 2 * time.Second,
@@ -82,6 +87,19 @@ func main() {
 	}
 	must(mutex.Unlock(ctx))
 	fmt.Printf("%d written, %d attempts lost\n", written, lost)
+}
+
+func certificates(folder string) *tls.Config {
+	if folder == "" {
+		return nil
+	}
+	own, err := tls.LoadX509KeyPair(filepath.Join(folder, "client.crt"), filepath.Join(folder, "client.key"))
+	must(err)
+	authority, err := os.ReadFile(filepath.Join(folder, "ca.crt"))
+	must(err)
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM(authority)
+	return &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: trusted}
 }
 
 func must(err error) {

@@ -1,12 +1,23 @@
-"""What a program in Python does with the package etcd3, against the client URL that is given. Ends with 1 at the first surprise."""
+"""What a program in Python does with the package etcd3, against the client URL that is given. Ends with 1 at the first surprise.
 
+CERTIFICATES names a folder with ca.crt, client.crt and client.key.
+"""
+
+import os
 import sys
 import threading
 
 import etcd3
 
 host, port = sys.argv[1].rsplit(":", 1)
-client = etcd3.client(host=host, port=int(port), timeout=10)
+folder = os.environ.get("CERTIFICATES")
+files = {"ca_cert": "ca.crt", "cert_cert": "client.crt", "cert_key": "client.key"}
+tls = {name: os.path.join(folder, file) for name, file in files.items()} if folder else {}
+client = etcd3.client(host=host, port=int(port), timeout=10, **tls)
+
+large = b"x" * 1_400_000
+client.put("large", large)
+assert client.get("large")[0] == large, "a large value has changed"
 
 client.put("py/a", "1")
 client.put("py/b", "2")

@@ -6,11 +6,17 @@ import type { ServerResponse } from 'node:http'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import { type AddressInfo, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
-import type { Accept, Call, CallHandler } from '../../../member/src/grpc/connection.ts'
-import { type AnswerPlainly, NodeConnection } from '../../../member/src/grpc/node-http2.ts'
+import type {
+  Accept,
+  AnswerPlainly,
+  Call,
+  CallHandler,
+} from '../../../member/src/grpc/connection.ts'
+import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
+import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { Room } from '../../../member/src/grpc/room.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
@@ -259,7 +265,14 @@ const faulty: Accept = (call) => {
   return raise('a bug')
 }
 
-async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
+type Kind = typeof NodeConnection | typeof OwnConnection
+
+async function overHttp2(
+  Connection: Kind,
+  accept: Accept,
+  requestTimeoutMs = 10_000,
+  changed = {},
+) {
   const serveHttp2 = (socket: Duplex, answerPlainly: AnswerPlainly): void => {
     const limits = {
       messageBytesMax: 1000,
@@ -270,7 +283,7 @@ async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
       idleLooksMax: 2,
     }
     const log = { error() {}, debug() {} }
-    void new NodeConnection(socket, { accept, answerPlainly, limits, log, onClose() {} })
+    void new Connection(socket, { accept, answerPlainly, limits, log, onClose() {} })
   }
   const grpc = {
     serve: serveHttp2,
@@ -279,7 +292,7 @@ async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
     room: new Room(),
     isAuthEnabled: false,
   }
-  const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs })
+  const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs, ...changed })
   // As behind a handshake.
   server.prependListener('connection', (socket) => Object.assign(socket, { encrypted: true }))
   const session = connect(`http://127.0.0.1:${port}`)
@@ -287,50 +300,73 @@ async function overHttp2(accept: Accept, requestTimeoutMs = 10_000) {
   return { session, errors }
 }
 
-test('a bug behind a request over HTTP/2 ends that request alone, also once it was answered', async () => {
-  const { session, errors } = await overHttp2(faulty)
-  const statusOf = async (path: string): Promise<unknown> => {
-    const stream = session.request({ ':method': 'POST', ':path': path })
-    stream.on('error', () => undefined)
-    stream.end('{}')
-    const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders]
-    return headers[':status']
-  }
-  expect(await statusOf('/v3/kv/range')).toBe(500)
-  expect(await statusOf('/v3/kv/put')).toBe(200)
-  await expect.poll(() => errors).toHaveLength(2)
-  expect(await statusOf('/v3/kv/range')).toBe(500)
+describe.each<[string, Kind]>([
+  ['Node.js', NodeConnection],
+  ['raftbase', OwnConnection],
+])('on HTTP/2 of %s', (_, kind) => {
+  test('a bug behind a request over HTTP/2 ends that request alone, also once it was answered', async () => {
+    const { session, errors } = await overHttp2(kind, faulty)
+    const statusOf = async (path: string): Promise<unknown> => {
+      const stream = session.request({ ':method': 'POST', ':path': path })
+      stream.on('error', () => undefined)
+      stream.end('{}')
+      const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders]
+      return headers[':status']
+    }
+    expect(await statusOf('/v3/kv/range')).toBe(500)
+    expect(await statusOf('/v3/kv/put')).toBe(200)
+    await expect.poll(() => errors).toHaveLength(2)
+    expect(await statusOf('/v3/kv/range')).toBe(500)
+  })
+
+  test('over HTTP/2 a request that stops half-way is cut, and a whole one waits on for its answer (X3)', async () => {
+    const calls: Call[] = []
+    const { session } = await overHttp2(
+      kind,
+      (call) => {
+        calls.push(call)
+        return { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
+      },
+      2000,
+    )
+    const headers = { ':method': 'POST', ':path': '/v3/lock/lock' }
+    const whole = session.request(headers).end('{}')
+    const half = session.request(headers).on('error', () => undefined)
+    half.write('{"name":')
+    await new Promise((resolve) => void half.resume().once('close', resolve))
+    calls[0]!.end(OK)
+    expect((await once(whole, 'response'))[0]).toMatchObject({ ':status': 200 })
+  }, 30_000)
+
+  test.each(['request', 'connection'])(
+    'a client that ends its %s of HTTP/2 in the middle of JSON is no failure',
+    async (what) => {
+      const closed = Promise.withResolvers<void>()
+      const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {} }
+      const { session, errors } = await overHttp2(kind, () => ({
+        ...handler,
+        closed: closed.resolve,
+      }))
+      const half = session.request({ ':method': 'POST', ':path': '/v3/kv/put' })
+      half.on('error', () => undefined)
+      await new Promise((resolve) => void half.write('{"key":', resolve))
+      await new Promise((resolve) => void session.ping(resolve))
+      if (what === 'request') half.destroy()
+      else session.destroy()
+      // What is thrown on the way reaches nobody, and fails the run as it would end a member.
+      await closed.promise
+      expect(errors).toEqual([])
+    },
+  )
+
+  test('a long answer reaches a slow reader whole, and the answer to HEAD has no body', async () => {
+    const metrics = { render: () => 'a_total 1\n'.repeat(200_000) }
+    const { session } = await overHttp2(kind, UNASKED, 10_000, { metrics })
+    const bodyOf = async (method: string): Promise<string> => {
+      const stream = session.request({ ':method': method, ':path': '/metrics' })
+      return Buffer.concat(await Array.fromAsync(stream as AsyncIterable<Buffer>)).toString()
+    }
+    expect((await bodyOf('GET')) === metrics.render()).toBe(true)
+    expect(await bodyOf('HEAD')).toBe('')
+  })
 })
-
-test('over HTTP/2 a request that stops half-way is cut, and a whole one waits on for its answer (X3)', async () => {
-  const calls: Call[] = []
-  const { session } = await overHttp2((call) => {
-    calls.push(call)
-    return { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
-  }, 2000)
-  const headers = { ':method': 'POST', ':path': '/v3/lock/lock' }
-  const whole = session.request(headers).end('{}')
-  const half = session.request(headers).on('error', () => undefined)
-  half.write('{"name":')
-  await new Promise((resolve) => void half.resume().once('close', resolve))
-  calls[0]!.end(OK)
-  expect((await once(whole, 'response'))[0]).toMatchObject({ ':status': 200 })
-}, 30_000)
-
-test.each(['request', 'connection'])(
-  'a client that ends its %s of HTTP/2 in the middle of JSON is no failure',
-  async (what) => {
-    const closed = Promise.withResolvers<void>()
-    const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {} }
-    const { session, errors } = await overHttp2(() => ({ ...handler, closed: closed.resolve }))
-    const half = session.request({ ':method': 'POST', ':path': '/v3/kv/put' })
-    half.on('error', () => undefined)
-    await new Promise((resolve) => void half.write('{"key":', resolve))
-    await new Promise((resolve) => void session.ping(resolve))
-    if (what === 'request') half.destroy()
-    else session.destroy()
-    // What is thrown on the way reaches nobody, and fails the run as it would end a member.
-    await closed.promise
-    expect(errors).toEqual([])
-  },
-)

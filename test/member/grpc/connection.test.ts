@@ -20,6 +20,7 @@ import {
   FrameClient,
   HEADERS,
   PREFACE,
+  REQUEST,
   RESET,
   uint32,
 } from '../../support/http2-frames.ts'
@@ -306,6 +307,7 @@ test('fields of an answer that its client did not wait for are no fields that it
     ...UNUSED,
     limits,
     onClose() {},
+    answerPlainly() {},
     accept: (call) => ({
       needsMessage: false,
       message: () => void Promise.resolve().then(() => call.end(OK)),
@@ -314,7 +316,7 @@ test('fields of an answer that its client did not wait for are no fields that it
       closed() {},
     }),
   })
-  const head = packPlain([['content-type', 'application/grpc']])
+  const head = Buffer.concat([REQUEST, packPlain([['content-type', 'application/grpc']])])
   const ask = (id: number) => [
     frame(HEADERS, END_HEADERS, id, head),
     frame(DATA, END_STREAM, id, Buffer.alloc(5)),

@@ -26,7 +26,8 @@ interface Options {
 const KINDS: Readonly<Record<string, (socket: Socket, options: Options) => unknown>> = {
   'Node.js': (socket, options) =>
     new NodeConnection(socket, { limits, answerPlainly() {}, onClose() {}, ...options }),
-  raftbase: (socket, options) => new OwnConnection(socket, { limits, onClose() {}, ...options }),
+  raftbase: (socket, options) =>
+    new OwnConnection(socket, { limits, answerPlainly() {}, onClose() {}, ...options }),
 }
 
 const CASES = Object.keys(KINDS).flatMap((kind) =>

@@ -62,9 +62,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
     pings: { intervalMs: 0, timeoutMs: 0, spacingMs: 0, ...pings },
   })
   grpc.start()
-  const server = createServer({ noDelay: true }, (socket) =>
-    grpc.serve(socket, () => undefined, true),
-  )
+  const server = createServer({ noDelay: true }, (socket) => grpc.serve(socket, () => undefined))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
   const client = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => undefined)

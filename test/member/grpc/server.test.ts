@@ -62,7 +62,7 @@ function scene() {
   }
   const connect = async (): Promise<FrameClient> => {
     const client = new FrameClient()
-    server.serve(client.server, () => undefined, true)
+    server.serve(client.server, () => undefined)
     await client.say(PREFACE)
     return client
   }
@@ -71,6 +71,8 @@ function scene() {
 
 function callOf(path: string): Buffer {
   const fields = packPlain([
+    [':method', 'POST'],
+    [':scheme', 'http'],
     [':path', path],
     ['content-type', 'application/grpc'],
   ])

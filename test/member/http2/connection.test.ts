@@ -16,6 +16,7 @@ const LIMITS: Http2Limits = {
   headerBytesMax: 8192,
   streamWindowBytes: 100_000,
   windowBytes: 1_000_000,
+  busyBytes: 10_000_000,
   unsentBytesMax: 10_000_000,
 }
 const HEADERS = packPlain([[':status', '200']])
@@ -182,6 +183,7 @@ const PREFACE = Buffer.concat([
 ])
 const REQUEST = packPlain([
   [':method', 'POST'],
+  [':scheme', 'http'],
   [':path', '/'],
 ])
 

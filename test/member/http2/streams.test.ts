@@ -4,24 +4,20 @@
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { ServerConnection } from '../../../member/src/http2/connection.ts'
-import type { Http2Limits } from '../../../member/src/http2/failure.ts'
+import type { ServerConnection } from '../../../member/src/http2/connection.ts'
 import { type Field, HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
-import type { Http2Stream } from '../../../member/src/http2/stream.ts'
 import {
   ACK,
   CONTINUATION,
   DATA,
   END_HEADERS,
   END_STREAM,
-  type Frame,
   frame,
-  FrameClient,
+  type FrameClient,
   GOAWAY,
   HEADERS,
   PADDED,
   PING,
-  PREFACE,
   PRIORITY,
   REQUEST,
   RESET,
@@ -31,72 +27,20 @@ import {
   WINDOW_UPDATE,
   WITH_PRIORITY,
 } from '../../support/http2-frames.ts'
-
-const LIMITS: Http2Limits = {
-  streamsMax: 2000,
-  headerBytesMax: 8192,
-  streamWindowBytes: 40_000,
-  windowBytes: 100_000,
-  unsentBytesMax: 1000,
-}
-/** Names of settings. */
-const [STREAM_WINDOW, FRAME_SIZE] = [4, 5]
-const STATUS = packPlain([[':status', '200']])
-const TRAILERS = packPlain([['grpc-status', '0']])
-
-interface Opened {
-  readonly stream: Http2Stream
-  readonly fields: readonly Field[]
-  /** What its user was told. */
-  readonly told: string[]
-}
-
-async function serve(limits: Partial<Http2Limits> = {}) {
-  const client = new FrameClient()
-  const opened: Opened[] = []
-  let ends = 0
-  const connection = new ServerConnection(client.server, {
-    limits: { ...LIMITS, ...limits },
-    accept(stream, fields) {
-      const told: string[] = []
-      opened.push({ stream, fields, told })
-      return {
-        data: (bytes) => void told.push(Buffer.from(bytes).toString('latin1')),
-        halfClosed: () => void told.push('<end>'),
-        drained: () => void told.push('<drained>'),
-        closed: () => void told.push('<closed>'),
-      }
-    },
-    onPing: () => false,
-    onClose: () => void ends++,
-  })
-  await client.say(PREFACE)
-  return { client, connection, opened, ends: () => ends }
-}
-
-function open(id: number, flags = 0): Buffer {
-  return frame(HEADERS, END_HEADERS | flags, id, REQUEST)
-}
-
-function ofType(type: number, frames: readonly Frame[]): readonly Frame[] {
-  return frames.filter((one) => one.type === type)
-}
-
-function dataBytes(frames: readonly Frame[]): number[] {
-  return ofType(DATA, frames).map(({ payload }) => payload.length)
-}
-
-function sum(frames: readonly Frame[]): number {
-  return dataBytes(frames).reduce((a, b) => a + b, 0)
-}
-
-/** `stream:code` of each reset; `end:code` of a farewell. */
-function endings(frames: readonly Frame[]): string[] {
-  return frames.flatMap(({ type, stream, payload }) => {
-    if (type === RESET) return `${stream}:${payload.readUInt32BE(0)}`
-    return type === GOAWAY ? `end:${payload.readUInt32BE(4)}` : []
-  })
-}
+import {
+  dataBytes,
+  endings,
+  FRAME_SIZE,
+  LIMITS,
+  ofType,
+  open,
+  type Opened,
+  serve,
+  STATUS,
+  STREAM_WINDOW,
+  sum,
+  TRAILERS,
+} from './served.ts'
 
 describe('an answer', () => {
   test('leaves as far as the window of its stream goes, and its user is told when all of it has', async () => {
@@ -216,6 +160,8 @@ describe('a request', () => {
   test('may come in pieces, with padding and a priority; of these its user hears nothing', async () => {
     const { client, opened } = await serve()
     const fields: readonly Field[] = [
+      [':method', 'POST'],
+      [':scheme', 'http'],
       [':path', '/'],
       ['x', 'y'.repeat(300)],
     ]
@@ -241,7 +187,11 @@ describe('a request', () => {
     ['data behind its end', [open(1, END_STREAM), frame(DATA, 0, 1, Buffer.of(1))], ['1:5']],
     [
       'data behind the fields at its end',
-      [open(1), open(1, END_STREAM), frame(DATA, 0, 1, Buffer.of(1))],
+      [
+        open(1),
+        frame(HEADERS, END_HEADERS | END_STREAM, 1, TRAILERS),
+        frame(DATA, 0, 1, Buffer.of(1)),
+      ],
       ['1:5'],
     ],
     ['a second head that is not its end', [open(1), open(1)], ['1:1']],
@@ -260,6 +210,39 @@ describe('a request', () => {
     if (ends() > 0) return
     await client.say(open(5), frame(DATA, END_STREAM, 5, Buffer.from('a')))
     expect(opened.at(-1)!.told).toEqual(['a', '<end>'])
+  })
+})
+
+describe('a malformed request reaches no user', () => {
+  const HEAD: readonly Field[] = [
+    [':method', 'POST'],
+    [':scheme', 'http'],
+    [':path', '/'],
+  ]
+
+  test.each<[string, readonly Field[]]>([
+    ['without a path', HEAD.slice(0, 2)],
+    ['with two paths', [...HEAD, [':path', '/other']]],
+    ['with the status of an answer', [...HEAD, [':status', '200']]],
+    ['with a pseudo-header behind others', [...HEAD, ['x', 'y'], [':authority', 'a']]],
+    ['with a capital in a name', [...HEAD, ['Token', 'y']]],
+    ['with a line break in a value', [...HEAD, ['x', 'y\r\nz: 1']]],
+    ['with a field of HTTP/1.1', [...HEAD, ['transfer-encoding', 'chunked']]],
+    ['with a length that is no number', [...HEAD, ['content-length', '-1']]],
+  ])('%s', async (_, fields) => {
+    const { client, opened } = await serve()
+    const said = await client.say(frame(HEADERS, END_HEADERS, 1, packPlain(fields)), open(3))
+    expect([endings(said), opened.map(({ stream }) => stream.id)]).toEqual([['1:1'], [3]])
+  })
+
+  test.each([2, 4])('with 3 bytes where it has named %i', async (length) => {
+    const { client, opened } = await serve()
+    const head = packPlain([...HEAD, ['content-length', String(length)]])
+    const said = await client.say(
+      frame(HEADERS, END_HEADERS, 1, head),
+      frame(DATA, END_STREAM, 1, Buffer.from('abc')),
+    )
+    expect([endings(said), opened[0]!.told]).toEqual([['1:1'], ['<closed>']])
   })
 })
 

@@ -1,0 +1,61 @@
+// Cuts what a client sends into frames, behind the preface. It keeps at most one frame whose end has not come.
+
+import { Buffer } from 'node:buffer'
+import { Failure } from './failure.ts'
+import {
+  FRAME_SIZE_ERROR,
+  HEAD_BYTES,
+  HEADERS,
+  PAYLOAD_BYTES,
+  PREFACE,
+  PROTOCOL_ERROR,
+  WINDOW_MAX,
+} from './frames.ts'
+
+/** `payload` shares the memory of what was read. */
+type OnFrame = (type: number, flags: number, stream: number, payload: Buffer) => void
+
+const NOTHING: Buffer = Buffer.alloc(0)
+
+export class FrameReader {
+  readonly #onFrame: OnFrame
+  /** The beginning of a frame whose end has not come. */
+  #partial = NOTHING
+  #hasPreface = false
+
+  constructor(onFrame: OnFrame) {
+    this.#onFrame = onFrame
+  }
+
+  /** Whether the frame whose end has not come carries headers. */
+  get isInHeaders(): boolean {
+    return this.#partial[3] === HEADERS
+  }
+
+  /** Throws a Failure, and whatever `onFrame` throws. */
+  push(chunk: Buffer): void {
+    const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk])
+    let at = this.#hasPreface ? 0 : this.#preface(bytes)
+    while (this.#hasPreface && at + HEAD_BYTES <= bytes.length) {
+      const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
+      if (length > PAYLOAD_BYTES) throw new Failure(FRAME_SIZE_ERROR, 'a frame is too large')
+      const end = at + HEAD_BYTES + length
+      if (end > bytes.length) break
+      const stream = bytes.readInt32BE(at + 5) & WINDOW_MAX
+      this.#onFrame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes.subarray(end - length, end))
+      at = end
+    }
+    // A copy: the memory behind it may be large.
+    this.#partial = at === bytes.length ? NOTHING : Buffer.from(bytes.subarray(at))
+  }
+
+  /** Returns how many bytes it has taken: all of the preface, or none. */
+  #preface(bytes: Buffer): number {
+    const length = Math.min(bytes.length, PREFACE.length)
+    if (!bytes.subarray(0, length).equals(PREFACE.subarray(0, length))) {
+      throw new Failure(PROTOCOL_ERROR, 'this is not HTTP/2')
+    }
+    this.#hasPreface = length === PREFACE.length
+    return this.#hasPreface ? length : 0
+  }
+}

@@ -1,0 +1,129 @@
+// The sending half of a connection: its window, and which streams wait for that or for the socket. Those that wait take turns,
+// so a long answer starves no other. Streams tell it when they are over; it tells their users once the frames have left.
+
+import { Buffer } from 'node:buffer'
+import type { Duplex } from 'node:stream'
+import { BOUNDS } from './failure.ts'
+import type { FloodGuard } from './flood-guard.ts'
+import { FrameWriter } from './frame-writer.ts'
+import { INITIAL_WINDOW_BYTES, NO_ERROR, PAYLOAD_BYTES } from './frames.ts'
+import { NO_TABLE } from './hpack.ts'
+import type { Http2Stream, StreamCarrier } from './stream.ts'
+
+export class Sender implements StreamCarrier {
+  readonly writer: FrameWriter
+  /** Those that are open, and those whose users have not heard of their end. */
+  readonly streams = new Map<number, Http2Stream>()
+  readonly #guard: FloodGuard
+  /** Streams with bytes that their own window would let through, in the order of their turns. */
+  readonly #waiting = new Set<Http2Stream>()
+  /** Streams that are over. */
+  #gone: Http2Stream[] = []
+  sendWindow = INITIAL_WINDOW_BYTES
+  payloadBytes = PAYLOAD_BYTES
+  unsentBytes = 0
+  /** Headers begin with the size of the table once that has shrunk. */
+  owesTableSize = false
+
+  constructor(socket: Duplex, guard: FloodGuard, onFlushed: () => void) {
+    this.#guard = guard
+    this.writer = new FrameWriter(socket, () => {
+      this.tellGone()
+      // What the socket has taken at once has made room without a word.
+      this.flushWaiting()
+      onFlushed()
+    })
+  }
+
+  get openCount(): number {
+    return this.streams.size - this.#gone.length
+  }
+
+  get isFlowing(): boolean {
+    return this.writer.isFlowing
+  }
+
+  /** What the socket does not take waits in the streams, where it is counted. */
+  get mayWrite(): boolean {
+    return this.writer.waitingBytes < BOUNDS.writtenBytes
+  }
+
+  writeHeaders(stream: number, block: Uint8Array, isLast: boolean): void {
+    const whole = this.owesTableSize ? Buffer.concat([NO_TABLE, block]) : block
+    this.owesTableSize = false
+    this.writer.headers(stream, whole, isLast, this.payloadBytes)
+  }
+
+  writeData(stream: number, bytes: Uint8Array): void {
+    this.writer.data(stream, bytes)
+    this.sendWindow -= bytes.length
+    this.#guard.allowReplies()
+  }
+
+  writeEnd(stream: number): void {
+    this.writer.end(stream)
+  }
+
+  writeReset(stream: number, code: number): void {
+    this.writer.reset(stream, code)
+  }
+
+  wait(stream: Http2Stream): void {
+    if (stream.sendWindow > 0) this.#waiting.add(stream)
+    // The connection looks at what is unsent after each flush.
+    this.writer.wake()
+  }
+
+  finished(stream: Http2Stream): void {
+    stream.isCutShort = true
+    this.#guard.answered()
+    this.forget(stream)
+  }
+
+  /** Its user hears of it once it has returned from what it is doing. */
+  forget(stream: Http2Stream): void {
+    if (stream.isClosed) return
+    stream.isClosed = true
+    stream.dropped()
+    if (this.#waiting.size > 0) this.#waiting.delete(stream)
+    this.#gone.push(stream)
+    this.writer.wake()
+  }
+
+  tellGone(): void {
+    if (this.#gone.length === 0) return
+    const gone = this.#gone
+    this.#gone = []
+    for (const stream of gone) {
+      this.streams.delete(stream.id)
+      // A client that still sends need not go on.
+      if (stream.isCutShort && !stream.isClientDone) this.writeReset(stream.id, NO_ERROR)
+      stream.user.closed()
+    }
+  }
+
+  /** Gives each waiting stream one turn, as far as window and socket go. One that is not done goes to the back. */
+  flushWaiting(): void {
+    let turns = this.#waiting.size
+    if (turns === 0) return
+    for (const stream of this.#waiting) {
+      if (turns-- === 0 || this.sendWindow <= 0 || !this.mayWrite) return
+      this.#waiting.delete(stream)
+      this.flushStream(stream)
+    }
+  }
+
+  flushStream(stream: Http2Stream): void {
+    if (stream.unsentBytes === 0) return
+    stream.flush()
+    if (stream.unsentBytes === 0 && !stream.isClosed && this.isFlowing) stream.user.drained()
+  }
+
+  /** The socket takes more again. */
+  drained(): void {
+    this.writer.isFlowing = true
+    const idle = [...this.streams.values()].filter(({ unsentBytes }) => unsentBytes === 0)
+    this.flushWaiting()
+    for (const stream of idle) if (!stream.isClosed) stream.user.drained()
+  }
+}

@@ -1,0 +1,48 @@
+// PURE: what a frame of settings changes for a server (RFC 9113 §6.5).
+
+import type { Buffer } from 'node:buffer'
+import { Failure } from './failure.ts'
+import {
+  FLOW_CONTROL_ERROR,
+  FRAME_SIZE_ERROR,
+  PAYLOAD_BYTES,
+  PROTOCOL_ERROR,
+  SETTING,
+  WINDOW_MAX,
+} from './frames.ts'
+
+/** Absent: as before. */
+interface ClientSettings {
+  /** The least that the frame names: the client may have emptied its table down to that. */
+  tableBytes?: number
+  streamWindowBytes?: number
+  payloadBytes?: number
+}
+
+const SETTING_BYTES = 6
+
+/** Throws a Failure. */
+export function readSettings(payload: Buffer): ClientSettings {
+  if (payload.length % SETTING_BYTES !== 0) {
+    throw new Failure(FRAME_SIZE_ERROR, 'settings are cut short')
+  }
+  const settings: ClientSettings = {}
+  for (let at = 0; at < payload.length; at += SETTING_BYTES) {
+    const name = payload.readUInt16BE(at)
+    const value = payload.readUInt32BE(at + 2)
+    if (name === SETTING.tableBytes) {
+      settings.tableBytes = Math.min(value, settings.tableBytes ?? value)
+    } else if (name === SETTING.mayPush) {
+      if (value > 1) throw new Failure(PROTOCOL_ERROR, 'push is neither on nor off')
+    } else if (name === SETTING.streamWindowBytes) {
+      if (value > WINDOW_MAX) throw new Failure(FLOW_CONTROL_ERROR, 'a window is too large')
+      settings.streamWindowBytes = value
+    } else if (name === SETTING.payloadBytes) {
+      if (value < PAYLOAD_BYTES || value >= 2 ** 24) {
+        throw new Failure(PROTOCOL_ERROR, 'no such frame size')
+      }
+      settings.payloadBytes = value
+    }
+  }
+  return settings
+}
