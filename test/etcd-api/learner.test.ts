@@ -100,9 +100,13 @@ describe.each([
         members: memberList(asked),
         membersAsKnownHere: memberList(asked, { linearizable: false }),
       }
-      for (const [method, call] of Object.entries(calls)) {
-        expect([method, await refusalOf(call)]).toEqual([method, REFUSED])
-      }
+      const refusals = Object.entries(calls).map(async ([method, call]) => [
+        method,
+        await refusalOf(call),
+      ])
+      expect(await Promise.all(refusals)).toEqual(
+        Object.keys(calls).map((method) => [method, REFUSED]),
+      )
       const streams = {
         watch: asked.watch().call,
         keepAlive: asked.keepAlive().call,

@@ -88,9 +88,10 @@ export class MemberHost implements MemberNode {
     return this.#member
   }
 
-  /** The member, as soon and as long as it takes part. */
+  /** The member, as soon and as long as it takes part, and has a state that clients may see. */
   get serving(): Member | undefined {
-    return this.#phase === 'complete' ? this.#member : undefined
+    const member = this.#member
+    return this.#phase === 'complete' && member?.access.isNewcomer === false ? member : undefined
   }
 
   /** Ranges of keys, conditional writes and changes as they come. */

@@ -2,6 +2,7 @@
 
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
+import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
 import { Breather } from './breather.ts'
@@ -15,6 +16,7 @@ import { record, type Recovered, restoreState } from './start/recovery.ts'
 import { Proposals } from './requests/proposals.ts'
 import { Publisher } from './cluster/publisher.ts'
 import { Reads } from './requests/reads.ts'
+import type { Requests } from './requests/requests.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
 import type { Ticker } from './loop/ticker.ts'
 
@@ -70,6 +72,29 @@ export function createDriver(
     flushSlowMs,
     flushHungMs,
     restore: (chunks) => restoreState(chunks, new Breather(clock, timers), settings.knownLevel),
+  })
+}
+
+export function createAccess(
+  { directory, initialMembers, clock, logins }: MemberOptions,
+  member: {
+    readonly driver: Driver
+    readonly requests: Requests
+    readonly stateMachine: () => StateMachine
+  },
+): Access {
+  const { driver, requests, stateMachine } = member
+  const id = directory.identity.memberId
+  const index = driver.raft.status().lastIndex
+  const isKnown = ({ members, removed }: StateMachine) => members.has(id) || removed.has(id)
+  return new Access({
+    stateMachine,
+    requests,
+    clock,
+    logins,
+    hasLeader: () => driver.leader !== undefined,
+    isNewcomer: () => initialMembers.length === 0 && !isKnown(stateMachine()),
+    start: { index, term: driver.raft.termAt(index) ?? 0 },
   })
 }
 

@@ -6,7 +6,7 @@ import type { ApplyOutcome, StateMachine } from '../apply/state-machine.ts'
 import { ROOT } from './auth-node.ts'
 import type { HardState, MemberId, SoftState, Term } from '../raft/types.ts'
 import type { InitialState } from '../raft/raw-node.ts'
-import { Access } from './auth/access.ts'
+import type { Access } from './auth/access.ts'
 import { Applier } from './loop/applier.ts'
 import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { ClusterChanges } from './cluster/cluster-changes.ts'
@@ -48,6 +48,7 @@ import {
 import { LeaderWatch } from './cluster/leader-watch.ts'
 import { Leases } from './requests/leases.ts'
 import {
+  createAccess,
   createDriver,
   createFirstLevel,
   createGate,
@@ -149,11 +150,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
       onFailure: (error: unknown) => this.#fail(error),
     }
     this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
-    const index = this.#driver.raft.status().lastIndex
-    const start = { index, term: this.#driver.raft.termAt(index) ?? 0 }
-    const hasLeader = () => this.leader !== undefined
-    const { requests } = this
-    this.access = new Access({ ...options, ...parts, requests, hasLeader, start })
+    this.access = createAccess(options, { ...parts, requests: this.requests })
     const { contacts, gate } = createGate(options, recovered, parts)
     this.contacts = contacts
     this.#gate = gate
