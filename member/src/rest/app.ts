@@ -19,10 +19,12 @@ import { refuseForeignPage } from '../../../lib/foreign-page.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
+import type { ClusterView } from '../console/cluster-view.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import { RequestAccess } from './access.ts'
 import { readBody } from './body.ts'
 import { clientErrorText } from './client-error.ts'
+import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './console.ts'
 import { methodsAt, routerPath } from './endpoints.ts'
 import { type Answer, isFault, problemAnswer } from './errors.ts'
 import { Gate, timeoutMsOf } from './gate.ts'
@@ -41,6 +43,8 @@ interface RestAppOptions {
   readonly admission: Admission
   readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
   readonly metrics: Registry
+  /** What the console shows; there is none without it. */
+  readonly view?: ClusterView
   readonly limits?: RestLimits
   readonly clock?: Clock
   readonly timers?: Timers
@@ -52,6 +56,8 @@ export type RestServer = FastifyInstance
 const ANY_TYPE = 'application/octet-stream'
 /** Of a request whose user is judged again, because the users changed while it was under way. */
 const ATTEMPTS_MAX = 3
+/** Of a read or a write that was carried out, whatever it found. */
+const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
 
 /** What Fastify is told beside our limits: everything that it would do by itself is off. */
 const QUIET = {
@@ -84,6 +90,8 @@ class RestApp {
   readonly #clock: Clock
   readonly #timers: Timers
   readonly #services: Services
+  readonly #view: ClusterView | undefined
+  readonly #routes: readonly Route[]
   readonly #gate: Gate
   readonly #streams: StatusStreams
   readonly #keyStreams: KeyStreams
@@ -99,7 +107,9 @@ class RestApp {
     this.#limits = limits
     this.#clock = options.clock ?? systemClock
     this.#timers = options.timers ?? systemTimers
-    const { node, admission, metrics } = options
+    const { node, admission, metrics, view } = options
+    this.#view = view
+    this.#routes = view === undefined ? ROUTES : [...ROUTES, ...consoleRoutes(view)]
     const timers = this.#timers
     this.#streams = new StatusStreams({ node, timers, streamsMax: limits.statusStreamsMax })
     this.#keyStreams = new KeyStreams({ keys: node.keys, timers, streamsMax: limits.keyStreamsMax })
@@ -153,7 +163,7 @@ class RestApp {
       done()
     })
     const handler = (request: FastifyRequest, reply: FastifyReply) => this.#handle(request, reply)
-    for (const route of ROUTES) {
+    for (const route of this.#routes) {
       app.route({ url: route.path, method: [...route.methods], handler })
     }
     app.setNotFoundHandler(handler)
@@ -225,7 +235,7 @@ class RestApp {
     const known = this.#ledger.scopeOf(request)
     if (known !== undefined) return known
     const template = routerPath(parseTarget(request.url ?? '/').path)
-    const route = ROUTES.find(
+    const route = this.#routes.find(
       ({ path, methods }) => path === template && methods.some((m) => m === request.method),
     )
     return this.#ledger.enter({ request, response, route, nowMs: this.#clock.monotonicMs() })
@@ -239,7 +249,7 @@ class RestApp {
     } catch (error) {
       const fields = { method: request.method, route: scope.route?.path }
       if (isFault(error)) this.#log.error({ ...fields, err: error }, 'request failed')
-      answer = problemAnswer(error)
+      answer = withoutBasicChallenge(problemAnswer(error), request.headers)
     }
     this.#gate.leave(scope)
     if ('stream' in answer) {
@@ -263,7 +273,12 @@ class RestApp {
     const { path, query } = parseTarget(request.originalUrl)
     this.#refuse(request.raw, route)
     if (scope.standing === 'last') return pipelinedAnswer()
-    if (route === undefined) return unmatchedAnswer(path)
+    if (route === undefined) {
+      const isRead = request.method === 'GET' || request.method === 'HEAD'
+      return (
+        (isRead ? redirectToConsole(path, request.headers) : undefined) ?? unmatchedAnswer(path)
+      )
+    }
     let parsed: ReadonlyMap<string, string> | undefined
     const parameters = (): ReadonlyMap<string, string> =>
       (parsed ??= route.parameters === undefined ? new Map() : parseQuery(query, route.parameters))
@@ -370,6 +385,9 @@ class RestApp {
     const method = scope.request.method ?? ''
     const durationMs = this.#clock.monotonicMs() - scope.startedAtMs
     this.#metrics.count({ route, method, status, durationMs })
+    if (route !== undefined && CARRIED_OUT.has(status)) {
+      this.#view?.traffic.of(route.id)?.observe(durationMs)
+    }
     this.#log.debug({ method, route: route?.path, status, durationMs }, 'request ended')
   }
 

@@ -1,5 +1,5 @@
 // Every endpoint of the REST API, and the only list of them: what is not here does not exist. routes.ts gives each its
-// handler and openapi.ts its description; neither compiles while one is missing.
+// handler and openapi.ts its description; neither compiles while one is missing. Beside the API lies only the console (console.ts).
 
 const READ = ['GET', 'HEAD'] as const
 /** Answered at once whatever happens, so neither overload nor shutdown refuses it. */
@@ -20,6 +20,9 @@ export function memberIn(path: string): string | undefined {
 export const KV_PREFIX = '/v1/kv/'
 export const KV_PATH = '/v1/kv/{key}'
 export const LIST_PATH = '/v1/kv'
+export const CONSOLE_PREFIX = '/console/'
+export const CONSOLE_FILE_PATH = '/console/{file}'
+export const CONSOLE_STATE_PATH = '/console/state'
 
 /** `parameters` are those of the query; undefined where anything is ignored, as probes of other systems need it. */
 export const ENDPOINTS = [
@@ -91,6 +94,7 @@ export type Method = Endpoint['methods'][number]
 /** What the framework's router sees in place of a path: constant, so that it never decodes what a client wrote. */
 export function routerPath(path: string): string {
   if (path.startsWith(KV_PREFIX)) return KV_PATH
+  if (path.startsWith(CONSOLE_PREFIX)) return path === CONSOLE_STATE_PATH ? path : CONSOLE_FILE_PATH
   const member = MEMBER_TARGET.exec(path)
   if (member !== null) return `${MEMBER_PATH}${member[2] ?? ''}`
   return ENDPOINTS.some((endpoint) => endpoint.path === path) ? path : '/unmatched'
@@ -98,6 +102,7 @@ export function routerPath(path: string): string {
 
 /** The methods that exist at a path, for `Allow`; none when the path does not exist. */
 export function methodsAt(path: string): readonly string[] {
+  if (path.startsWith(CONSOLE_PREFIX)) return READ
   const template = routerPath(path)
   return ENDPOINTS.filter((endpoint) => endpoint.path === template).flatMap(({ methods }) => [
     ...methods,

@@ -59,7 +59,7 @@ export type Handler = (
 ) => Answer | StreamedAnswer | Promise<Answer> | Promise<StreamedAnswer>
 
 export interface Route {
-  readonly id: EndpointId
+  readonly id: EndpointId | 'console'
   readonly path: string
   readonly methods: readonly Method[]
   readonly parameters: readonly string[] | undefined

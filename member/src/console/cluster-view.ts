@@ -1,0 +1,180 @@
+// The whole cluster as the console of one member shows it. While a page asks, the member asks its peers for their figures over
+// the peer links, which need no user and no other certificate. While none asks, it sends nothing and keeps no timer.
+
+import { EMPTY_BYTES } from '../../../lib/bytes.ts'
+import type { Clock, Timers } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import type { MemberView, NodeInfo, NodeStatus } from '../node/member-node.ts'
+import type { MemberId } from '../raft/types.ts'
+import { decodeFigures, encodeFigures, figuresOf } from './figures.ts'
+import { LeaderHistory } from './leader-history.ts'
+import type { ConsoleState, Figures, MemberState } from './state.ts'
+import { LATENCY_BOUNDS_MS, Traffic } from './traffic.ts'
+
+/** Below this feature level a peer may be of a version that ends its connection at a frame with figures. */
+const FIGURES_LEVEL = 1
+/** How long peers have for their answers. However many pages ask, peers are asked once in this time. */
+export const ROUND_MS = 400
+/** Older figures are not shown. */
+export const FRESH_MS = 2500
+
+export interface PeerLinks {
+  /** Returns whether it was queued. */
+  sendFigures(to: MemberId, payload: Uint8Array): boolean
+  peerStatus(peer: MemberId): {
+    readonly connected: boolean
+    readonly lastHeardMs: number | undefined
+  }
+}
+
+interface ClusterViewOptions {
+  readonly node: MemberView
+  readonly electionMs: number
+  readonly clock: Clock
+  readonly timers: Timers
+}
+
+interface Round {
+  readonly beganAtMs: number
+  readonly awaited: Set<MemberId>
+  readonly over: PromiseWithResolvers<void>
+}
+
+export class ClusterView {
+  readonly traffic = new Traffic()
+  readonly #options: ClusterViewOptions
+  readonly #history: LeaderHistory
+  readonly #startedAtMs: number
+  /** The last figures of each peer, and when they came. */
+  readonly #told = new Map<MemberId, { readonly figures: Figures; readonly atMs: number }>()
+  #links: PeerLinks | undefined
+  #round: Round | undefined
+
+  /** Lives as long as its node. */
+  constructor(options: ClusterViewOptions) {
+    this.#options = options
+    this.#history = new LeaderHistory(options)
+    this.#startedAtMs = options.clock.monotonicMs()
+    options.node.onChange(() => this.#noteLeader())
+  }
+
+  /** From now on peers are reached through these. */
+  useLinks(links: PeerLinks): void {
+    this.#links = links
+  }
+
+  /** A frame of a peer: a question if it is empty, else figures. Returns false for bytes that are neither. */
+  received(from: MemberId, payload: Uint8Array): boolean {
+    if (payload.length === 0) {
+      const figures = this.#ownFigures(this.#options.node.status())
+      this.#links?.sendFigures(from, encodeFigures(figures))
+      return true
+    }
+    const figures = decodeFigures(payload)
+    if (figures === undefined) return false
+    this.#told.set(from, { figures, atMs: this.#options.clock.monotonicMs() })
+    const round = this.#round
+    if (round?.awaited.delete(from) === true && round.awaited.size === 0) round.over.resolve()
+    return true
+  }
+
+  /** Takes ROUND_MS at most, and needs no majority. */
+  async state(): Promise<ConsoleState> {
+    await this.#askPeers()
+    const { node, clock } = this.#options
+    const status = node.status()
+    const { name, memberId, clusterId, term, revision, keyCount, dataDirectory } = status
+    const nowMs = clock.wallMs()
+    return {
+      name,
+      ...defined({ memberId, clusterId }),
+      nowMs,
+      startedAtMs: Math.round(nowMs - this.#uptimeMs()),
+      ...defined({ notReadyReason: node.notReadyReason(), directoryProblem: dataDirectory.detail }),
+      term,
+      revision,
+      keyCount,
+      sharesFigures: status.featureLevel >= FIGURES_LEVEL,
+      members: this.#members(status),
+      // Without its log a member knows no users, and answers everybody.
+      leaderships: status.isLogRead ? this.#history.leaderships : [],
+      latencyBoundsMs: LATENCY_BOUNDS_MS,
+    }
+  }
+
+  #askPeers(): Promise<void> {
+    const { node, clock, timers } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (this.#round !== undefined && nowMs - this.#round.beganAtMs < ROUND_MS) {
+      return this.#round.over.promise
+    }
+    const { peers, featureLevel } = node.status()
+    for (const id of this.#told.keys()) {
+      if (!peers.some((peer) => peer.id === id)) this.#told.delete(id)
+    }
+    const asked = peers.filter(
+      ({ id, connected }) =>
+        featureLevel >= FIGURES_LEVEL && connected && this.#links?.sendFigures(id, EMPTY_BYTES),
+    )
+    if (asked.length === 0) return Promise.resolve()
+    const over = Promise.withResolvers<void>()
+    this.#round = { beganAtMs: nowMs, awaited: new Set(asked.map(({ id }) => id)), over }
+    timers.after(ROUND_MS, over.resolve)
+    return over.promise
+  }
+
+  #members(status: NodeStatus): readonly MemberState[] {
+    const { node, clock } = this.#options
+    const fresh = new Map<MemberId | undefined, Figures>([
+      [status.memberId, this.#ownFigures(status)],
+    ])
+    for (const [id, { figures, atMs }] of this.#told) {
+      if (clock.monotonicMs() - atMs <= FRESH_MS) fresh.set(id, figures)
+    }
+    const committed = Math.max(...[...fresh.values()].map((figures) => figures.committed))
+    const matches = fresh.get(status.leader)?.matches
+    return node.nodes().map((member): MemberState => {
+      const { id, name, version } = member
+      const isReachable = member.status !== 'unreachable'
+      const figures = isReachable ? fresh.get(id) : undefined
+      // A new leader counts 0 for a peer that it has not heard from.
+      const lastKnown = Math.max(matches?.[id] ?? 0, this.#told.get(id)?.figures.applied ?? 0)
+      const position = figures?.applied ?? (lastKnown === 0 ? undefined : lastKnown)
+      // Without a leader nobody knows how far the cluster is.
+      const isKnown = position !== undefined && status.leader !== undefined
+      const lag = isKnown ? Math.max(0, committed - position) : undefined
+      const problem = isReachable ? undefined : status.peers.find((peer) => peer.id === id)?.problem
+      const role = roleOf(member, status)
+      return { id, name, version, role, isReachable, ...defined({ problem, lag, figures }) }
+    })
+  }
+
+  #ownFigures(status: NodeStatus): Figures {
+    return figuresOf(status, this.traffic, this.#uptimeMs())
+  }
+
+  #uptimeMs(): number {
+    return this.#options.clock.monotonicMs() - this.#startedAtMs
+  }
+
+  #noteLeader(): void {
+    const { node, clock, electionMs } = this.#options
+    const { leader: id, term, members, memberId } = node.status()
+    const nowMs = clock.wallMs()
+    const name = members.find((member) => member.id === id)?.name ?? ''
+    const lostSinceMs = (peer: string): number | undefined => {
+      if (peer === memberId || this.#links === undefined) return undefined
+      const { connected, lastHeardMs } = this.#links.peerStatus(peer as MemberId)
+      const silentMs = lastHeardMs === undefined ? 0 : clock.monotonicMs() - lastHeardMs
+      // A peer that works sends a ping every half election timeout.
+      return connected && silentMs < 0.75 * electionMs ? undefined : Math.round(nowMs - silentMs)
+    }
+    const leader = id === undefined ? undefined : { id, name: name === '' ? id : name }
+    this.#history.saw({ nowMs, term, leader, lostSinceMs })
+  }
+}
+
+function roleOf({ id }: NodeInfo, { leader, members }: NodeStatus): MemberState['role'] {
+  if (id === leader) return 'leader'
+  return members.find((member) => member.id === id)?.role === 'learner' ? 'learner' : 'follower'
+}

@@ -1,0 +1,157 @@
+// The page's requests to the member that served it. Every address is relative, so that a proxy may put a prefix before it. A
+// password is kept here, in memory, and nowhere else. Every write names the value that it replaces.
+
+import type { KeyList, Problem } from '../../rest/contract.ts'
+import type { ConsoleState } from '../state.ts'
+import { type Bytes, encodeText, fromBase64, percentEncode } from './bytes.ts'
+import { sentence } from './format.ts'
+
+export const PAGE_KEYS = 50
+const STATE_TIMEOUT_MS = 4000
+/** Longer than the member's own deadline, with time for a large value on a slow line. */
+const KEY_TIMEOUT_MS = 30_000
+
+export interface Login {
+  readonly user: string
+  readonly password: string
+}
+
+export interface Entry {
+  readonly key: Bytes
+  readonly value: Bytes
+}
+
+export interface StoredValue {
+  readonly value: Bytes
+  readonly etag: string
+  readonly version: number
+  readonly createRevision: number
+  readonly modRevision: number
+  readonly hasLease: boolean
+}
+
+/** A request that did not succeed. Its message is a sentence for people. */
+export class Failure extends Error {
+  /** Of docs/errors.md; undefined when the member gave no answer. */
+  readonly code: string | undefined
+  /** Whether a write may have happened all the same. */
+  readonly isOutcomeUnknown: boolean
+
+  constructor(problem: Problem | undefined, options?: ErrorOptions) {
+    const limit = problem?.limitBytes === undefined ? '' : ` (${problem.limitBytes} bytes)`
+    const accepted = problem?.accepted === undefined ? '' : `; accepted: ${problem.accepted}`
+    super(
+      sentence(`${problem?.detail ?? 'the member does not answer'}${limit}${accepted}`),
+      options,
+    )
+    this.code = problem?.code
+    this.isOutcomeUnknown = problem === undefined || problem.outcome === 'unknown'
+  }
+}
+
+/** Anything else is a bug of the page, and is thrown on. */
+export function asFailure(error: unknown): Failure {
+  if (error instanceof Failure) return error
+  throw error
+}
+
+/** Browsers resolve these two in a path, however they are encoded. */
+export function isAddressable(key: Bytes): boolean {
+  return key.length > 2 || key.some((byte) => byte !== 0x2e)
+}
+
+/** Every method rejects with a Failure. */
+export class Api {
+  login: Login | undefined
+  /** Whether keys are read from the member's own copy, because it cannot ask a majority. */
+  readsLocally = false
+
+  async state(): Promise<ConsoleState> {
+    const { body } = await this.#send('state', { signal: AbortSignal.timeout(STATE_TIMEOUT_MS) })
+    return parse(body) as ConsoleState
+  }
+
+  async list(prefix: Bytes, after: string | undefined) {
+    const from = after === undefined ? '' : `&after=${after}`
+    const query = `prefix=${percentEncode(prefix)}&limit=${PAGE_KEYS}${from}&${this.#consistency}`
+    const { keys, next } = parse((await this.#send(`../v1/kv?${query}`)).body) as KeyList
+    const entries = keys.map(
+      (entry): Entry => ({
+        key: bytesOf(entry.key, entry.keyBase64),
+        value: bytesOf(entry.value, entry.valueBase64),
+      }),
+    )
+    return { entries, next }
+  }
+
+  /** Undefined for a key that does not exist. */
+  async get(key: Bytes): Promise<StoredValue | undefined> {
+    try {
+      const { body, headers } = await this.#send(`${pathOf(key)}?${this.#consistency}`)
+      return {
+        value: body,
+        // A proxy that compresses makes the tag a weak one.
+        etag: (headers.get('etag') ?? '').replace(/^W\//, ''),
+        version: Number(headers.get('raftbase-version')),
+        createRevision: Number(headers.get('raftbase-create-revision')),
+        modRevision: Number(headers.get('raftbase-mod-revision')),
+        hasLease: headers.has('raftbase-lease'),
+      }
+    } catch (error) {
+      if (asFailure(error).code === 'NOT_FOUND') return undefined
+      throw error
+    }
+  }
+
+  /** CONDITION_FAILED unless the key is still as `seen`; undefined there means that it does not exist. */
+  async put({ key, value }: Entry, seen: StoredValue | undefined): Promise<void> {
+    const headers = seen === undefined ? { 'if-none-match': '*' } : { 'if-match': seen.etag }
+    await this.#send(pathOf(key), { method: 'PUT', body: value }, headers)
+  }
+
+  /** As `put`. */
+  async delete(key: Bytes, seen: StoredValue): Promise<void> {
+    await this.#send(pathOf(key), { method: 'DELETE' }, { 'if-match': seen.etag })
+  }
+
+  get #consistency(): string {
+    return `consistency=${this.readsLocally ? 'serializable' : 'linearizable'}`
+  }
+
+  async #send(url: string, request: RequestInit = {}, conditions: Record<string, string> = {}) {
+    const headers = new Headers({ ...conditions, 'x-requested-with': 'raftbase-console' })
+    if (this.login !== undefined) {
+      const bytes = encodeText(`${this.login.user}:${this.login.password}`)
+      headers.set('authorization', `Basic ${btoa(String.fromCharCode(...bytes))}`)
+    }
+    let response: Response
+    let body: Bytes
+    try {
+      const signal = AbortSignal.timeout(KEY_TIMEOUT_MS)
+      response = await fetch(url, { signal, ...request, headers, redirect: 'error' })
+      body = new Uint8Array(await response.arrayBuffer())
+    } catch (cause) {
+      throw new Failure(undefined, { cause })
+    }
+    if (response.ok) return { body, headers: response.headers }
+    const isProblem = response.headers.get('content-type') === 'application/problem+json'
+    throw new Failure(isProblem ? (parse(body) as Problem) : undefined)
+  }
+}
+
+function pathOf(key: Bytes): string {
+  return `../v1/kv/${percentEncode(key)}`
+}
+
+function bytesOf(text: string | undefined, base64 = ''): Bytes {
+  return text === undefined ? fromBase64(base64) : encodeText(text)
+}
+
+/** A proxy may answer in place of the member, with a page of its own. */
+function parse(body: Bytes): unknown {
+  try {
+    return JSON.parse(new TextDecoder().decode(body))
+  } catch (cause) {
+    throw new Failure(undefined, { cause })
+  }
+}

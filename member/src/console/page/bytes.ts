@@ -1,0 +1,96 @@
+// PURE: keys and values are bytes. Here they become text that can be shown and edited, and the same bytes again.
+
+export type Bytes = Uint8Array<ArrayBuffer>
+
+/** How a value is edited. A text field knows one kind of line end, so a text with CRLF has a notation of its own. */
+export type Notation = 'text' | 'crlf' | 'hex'
+
+/** Characters that cannot be seen, or that change how others are seen; and a backslash that would read as an escape. */
+const ESCAPED = /[\p{C}\p{Zl}\p{Zp}]|\\(?=x[0-9a-fA-F]{2})/u
+const HEX_BYTES_PER_LINE = 16
+
+export function encodeText(text: string): Bytes {
+  return new TextEncoder().encode(text)
+}
+
+/** Undefined for bytes that are no UTF-8. A byte order mark is kept. */
+export function decodeText(bytes: Bytes): string | undefined {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+  } catch {
+    return undefined // It has no other way to say so.
+  }
+}
+
+export function fromBase64(text: string): Bytes {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0))
+}
+
+export function areEqual(a: Bytes, b: Bytes): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i])
+}
+
+/** For a path or a query. */
+export function percentEncode(bytes: Bytes): string {
+  return Array.from(bytes, (byte) =>
+    /[\w-]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : `%${hexOf(byte)}`,
+  ).join('')
+}
+
+/** One line in which each byte that cannot be seen is `\xNN`. No two keys look the same because of such a byte. */
+export function escapeKey(key: Bytes): string {
+  const escape = (bytes: Bytes): string => Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join('')
+  const text = decodeText(key)
+  if (text !== undefined)
+    return text.replaceAll(new RegExp(ESCAPED, 'gu'), (found) => escape(encodeText(found)))
+  const isPlain = (byte: number): boolean => byte >= 0x20 && byte < 0x7f && byte !== 0x5c
+  return Array.from(key, (byte) =>
+    isPlain(byte) ? String.fromCharCode(byte) : `\\x${hexOf(byte)}`,
+  ).join('')
+}
+
+/** The reverse of `escapeKey`. */
+export function unescapeKey(text: string): Bytes {
+  const parts = text.split(/\\x([0-9a-fA-F]{2})/)
+  return Uint8Array.from(
+    parts.flatMap((part, i) => (i % 2 === 0 ? [...encodeText(part)] : [Number.parseInt(part, 16)])),
+  )
+}
+
+/** Keeps both ends, where keys differ. */
+export function shorten(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text
+  const half = Math.floor(lengthMax / 2)
+  return `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed()
+}
+
+/** Text only where a text field gives back the same bytes. */
+export function notationOf(value: Bytes): Notation {
+  const text = decodeText(value)
+  if (text === undefined || /[^\P{Cc}\t\n\r]/u.test(text)) return 'hex'
+  if (!text.includes('\r')) return 'text'
+  return /\r(?!\n)|(?<!\r)\n/.test(text) ? 'hex' : 'crlf'
+}
+
+export function writeValue(value: Bytes, notation: Notation): string {
+  if (notation !== 'hex') {
+    return new TextDecoder('utf-8', { ignoreBOM: true }).decode(value).replaceAll('\r\n', '\n')
+  }
+  const after = (i: number): string => ((i + 1) % HEX_BYTES_PER_LINE === 0 ? '\n' : ' ')
+  return Array.from(value, (byte, i) => hexOf(byte) + after(i))
+    .join('')
+    .trimEnd()
+}
+
+/** The reverse of `writeValue`. Undefined for hex that is malformed. */
+export function readValue(text: string, notation: Notation): Bytes | undefined {
+  if (notation === 'text') return encodeText(text)
+  if (notation === 'crlf') return encodeText(text.replaceAll('\n', '\r\n'))
+  const groups = text.split(/\s+/)
+  if (groups.some((group) => group.length % 2 === 1 || /[^0-9a-f]/i.test(group))) return undefined
+  return Uint8Array.from(groups.join('').match(/../g) ?? [], (pair) => Number.parseInt(pair, 16))
+}
+
+function hexOf(byte: number): string {
+  return byte.toString(16).padStart(2, '0')
+}

@@ -1,0 +1,105 @@
+// All that a reader sees who is let in: the verdict, and below it the overview or the keys. It is thrown away as a whole when
+// the member no longer lets them in.
+
+import type { ConsoleState } from '../state.ts'
+import type { Api } from './api.ts'
+import { html, update } from './dom.ts'
+import { formatCount, formatTime } from './format.ts'
+import { KeyBrowser } from './key-browser.ts'
+import { leadersCard } from './leaders-card.ts'
+import { membersCard } from './members-card.ts'
+import { Rates } from './rates.ts'
+import { trafficCards } from './traffic-cards.ts'
+import { type Verdict, verdictOf } from './verdict.ts'
+
+const MARKS = { good: '✓', warn: '!', bad: '✕' } as const
+
+export class Dashboard {
+  readonly element: HTMLElement
+  readonly navigation = html('nav', { 'aria-label': 'Views' })
+  readonly keys: KeyBrowser
+  readonly #api: Api
+  readonly #rates = new Rates()
+  readonly #verdict = html('div', { class: 'verdict', role: 'status' })
+  readonly #facts = html('dl', { class: 'facts' })
+  readonly #overview = html('div', { class: 'overview' })
+  readonly #links = {
+    overview: html('a', { href: '#overview' }, 'Overview'),
+    keys: html('a', { href: '#keys' }, 'Keys'),
+  }
+  #state: ConsoleState
+  #isAnswered = true
+
+  constructor(api: Api, state: ConsoleState) {
+    this.#api = api
+    this.#state = state
+    this.keys = new KeyBrowser(api)
+    this.navigation.append(this.#links.overview, this.#links.keys)
+    const summary = html('div', { class: 'card summary' }, this.#verdict, this.#facts)
+    this.element = html('div', { class: 'dashboard' }, summary, this.#overview, this.keys.element)
+    this.#render(state)
+    this.followAddress()
+  }
+
+  /** Shows the view that the address names. */
+  followAddress(): void {
+    const showsKeys = location.hash === '#keys'
+    this.#overview.hidden = showsKeys
+    this.keys.element.hidden = !showsKeys
+    this.#links.overview.ariaCurrent = showsKeys ? null : 'page'
+    this.#links.keys.ariaCurrent = showsKeys ? 'page' : null
+    if (showsKeys) this.keys.refresh()
+  }
+
+  show(state: ConsoleState): void {
+    const [wasAnswered, readLocally] = [this.#isAnswered, this.#api.readsLocally]
+    this.#render(state)
+    const isOutdated = !wasAnswered || readLocally !== this.#api.readsLocally
+    if (isOutdated && this.keys.element.hidden === false) this.keys.refresh()
+  }
+
+  /** What was known stays, and is marked as old. `why`: the member's own words, if it said any. */
+  showSilence(why: string | undefined): void {
+    const { name, nowMs } = this.#state
+    const old = `What you see is from ${formatTime(nowMs, nowMs)}; the other members may be well.`
+    const detail = [why, old, 'This page comes back by itself.'].join(' ').trim()
+    this.#isAnswered = false
+    this.element.classList.add('old')
+    this.#showVerdict({ tone: 'bad', title: `${name} does not answer`, detail })
+  }
+
+  #render(state: ConsoleState): void {
+    this.#state = state
+    this.#isAnswered = true
+    this.#api.readsLocally = state.notReadyReason !== undefined
+    this.#rates.add(state)
+    this.element.classList.remove('old')
+    this.#showVerdict(verdictOf(state))
+    if (state.members.length === 0) {
+      update(this.#facts)
+      update(this.#overview)
+      return
+    }
+    const facts = { Keys: state.keyCount, Revision: state.revision, Term: state.term }
+    const fact = (name: string, value: string) =>
+      html('div', {}, html('dt', {}, name), html('dd', {}, value))
+    update(
+      this.#facts,
+      ...Object.entries(facts).map(([name, count]) => fact(name, formatCount(count))),
+      fact('Cluster', state.clusterId ?? ''),
+    )
+    const tiles = html('div', { class: 'tiles' }, ...trafficCards(state, this.#rates))
+    update(this.#overview, tiles, membersCard(state, this.#rates), leadersCard(state))
+  }
+
+  #showVerdict({ tone, title, detail }: Verdict): void {
+    document.title = `${title} · ${this.#state.name} · raftbase`
+    this.#verdict.dataset['tone'] = tone
+    const words = html('div', {}, html('h1', {}, title), html('p', {}, detail))
+    update(
+      this.#verdict,
+      html('span', { class: 'mark', 'aria-hidden': 'true' }, MARKS[tone]),
+      words,
+    )
+  }
+}

@@ -1,0 +1,311 @@
+// One key: its value shown, edited, made or deleted. A write happens only if the key is still as the reader saw it. If it is not,
+// the reader is shown the other value beside their own, and decides.
+
+import {
+  type Api,
+  asFailure,
+  type Entry,
+  type Failure,
+  isAddressable,
+  type StoredValue,
+} from './api.ts'
+import { areEqual, type Bytes, escapeKey, shorten, unescapeKey } from './bytes.ts'
+import { button, type Child, form, html, isConfirmed, setChildren } from './dom.ts'
+import { formatBytes, formatCount } from './format.ts'
+import { MALFORMED_HEX, ValueField } from './value-field.ts'
+import type { Tone } from './verdict.ts'
+
+const NO_BYTES = new Uint8Array(0)
+const DOTS =
+  'A browser cannot name the keys . and .. in a path. Use the command raftbase, or etcdctl.'
+const LEASED = 'This key has a lease. Saving detaches it: the key will no longer expire.'
+const NAMED_LENGTH_MAX = 300
+
+interface KeyEditorOptions {
+  readonly api: Api
+  /** A key was written or deleted. */
+  readonly onChanged: () => void
+  readonly onClosed: () => void
+}
+
+/** What the editor shows. It is replaced as a whole, so that a late answer can tell that it is late. */
+interface Sheet {
+  /** The field of its name, for a key that is new. */
+  readonly key: Bytes | HTMLInputElement
+  /** What the reader knows to be stored; undefined: nothing. */
+  readonly seen: StoredValue | undefined
+  readonly field: ValueField
+}
+
+export class KeyEditor {
+  readonly element = html('section', {
+    class: 'card editor',
+    'aria-label': 'Key',
+    tabindex: -1,
+    hidden: '',
+  })
+  readonly #options: KeyEditorOptions
+  readonly #notice = html('div', { role: 'status' })
+  #sheet: Sheet | undefined
+  #turn = 0
+  #isWriting = false
+
+  constructor(options: KeyEditorOptions) {
+    this.#options = options
+  }
+
+  get hasUnsavedChanges(): boolean {
+    return (
+      this.#sheet !== undefined && !this.#sheet.field.holds(this.#sheet.seen?.value ?? NO_BYTES)
+    )
+  }
+
+  /** Returns false if the reader would rather keep what is open. */
+  async open(entry: Entry): Promise<boolean> {
+    if (!(await this.#mayLeave())) return false
+    if (isAddressable(entry.key)) {
+      this.#clear(entry.key)
+      void this.#load(entry.key)
+    } else {
+      this.#clear(
+        entry.key,
+        this.#field({ label: 'Value', value: entry.value, isReadOnly: true }).element,
+      )
+      this.#say('warn', DOTS)
+    }
+    return true
+  }
+
+  /** As `open`. */
+  async create(prefix: string): Promise<boolean> {
+    if (!(await this.#mayLeave())) return false
+    const name = html('input', {
+      class: 'bytes',
+      required: '',
+      autocapitalize: 'off',
+      spellcheck: 'false',
+    })
+    name.value = prefix
+    this.#show(name, undefined)
+    name.focus()
+    return true
+  }
+
+  async #close(): Promise<void> {
+    if (await this.#mayLeave()) this.#hide()
+  }
+
+  #hide(): void {
+    this.#turn++
+    this.#sheet = undefined
+    this.element.hidden = true
+    setChildren(this.element)
+    this.#options.onClosed()
+  }
+
+  async #mayLeave(): Promise<boolean> {
+    // The reader has to learn how the write ended.
+    if (this.#isWriting) return false
+    if (!this.hasUnsavedChanges) return true
+    const subject = shorten(escapeKey(keyOf(this.#sheet!)), NAMED_LENGTH_MAX)
+    return isConfirmed({ question: 'Discard your changes?', subject, yes: 'Discard' })
+  }
+
+  /** Returns whether the key is shown now. */
+  async #load(key: Bytes): Promise<boolean> {
+    const turn = this.#turn
+    try {
+      const stored = await this.#options.api.get(key)
+      if (turn !== this.#turn) return false
+      this.#show(key, stored)
+      if (stored === undefined)
+        this.#say('warn', 'This key does not exist any more. Saving makes it anew.')
+      return true
+    } catch (error) {
+      const { message } = asFailure(error)
+      if (turn === this.#turn) this.#say('bad', `The key cannot be read. ${message}`)
+      return false
+    }
+  }
+
+  #clear(key: Bytes | HTMLInputElement, ...content: readonly Child[]): void {
+    this.#turn++
+    this.#sheet = undefined
+    const title =
+      key instanceof Uint8Array
+        ? html('h2', { class: 'bytes' }, escapeKey(key))
+        : html('h2', {}, 'New key')
+    const head = html(
+      'div',
+      { class: 'head' },
+      title,
+      button('Close', () => this.#close(), 'quiet'),
+    )
+    setChildren(this.#notice)
+    setChildren(this.element, head, ...content, this.#notice)
+    this.element.hidden = false
+    this.element.focus()
+  }
+
+  #show(key: Sheet['key'], seen: StoredValue | undefined): void {
+    const field = this.#field({ label: 'Value', value: seen?.value ?? NO_BYTES })
+    const sheet = { key, seen, field }
+    const hint = html('span', { class: 'muted small' }, 'any byte can be written as \\xNN')
+    const actions = html(
+      'div',
+      { class: 'actions' },
+      html('button', { class: 'primary' }, 'Save'),
+      seen === undefined
+        ? undefined
+        : button('Delete', () => this.#delete(keyOf(sheet), seen), 'danger'),
+    )
+    const content = form(
+      {},
+      () => this.#save(sheet, seen),
+      key instanceof Uint8Array
+        ? undefined
+        : html('label', {}, html('span', {}, 'Key ', hint), key),
+      seen === undefined ? undefined : html('p', { class: 'muted small' }, describe(seen)),
+      seen?.hasLease === true ? html('p', { class: 'notice warn' }, LEASED) : undefined,
+      field.element,
+      actions,
+    )
+    this.#clear(key, content)
+    this.#sheet = sheet
+  }
+
+  /** `seen`: the value that the reader means to replace. */
+  async #save(sheet: Sheet, seen: StoredValue | undefined): Promise<void> {
+    const [key, { value }] = [keyOf(sheet), sheet.field]
+    if (value === undefined) return this.#say('bad', MALFORMED_HEX)
+    if (!isAddressable(key)) return this.#say('bad', DOTS)
+    await this.#write(async () => {
+      try {
+        await this.#options.api.put({ key, value }, seen)
+      } catch (error) {
+        const failure = asFailure(error)
+        if (failure.code === 'CONDITION_FAILED') return this.#showConflict(sheet, { key, value })
+        return this.#say('bad', refusalOf(failure, 'saved'))
+      }
+      this.#options.onChanged()
+      await this.#showSaved(sheet, { key, value })
+    })
+  }
+
+  /** Reads the key back for its new tag. What the reader has typed meanwhile stays. */
+  async #showSaved(sheet: Sheet, { key, value }: Entry): Promise<void> {
+    let stored: StoredValue | undefined
+    try {
+      stored = await this.#options.api.get(key)
+    } catch (error) {
+      return this.#say('warn', `Saved, but it cannot be read back. ${asFailure(error).message}`)
+    }
+    if (!sheet.field.holds(value))
+      return this.#say('warn', 'Saved, but for what you have typed since.')
+    this.#show(key, stored)
+    if (stored !== undefined && areEqual(stored.value, value)) this.#say('good', 'Saved.')
+    else this.#say('warn', 'Saved. The key is shown as the member has it now, which is different.')
+  }
+
+  async #showConflict(sheet: Sheet, { key, value }: Entry): Promise<void> {
+    let theirs: StoredValue | undefined
+    try {
+      theirs = await this.#options.api.get(key)
+    } catch (error) {
+      return this.#say(
+        'bad',
+        `Not saved: the key has changed, and cannot be read. ${asFailure(error).message}`,
+      )
+    }
+    this.#options.onChanged()
+    if (theirs !== undefined && areEqual(theirs.value, value) && sheet.field.holds(value)) {
+      this.#show(key, theirs)
+      return this.#say('good', 'The key has this value already.')
+    }
+    const what =
+      theirs === undefined
+        ? 'has been deleted'
+        : sheet.seen === undefined
+          ? 'exists already'
+          : 'has been changed'
+    const stored =
+      theirs && this.#field({ label: 'Stored value', value: theirs.value, isReadOnly: true })
+    // For this key, whatever its field says by then.
+    const overwrite = button(
+      'Save mine anyway',
+      () => this.#save({ ...sheet, key }, theirs),
+      'danger',
+    )
+    const discard = button('Discard mine', () => this.#show(key, theirs))
+    const lease = theirs?.hasLease === true ? html('p', {}, LEASED) : undefined
+    const actions = html('div', { class: 'actions' }, discard, overwrite)
+    this.#say(
+      'warn',
+      `Not saved: the key ${what}. Your value is still above.`,
+      stored?.element,
+      lease,
+      actions,
+    )
+  }
+
+  async #delete(key: Bytes, seen: StoredValue): Promise<void> {
+    const subject = shorten(escapeKey(key), NAMED_LENGTH_MAX)
+    if (!(await isConfirmed({ question: 'Delete this key?', subject, yes: 'Delete' }))) return
+    await this.#write(async () => {
+      try {
+        await this.#options.api.delete(key, seen)
+        this.#clear(key)
+        this.#say('good', 'Deleted.')
+      } catch (error) {
+        const failure = asFailure(error)
+        if (failure.code !== 'CONDITION_FAILED')
+          return this.#say('bad', refusalOf(failure, 'deleted'))
+        if ((await this.#load(key)) && this.#sheet?.seen !== undefined) {
+          this.#say('warn', 'Not deleted: the key has been changed. This is its new value.')
+        }
+      }
+      this.#options.onChanged()
+    })
+  }
+
+  /** One at a time. */
+  async #write(act: () => Promise<void>): Promise<void> {
+    if (this.#isWriting) return
+    this.#isWriting = true
+    this.element.ariaBusy = 'true'
+    try {
+      await act()
+    } finally {
+      this.#isWriting = false
+      this.element.ariaBusy = 'false'
+    }
+  }
+
+  #field(options: { label: string; value: Bytes; isReadOnly?: boolean }): ValueField {
+    return new ValueField({ ...options, onProblem: (text) => this.#say('bad', text) })
+  }
+
+  #say(tone: Tone, text: string, ...more: readonly Child[]): void {
+    const hadFocus = this.#notice.contains(document.activeElement)
+    setChildren(
+      this.#notice,
+      html('div', { class: `notice ${tone}` }, html('p', {}, text), ...more),
+    )
+    if (hadFocus) this.element.focus()
+    this.#notice.scrollIntoView({ block: 'nearest' })
+  }
+}
+
+function keyOf({ key }: Sheet): Bytes {
+  return key instanceof Uint8Array ? key : unescapeKey(key.value)
+}
+
+function describe({ value, version, createRevision, modRevision }: StoredValue): string {
+  const revisions = `changed at revision ${formatCount(modRevision)} · created at ${formatCount(createRevision)}`
+  return `${formatBytes(value.length)} · version ${formatCount(version)} · ${revisions}`
+}
+
+function refusalOf({ isOutcomeUnknown, message }: Failure, done: 'saved' | 'deleted'): string {
+  if (!isOutcomeUnknown) return `Not ${done}. ${message}`
+  return `It may or may not have been ${done}. ${message} Trying again is safe.`
+}

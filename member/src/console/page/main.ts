@@ -1,0 +1,100 @@
+// Where the page begins. It asks its member for the state once a second, for as long as it is open, and shows the dashboard or
+// the login by what the member answers.
+
+import type { ConsoleState } from '../state.ts'
+import { Api, asFailure, type Failure, type Login } from './api.ts'
+import { Dashboard } from './dashboard.ts'
+import { button, html, setChildren } from './dom.ts'
+import { LoginForm } from './login-form.ts'
+
+const POLL_MS = 1000
+
+class Page {
+  readonly #api = new Api()
+  readonly #main = document.querySelector('main')!
+  readonly #bar = document.querySelector('#bar')!
+  #shown: Dashboard | LoginForm | undefined
+  /** Ends the pause between two requests. */
+  #wake = (): void => {}
+
+  async run(): Promise<never> {
+    addEventListener('hashchange', () => this.#dashboard?.followAddress())
+    addEventListener('beforeunload', (event) => {
+      if (this.#dashboard?.keys.hasUnsavedChanges === true) event.preventDefault()
+    })
+    for (;;) {
+      const { login } = this.#api
+      const answer = await this.#api.state().catch(asFailure)
+      // An answer to another user than the one who asks now.
+      if (login !== this.#api.login) continue
+      if (answer instanceof Error) this.#showFailure(answer)
+      else this.#showState(answer)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        setTimeout(resolve, POLL_MS)
+      })
+    }
+  }
+
+  get #dashboard(): Dashboard | undefined {
+    return this.#shown instanceof Dashboard ? this.#shown : undefined
+  }
+
+  #showState(state: ConsoleState): void {
+    if (this.#dashboard !== undefined) return this.#dashboard.show(state)
+    const dashboard = new Dashboard(this.#api, state)
+    const { login } = this.#api
+    const user =
+      login &&
+      html(
+        'span',
+        { class: 'user' },
+        html('span', {}, login.user),
+        button('Log out', () => this.#logOut(), 'quiet'),
+      )
+    this.#shown = dashboard
+    setChildren(this.#bar, dashboard.navigation, user)
+    setChildren(this.#main, dashboard.element)
+  }
+
+  #showFailure({ code, message }: Failure): void {
+    const hadLogin = this.#api.login !== undefined
+    if (code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED') {
+      this.#api.login = undefined
+      const form = this.#showLogin()
+      if (hadLogin) form.refuse(message)
+    } else if (this.#shown instanceof Dashboard) {
+      this.#shown.showSilence(code === undefined ? undefined : message)
+    } else if (this.#shown === undefined) {
+      setChildren(
+        this.#main,
+        html('p', { class: 'notice bad', role: 'status' }, `${message} This page tries again.`),
+      )
+    } else if (hadLogin) {
+      this.#shown.refuse(`${message} This page tries again.`)
+    }
+  }
+
+  #showLogin(): LoginForm {
+    if (this.#shown instanceof LoginForm) return this.#shown
+    const form = new LoginForm((login) => this.#askAs(login))
+    this.#shown = form
+    document.title = 'Log in · raftbase'
+    setChildren(this.#bar)
+    setChildren(this.#main, form.element)
+    form.focus()
+    return form
+  }
+
+  #logOut(): void {
+    this.#showLogin()
+    this.#askAs(undefined)
+  }
+
+  #askAs(login: Login | undefined): void {
+    this.#api.login = login
+    this.#wake()
+  }
+}
+
+void new Page().run()
