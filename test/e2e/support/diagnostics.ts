@@ -10,7 +10,7 @@ export async function printDiagnostics(namespace: string): Promise<void> {
   await print(['get', 'nodes', '--output', 'wide'])
   await print([
     'get',
-    'raftclusters,statefulsets,pods,persistentvolumeclaims,services,configmaps,poddisruptionbudgets',
+    'raftclusters,raftbackups,jobs,statefulsets,pods,persistentvolumeclaims,services,configmaps,poddisruptionbudgets',
     '--namespace',
     namespace,
     '--output',

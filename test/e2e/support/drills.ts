@@ -1,17 +1,34 @@
-// Commands of docs/operator.md, run as they stand there: a scenario that carries one out is the proof that it works, and a
+// Commands of docs/operator.md and blocks of docs/drills.md, run as they stand there: a scenario that carries one out is the proof that it works, and a
 // command that is no longer in the document fails its scenario.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type CommandResult, runCommand } from '../../support/command.ts'
 
-const DOCUMENT = join(import.meta.dirname, '..', '..', '..', 'docs', 'operator.md')
+const DOCUMENTS = join(import.meta.dirname, '..', '..', '..', 'docs')
 const TIMEOUT_MS = 60_000
+/** Of a whole block, with its waits. */
+const DRILL_TIMEOUT_MS = 300_000
+
+function shellBlocks(text: string): readonly string[] {
+  return [...text.matchAll(/^```sh\n([^]*?)^```$/gm)].map(([, block = '']) => block)
+}
+
+function inNamespace(namespace: string): string {
+  return `kubectl() { command kubectl --namespace '${namespace}' "$@"; }`
+}
+
+/** All at once: what is put in is not replaced again. */
+function withOthers(text: string, others: Readonly<Record<string, string>>): string {
+  const examples = Object.keys(others).map((one) => one.replaceAll(/[^\w -]/g, '\\$&'))
+  if (examples.length === 0) return text
+  return text.replaceAll(new RegExp(examples.join('|'), 'g'), (example) => others[example]!)
+}
 
 /** The commands of the shell blocks, without the remarks behind them. */
 function documented(): readonly string[] {
-  const blocks = readFileSync(DOCUMENT, 'utf8').matchAll(/^```sh\n([^]*?)^```$/gm)
-  return [...blocks].flatMap(([, block = '']) =>
+  const blocks = shellBlocks(readFileSync(join(DOCUMENTS, 'operator.md'), 'utf8'))
+  return blocks.flatMap((block) =>
     block.split('\n').map((line) => line.replace(/ +# .*$/, '').trim()),
   )
 }
@@ -26,12 +43,8 @@ export function tryDocumented(
   others: Readonly<Record<string, string>> = {},
 ): Promise<CommandResult> {
   if (!documented().includes(command)) throw new Error(`docs/operator.md does not say: ${command}`)
-  const meant = Object.entries(others).reduce(
-    (text, [example, own]) => text.replaceAll(example, own),
-    command,
-  )
-  const inNamespace = `kubectl() { command kubectl --namespace '${namespace}' "$@"; }`
-  return runCommand('bash', ['-c', `${inNamespace}\n${meant}`], { timeoutMs: TIMEOUT_MS })
+  const script = `${inNamespace(namespace)}\n${withOthers(command, others)}`
+  return runCommand('bash', ['-c', script], { timeoutMs: TIMEOUT_MS })
 }
 
 /** The same, for commands that succeed; what it printed. */
@@ -42,5 +55,35 @@ export async function asDocumented(
 ): Promise<string> {
   const { code, stdout, stderr } = await tryDocumented(namespace, command, others)
   if (code !== 0) throw new Error(`${command} ended with ${code}\n${stderr}`)
+  return stdout
+}
+
+interface DrillOptions {
+  /** Which block of the section; the first is 0. */
+  readonly step?: number
+  /** As for {@link tryDocumented}. */
+  readonly others?: Readonly<Record<string, string>>
+}
+
+/** The script of one block under a heading of docs/drills.md. */
+function drillScript(heading: string, { step = 0, others = {} }: DrillOptions = {}): string {
+  const sections = readFileSync(join(DOCUMENTS, 'drills.md'), 'utf8').split(/^## /m)
+  const block = shellBlocks(sections.find((one) => one.startsWith(`${heading}\n`)) ?? '')[step]
+  if (block === undefined) throw new Error(`docs/drills.md has no block ${step} in: ${heading}`)
+  return withOthers(block, others)
+}
+
+/** Runs a whole block, each command of which has to succeed; what it printed. */
+export async function drill(
+  namespace: string,
+  heading: string,
+  options: DrillOptions = {},
+): Promise<string> {
+  const script = `${inNamespace(namespace)}\n${drillScript(heading, options)}`
+  const startedMs = performance.now()
+  const limit = { timeoutMs: DRILL_TIMEOUT_MS }
+  const { code, stdout, stderr } = await runCommand('bash', ['-e', '-c', script], limit)
+  if (code !== 0) throw new Error(`${heading} ended with ${code}\n${stdout}${stderr}`)
+  console.info(`${heading}: ${Math.round((performance.now() - startedMs) / 1000)} s`)
   return stdout
 }

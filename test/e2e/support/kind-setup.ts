@@ -6,6 +6,7 @@
 //   E2E_LOAD_IMAGE=COMMAND  brings the images it is given to the nodes of the current cluster; without it the nodes must
 //                           have them, or be able to pull them
 //   E2E_KIND_IMAGE=IMAGE    the node image of the kind cluster, instead of the one kind was published with
+//   E2E_STORAGE_CLASS=NAME  a class of the current cluster that is not its default and cannot expand volumes
 //   E2E_KEEP=1              leaves cluster and release for a look around
 
 import { randomBytes } from 'node:crypto'
@@ -14,7 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
 import { printOperator } from './diagnostics.ts'
-import { kubectl } from './kubectl.ts'
+import { apply, kubectl } from './kubectl.ts'
 import { applyCrd, installOperator, uninstallOperator } from './operator-release.ts'
 import { namespaceOf, RUN, SCENARIOS } from './run.ts'
 
@@ -83,6 +84,7 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const namespaces = [RUN.operatorNamespace, ...SCENARIOS.map(namespaceOf)]
   if (current) undo.push(() => removeNamespaces(namespaces))
   for (const name of namespaces) await createNamespace(name)
+  if (!current) await createOtherClass()
   if (current) {
     await applyCrd()
     undo.push(uninstallOperator, () => removeClusters(namespaces))
@@ -166,6 +168,17 @@ async function loadImages(images: readonly string[], kindCluster: string | undef
 async function createNamespace(name: string): Promise<void> {
   await kubectl(['create', 'namespace', name])
   await kubectl(['label', 'namespace', name, 'pod-security.kubernetes.io/enforce=restricted'])
+}
+
+/** Beside kind's own, with the same provisioner. */
+async function createOtherClass(): Promise<void> {
+  await apply('default', {
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'StorageClass',
+    metadata: { name: RUN.otherClass },
+    provisioner: 'rancher.io/local-path',
+    volumeBindingMode: 'WaitForFirstConsumer',
+  })
 }
 
 /** What failed scenarios left: without an operator its finalizer would hold its namespace. */

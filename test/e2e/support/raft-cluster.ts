@@ -34,6 +34,9 @@ export interface RaftClusterObject {
     readonly rendererRevision?: number
     readonly operation?: { readonly type: string; readonly step: string; readonly message?: string }
     readonly clusterId?: string
+    readonly restore?: { readonly phase: string; readonly sha256?: string }
+    readonly recovery?: { readonly phase: string; readonly survivor?: string }
+    readonly survivors?: readonly { readonly name: string; readonly index: number }[]
     readonly leader?: { readonly name: string; readonly term: number }
     readonly members?: readonly MemberStatus[]
     readonly certificates?: readonly { readonly role: string; readonly notAfter: string }[]
@@ -106,6 +109,11 @@ export class RaftCluster {
     return new RaftCluster(namespace, name, replicas)
   }
 
+  /** One that somebody else makes, as a drill does. */
+  static named(namespace: string, name: string, replicas: number): RaftCluster {
+    return new RaftCluster(namespace, name, replicas)
+  }
+
   async get(): Promise<RaftClusterObject | undefined> {
     return getObject<RaftClusterObject>(this.namespace, 'raftcluster', this.name)
   }
@@ -138,6 +146,20 @@ export class RaftCluster {
     type Claim = { readonly metadata: { readonly name: string } }
     const claims = await listObjects<Claim>(this.namespace, 'pvc', this.selector)
     return claims.map(({ metadata }) => metadata.name).toSorted()
+  }
+
+  /** Size and class of each volume, by name. */
+  async volumeKinds(): Promise<readonly string[]> {
+    const each = '{.status.capacity.storage} {.spec.storageClassName}'
+    const output = `--output=jsonpath={range .items[*]}${each}{"\\n"}{end}`
+    const text = await kubectl(['get', 'pvc', '-n', this.namespace, '-l', this.selector, output])
+    return text.trim().split('\n')
+  }
+
+  /** The JSON that its first member answers; of a cluster without TLS. */
+  async ask<T>(path: string): Promise<T> {
+    const pod = `/api/v1/namespaces/${this.namespace}/pods/${this.name}-0:8080`
+    return JSON.parse(await kubectl(['get', '--raw', `${pod}/proxy${path}`])) as T
   }
 
   /** What each member that runs says of itself; of a cluster without TLS. */

@@ -7,7 +7,14 @@ import { VERSION } from '../../../member/src/version.ts'
  * Each is a file of test/e2e/kind/ and gets a namespace of its own. These leave nodes alone, ask of the operator no more than
  * that it is back within seconds when one of them has killed it, and wait most of their time: two run beside one another.
  */
-export const SHARING_SCENARIOS = ['upgrade', 'bootstrap', 'deletion', 'member-lost'] as const
+export const SHARING_SCENARIOS = [
+  'day-two',
+  'restore',
+  'upgrade',
+  'bootstrap',
+  'deletion',
+  'member-lost',
+] as const
 
 /** These do something to nodes or to the operator, or want no leader to change: one after the other, in this order. */
 const SCENARIOS_ALONE = [
@@ -40,6 +47,8 @@ export interface Run {
   readonly nextOperatorImage: string
   /** The same program, which makes pods by the first revision of the template and knows no other. */
   readonly olderOperatorImage: string
+  /** A storage class that is not the default and cannot expand volumes; undefined where none is known. */
+  readonly otherClass: string | undefined
   /** Namespace and name of the Helm release. */
   readonly operatorNamespace: string
   readonly release: string
@@ -57,6 +66,9 @@ export const RUN: Run = {
     const id = process.env['E2E_RUN_ID']
     if (id === undefined) throw new Error('E2E_RUN_ID is not set: the setup has not run')
     return id
+  },
+  get otherClass() {
+    return this.cluster === 'kind' ? 'other' : process.env['E2E_STORAGE_CLASS']
   },
   get operatorNamespace() {
     return `raftbase-e2e-${this.id}`

@@ -1,0 +1,118 @@
+// One cluster and one application go through the drills of docs/drills.md that keep the data where it is: larger volumes, a
+// night off, a deletion that is undone, a lost majority. The operator is killed on the way, and nothing acknowledged is lost.
+
+import { afterAll, beforeEach, expect, test } from 'vitest'
+import { VERSION } from '../../../member/src/version.ts'
+import { ClusterWriter } from '../support/cluster-writer.ts'
+import { printDiagnostics } from '../support/diagnostics.ts'
+import { drill } from '../support/drills.ts'
+import { killOperators, operatorRolledOut } from '../support/operator-release.ts'
+import { identities, RaftCluster, type RaftClusterObject } from '../support/raft-cluster.ts'
+import { namespaceOf, RUN } from '../support/run.ts'
+
+const NAMESPACE = namespaceOf('day-two')
+const LONG = { timeout: 420_000 }
+const STEP_MS_MAX = 180_000
+
+const cluster = RaftCluster.named(NAMESPACE, 'demo', 3)
+let writer: ClusterWriter | undefined
+let before: RaftClusterObject
+
+beforeEach(async ({ onTestFailed }) => {
+  onTestFailed(() => printDiagnostics(NAMESPACE))
+  if (writer === undefined) {
+    await RaftCluster.create(NAMESPACE, 'demo', {
+      replicas: 3,
+      storage: { storageClassName: RUN.otherClass },
+      update: { minHealthySeconds: 1 },
+    })
+    await cluster.becomesReady()
+    writer = await ClusterWriter.start(NAMESPACE, 'demo')
+  }
+  before = await cluster.hasSize(3, 60_000)
+})
+
+afterAll(async () => {
+  await operatorRolledOut()
+  await writer?.stop()
+  if ((await cluster.get()) !== undefined) await cluster.delete()
+})
+
+async function killOperatorsWhen(what: string, is: (seen: RaftClusterObject) => boolean) {
+  await cluster.shows(what, STEP_MS_MAX, is)
+  await killOperators()
+}
+
+/** The same cluster of the same members, with every write. */
+async function isAsBefore(what: string): Promise<void> {
+  const after = await cluster.hasSize(3)
+  expect(after.status!.clusterId).toBe(before.status!.clusterId)
+  expect(identities(after)).toEqual(identities(before))
+  await writer!.settle(what)
+}
+
+test('volumes that cannot expand grow by replacement', LONG, async ({ skip }) => {
+  skip(RUN.otherClass === undefined, 'E2E_STORAGE_CLASS names no class that cannot expand')
+  await Promise.all([
+    drill(NAMESPACE, 'Grow the volumes'),
+    killOperatorsWhen('a learner', ({ status }) => {
+      return status?.members?.some(({ role }) => role === 'Learner') === true
+    }),
+  ])
+  const after = await cluster.hasSize(3)
+  expect(await cluster.volumeKinds()).toEqual(Array(3).fill(`2Gi ${RUN.otherClass}`))
+  expect(after.status!.clusterId).toBe(before.status!.clusterId)
+  await writer!.settle('grown')
+})
+
+test('a cluster without replicas keeps its data, and comes back with it', LONG, async () => {
+  const volumes = await cluster.volumes()
+  await drill(NAMESPACE, 'Stop for the night')
+  expect([await cluster.pods(), await cluster.volumes()]).toEqual([[], volumes])
+  await Promise.all([
+    drill(NAMESPACE, 'Stop for the night', { step: 1 }),
+    killOperatorsWhen('the waking', ({ status }) => status?.operation?.type === 'Wake'),
+  ])
+  await isAsBefore('woken')
+})
+
+test('a new RaftCluster adopts the volumes of a deleted one', LONG, async () => {
+  const [size, storageClassName] = (await cluster.volumeKinds())[0]!.split(' ')
+  await drill(NAMESPACE, 'Undo a deletion')
+  const others = { '0.2.0': VERSION, '{size: 1Gi}': JSON.stringify({ size, storageClassName }) }
+  await Promise.all([
+    drill(NAMESPACE, 'Undo a deletion', { step: 1, others }),
+    killOperatorsWhen('a first status', ({ status }) => status !== undefined),
+  ])
+  expect((await cluster.get())!.metadata.uid).not.toBe(before.metadata.uid)
+  await isAsBefore('adopted')
+})
+
+test('a lost majority waits for a request, and grows back from its survivor', LONG, async () => {
+  // The leader has every acknowledged write, so that none may be missing afterwards.
+  const survivor = before.status!.leader!.name
+  const lost = Object.keys(identities(before)).filter((name) => name !== survivor)
+  const others = { 'demo-1': lost[0]!, 'demo-2': lost[1]! }
+  const { revision } = await cluster.ask<{ revision: number }>('/cluster')
+  await drill(NAMESPACE, 'Recover from a lost majority', { others })
+  const { status } = (await cluster.get())!
+  expect(status!.survivors).toMatchObject([{ name: survivor, index: expect.any(Number) }])
+  expect([status!.clusterId, status!.recovery]).toEqual([before.status!.clusterId, undefined])
+
+  await Promise.all([
+    drill(NAMESPACE, 'Recover from a lost majority', { step: 1 }),
+    killOperatorsWhen('the order to the survivor', (seen) => {
+      return ['Rewriting', 'Growing'].includes(seen.status?.recovery?.phase ?? '')
+    }),
+  ])
+  const after = await cluster.hasSize(3)
+  expect(after.status!.recovery).toMatchObject({ phase: 'Completed', survivor })
+  expect(after.status!.clusterId).not.toBe(before.status!.clusterId)
+  const clusterIds = (await cluster.memberStatuses()).map(({ clusterId }) => clusterId)
+  expect(clusterIds).toEqual(Array(3).fill(after.status!.clusterId))
+  for (const name of lost) expect(identities(after)[name]).not.toBe(identities(before)[name])
+  // Once: each recovery raises the revision by 10^12.
+  const raised = (await cluster.ask<{ revision: number }>('/cluster')).revision - revision
+  expect(Math.round(raised / 1e12)).toBe(1)
+  await writer!.settle('recovered')
+})

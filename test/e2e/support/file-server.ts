@@ -1,0 +1,55 @@
+// A pod that serves one file of a volume over HTTP, whole and with one byte changed: what a restore from a URL fetches.
+
+import { apply, kubectl } from './kubectl.ts'
+import { RUN } from './run.ts'
+
+const NAME = 'files'
+const PORT = 8000
+
+const SCRIPT = `
+http.createServer(({ url }, answer) => {
+  const bytes = fs.readFileSync(process.env.FILE)
+  if (url === '/damaged.snap') bytes[bytes.length >> 1] ^= 1
+  answer.end(bytes)
+}).listen(${PORT})
+process.on('SIGTERM', () => process.exit(0))`
+
+/** Resolves once it serves, with its address. That is the pod's own: a Service leads there only some seconds later. */
+export async function serveFile(
+  namespace: string,
+  { claimName, path }: { readonly claimName: string; readonly path: string },
+): Promise<string> {
+  await apply(namespace, {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: NAME },
+    spec: {
+      automountServiceAccountToken: false,
+      securityContext: {
+        runAsNonRoot: true,
+        runAsUser: 65532,
+        seccompProfile: { type: 'RuntimeDefault' },
+      },
+      containers: [
+        {
+          name: NAME,
+          // For its Node.js: nothing of the member runs in it.
+          image: RUN.memberImage,
+          command: ['/nodejs/bin/node', '--eval', SCRIPT],
+          env: [{ name: 'FILE', value: `/files/${path}` }],
+          readinessProbe: { tcpSocket: { port: PORT }, periodSeconds: 1 },
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+          volumeMounts: [{ name: NAME, mountPath: '/files', readOnly: true }],
+        },
+      ],
+      volumes: [{ name: NAME, persistentVolumeClaim: { claimName } }],
+    },
+  })
+  const pod = ['pod', NAME, '--namespace', namespace]
+  await kubectl(['wait', ...pod, '--for=condition=Ready', '--timeout=90s'], { timeoutMs: 100_000 })
+  return `http://${await kubectl(['get', ...pod, '--output=jsonpath={.status.podIP}'])}:${PORT}`
+}
+
+export async function stopServingFile(namespace: string): Promise<void> {
+  await kubectl(['delete', 'pod', NAME, '-n', namespace, '--ignore-not-found', '--wait=false'])
+}
