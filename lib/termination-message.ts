@@ -2,6 +2,7 @@
 // end, so nothing here may throw or wait.
 
 import { accessSync, constants, writeFileSync } from 'node:fs'
+import type { BackupMessage } from './backup-result.ts'
 import { RaftbaseError } from './errors.ts'
 import { whyUnwritable } from './text-file.ts'
 
@@ -39,7 +40,7 @@ interface UnwrittenFile {
 
 /** Returns why it could not be written; nothing where there is nowhere to write. */
 export function writeTerminationMessage(
-  message: TerminationMessage,
+  message: TerminationMessage | BackupMessage,
   path: string | undefined,
 ): UnwrittenFile | undefined {
   if (path === undefined && !isWritable(SYSTEM_FILE)) return undefined

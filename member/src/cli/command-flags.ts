@@ -108,6 +108,11 @@ export class CommandFlags {
     this.#problems.push({ kind: 'usage', ...problem })
   }
 
+  /** Every problem so far, each as a line. */
+  get problems(): readonly string[] {
+    return this.#problems.map((problem) => describeProblem(problem))
+  }
+
   /** Prints every problem; the exit code when there is one. Called after the last `read`. */
   refusal(): number | undefined {
     const { name } = this.#command

@@ -2,6 +2,7 @@
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../settings.ts'
+import { BACKUP_COMMANDS } from './backup-commands.ts'
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
 import { KEY_COMMANDS } from './key-commands.ts'
@@ -13,6 +14,7 @@ const GROUPS = new Map([
   ['member', 'list the members of a running cluster, and change them'],
   ['leader', 'hand the leadership of a running cluster over'],
   ['snapshot', 'save the whole state to a file, verify it, make a new cluster from it'],
+  ['backup', 'keep snapshots in S3 or on a volume, and restore from there; for Jobs'],
 ])
 
 const COMMANDS: readonly Command[] = [
@@ -61,6 +63,7 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
   ...SNAPSHOT_COMMANDS,
+  ...BACKUP_COMMANDS,
   MIGRATE_COMMAND,
   {
     name: 'completion',

@@ -24,8 +24,8 @@ import { renderPairs } from './table.ts'
 /** Half of the numbers there are: no revision of ours comes near the other half. */
 const BUMP_MAX = 2 ** 52
 
-interface RestoreRequest {
-  readonly file: string
+/** The member that a restore makes. */
+export interface RestoreTarget {
   readonly directory: string
   readonly name: string
   readonly token: string
@@ -35,13 +35,21 @@ interface RestoreRequest {
   readonly ifBlank: boolean
 }
 
+interface RestoreRequest extends RestoreTarget {
+  readonly file: string
+}
+
 /** Returns the exit code. */
 export function runRestore(command: Command, argv: readonly string[]): Promise<number> {
   return runLocalCommand({ command, argv, read, run: restore })
 }
 
-/** The defaults are a member's own: started with the same flags, it finds what was restored. */
 function read(flags: CommandFlags): RestoreRequest {
+  return { ...readRestoreTarget(flags), file: flags.readPath(0) }
+}
+
+/** The defaults are a member's own: started with the same flags, it finds what was restored. */
+export function readRestoreTarget(flags: CommandFlags): RestoreTarget {
   const name = flags.read('name', 'n1', parseName)
   const peerUrls = flags.read(
     'initial-advertise-peer-urls',
@@ -59,7 +67,6 @@ function read(flags: CommandFlags): RestoreRequest {
     flags.refuse({ field, reason: `is given without ${other}` })
   }
   return {
-    file: flags.readPath(0),
     directory: flags.read('data-dir', resolve('data', name), (text) =>
       parseDataDir(text, process.cwd()),
     ),

@@ -26,7 +26,7 @@ const SAVE: readonly CommandSetting[] = [
   },
 ]
 
-const RESTORE: readonly CommandSetting[] = [
+export const RESTORE_SETTINGS: readonly CommandSetting[] = [
   memberSetting('name'),
   memberSetting('data-dir'),
   memberSetting('initial-cluster'),
@@ -93,7 +93,7 @@ keys, values and history: equal in two files of the same state.`,
     name: 'snapshot restore',
     summary: "make one member's data directory of a new cluster from a snapshot file",
     arguments: FILE,
-    settings: RESTORE,
+    settings: RESTORE_SETTINGS,
     example: `raftbase snapshot restore backup.snap -name n1 -data-dir ./data/n1 \\
     -initial-cluster-token restored -initial-advertise-peer-urls http://127.0.0.1:2380 \\
     -initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384`,

@@ -1,0 +1,145 @@
+// Gets a snapshot out of a running cluster: from a follower where one answers, with everything that was acknowledged before.
+// When a member fails, also in the middle of the transfer, the next one is asked.
+
+import { reasonOf } from '../../../lib/connection-reason.ts'
+import type { ClientFlags } from '../cli/client-settings.ts'
+import { ANSWER_GRACE_MS, ClusterClient } from '../cli/cluster-client.ts'
+import { type Download, isOfUser, ProblemError } from '../cli/member-client.ts'
+import type { Status } from '../rest/contract.ts'
+import { BackupFailure, isFailure } from './failure.ts'
+
+/** How long one member may wait for the majority's confirmation. */
+const CONFIRM_MS = 10_000
+const ROUND_PAUSES = 10
+
+export type ClusterAccess = Omit<ClientFlags, 'output'>
+
+export interface Offer {
+  readonly member: string
+  readonly serverVersion: string
+  readonly revision: number
+  readonly chunks: AsyncIterable<Uint8Array>
+}
+
+interface Candidate {
+  readonly apiUrl: string
+  readonly status: Status
+}
+
+/** The last failure of each address. */
+type Reasons = Map<string, string>
+
+/**
+ * Calls `store` with the snapshot of one member after the other, until it resolves or fails for a reason of its own. New rounds
+ * begin for `timeoutMs`. Rejects with CLUSTER_UNREACHABLE, CLUSTER_DENIED or what `store` rejects with.
+ */
+export async function withSnapshot<T>(
+  { access, signal }: { readonly access: ClusterAccess; readonly signal: AbortSignal },
+  store: (offer: Offer) => Promise<T>,
+): Promise<T> {
+  const cluster = new ClusterClient(access)
+  const timeoutMs = Math.min(access.timeoutMs, CONFIRM_MS)
+  const reasons: Reasons = new Map()
+  try {
+    do {
+      for (const candidate of await candidates(cluster, reasons)) {
+        try {
+          return await attempt({ cluster, candidate, timeoutMs, signal }, store)
+        } catch (error) {
+          signal.throwIfAborted()
+          if (!isFailure(error, 'CLUSTER_UNREACHABLE', 'BACKUP_DAMAGED')) throw error
+          reasons.set(candidate.apiUrl, error.message)
+        }
+      }
+      for (let count = 0; count < ROUND_PAUSES && cluster.hasTime; count++) await cluster.pause()
+      signal.throwIfAborted()
+    } while (cluster.hasTime)
+  } finally {
+    cluster.close()
+  }
+  throw unreachable([...reasons].map(([apiUrl, reason]) => `${apiUrl}: ${reason}`).join('; '))
+}
+
+/** The members that answer, followers first: they have less to do. Among equals, the order of the endpoints holds. */
+async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Candidate[]> {
+  const ask = async (urls: readonly string[]): Promise<Candidate[]> => {
+    const answers = await Promise.all(
+      urls.map((apiUrl) =>
+        cluster.members.status(apiUrl).then(
+          (status) => [{ apiUrl, status }],
+          (error: unknown) => {
+            reasons.set(apiUrl, reasonOrDenial(error))
+            return []
+          },
+        ),
+      ),
+    )
+    return answers.flat()
+  }
+  const isFollower = ({ status }: Candidate): boolean => status.role === 'follower'
+  const found = await ask(cluster.endpoints)
+  if (found.length > 0 && !found.some(isFollower)) {
+    const { apiUrl } = found[0]!
+    const nodes = await cluster.members.nodes(apiUrl).catch((error: unknown) => {
+      reasons.set(apiUrl, reasonOrDenial(error))
+      return []
+    })
+    const followers = nodes.filter(({ status }) => status === 'follower')
+    found.push(...(await ask(followers.flatMap(({ apiUrls }) => apiUrls))))
+  }
+  return [...found.filter(isFollower), ...found.filter((one) => !isFollower(one))]
+}
+
+async function attempt<T>(
+  options: {
+    readonly cluster: ClusterClient
+    readonly candidate: Candidate
+    readonly timeoutMs: number
+    readonly signal: AbortSignal
+  },
+  store: (offer: Offer) => Promise<T>,
+): Promise<T> {
+  const { cluster, candidate, timeoutMs, signal } = options
+  const { apiUrl, status } = candidate
+  const path = `/v1/snapshot?consistency=linearizable&timeout=${timeoutMs}ms`
+  const download = await cluster.members
+    .download({ apiUrl, path, signal, timeoutMs: timeoutMs + ANSWER_GRACE_MS })
+    .catch((error: unknown) => {
+      throw unreachable(reasonOrDenial(error))
+    })
+  try {
+    return await store({
+      member: status.name,
+      serverVersion: status.version,
+      revision: Number(download.headers['raftbase-revision']),
+      chunks: chunksOf(download),
+    })
+  } finally {
+    download.abort()
+  }
+}
+
+async function* chunksOf(download: Download): AsyncGenerator<Uint8Array, void, undefined> {
+  try {
+    yield* download.chunks
+  } catch (error) {
+    throw unreachable(`the snapshot broke off: ${reasonOf(error)}`)
+  }
+}
+
+/** Throws where the caller is refused: every member has the same users and authorities. */
+function reasonOrDenial(error: unknown): string {
+  const isOfCertificate =
+    error instanceof ProblemError && error.problem.code === 'CERTIFICATE_REFUSED'
+  if (!isOfUser(error) && !isOfCertificate) return reasonOf(error)
+  throw new BackupFailure('CLUSTER_DENIED', `the cluster refuses the backup: ${reasonOf(error)}`, {
+    cure: 'give a certificate that the members trust and, with authentication, a user with the role root',
+    cause: error,
+  })
+}
+
+function unreachable(detail: string): BackupFailure {
+  return new BackupFailure('CLUSTER_UNREACHABLE', detail, {
+    cure: 'check that the members can be reached and that a majority of them runs',
+  })
+}

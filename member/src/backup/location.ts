@@ -1,0 +1,58 @@
+// Where a backup lies, as it is typed: an object in S3, a file, or a URL. Pure. A URL may hold a secret, so no reason quotes it.
+
+import type { Parsed } from '../../../lib/typed-text.ts'
+import { parsePath } from '../setting-values.ts'
+
+/** How an object is addressed, and how it is encrypted. */
+export const ADDRESSINGS = ['auto', 'path', 'virtual'] as const
+export const ENCRYPTIONS = ['auto', 'none', 'AES256', 'aws:kms'] as const
+
+/** S3's limit for a key. */
+const NAME_BYTES_MAX = 1024
+const SHOWN_URL_LENGTH_MAX = 512
+
+export interface S3Location {
+  readonly kind: 's3'
+  readonly bucket: string
+  readonly key: string
+}
+
+export type StoreLocation = S3Location | { readonly kind: 'file'; readonly path: string }
+export type Location = StoreLocation | { readonly kind: 'url'; readonly url: URL }
+
+export function parseLocation(text: string, workingDirectory: string): Parsed<Location> {
+  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[1]?.toLowerCase()
+  if (scheme === 'http' || scheme === 'https') {
+    const url = URL.parse(text)
+    return url === null ? refused('is no valid URL') : { ok: true, value: { kind: 'url', url } }
+  }
+  if (/\p{Cc}/u.test(text)) return refused('has a control character in it')
+  if (text.endsWith('/')) return refused('names a folder: add the name of the backup')
+  if (scheme === 's3') return parseObject(text.slice('s3://'.length))
+  if (scheme !== undefined) return refused(`begins with ${scheme}://, which is not supported`)
+  if (Buffer.byteLength(text) > NAME_BYTES_MAX) return refused('is too long')
+  const path = parsePath(text, workingDirectory)
+  return path.ok ? { ok: true, value: { kind: 'file', path: path.value } } : path
+}
+
+function parseObject(text: string): Parsed<Location> {
+  const [bucket = '', ...segments] = text.split('/')
+  const key = segments.join('/')
+  if (!/^[A-Za-z0-9][\w.-]{1,254}$/.test(bucket)) return refused('has no valid name of a bucket')
+  if (key === '') return refused('names only a bucket: add the key of the backup')
+  // Servers and proxies disagree on which object such a key means.
+  if (segments.some((segment) => ['', '.', '..'].includes(segment))) {
+    return refused('has an empty part, "." or ".." in its key')
+  }
+  if (Buffer.byteLength(key) > NAME_BYTES_MAX) return refused('has a key of more than 1024 bytes')
+  return { ok: true, value: { kind: 's3', bucket, key } }
+}
+
+/** Without user, password and query, which may be secrets. */
+export function showUrl(url: URL): string {
+  return `${url.origin}${url.pathname}`.slice(0, SHOWN_URL_LENGTH_MAX)
+}
+
+function refused(reason: string): Parsed<never> {
+  return { ok: false, reason }
+}

@@ -1,0 +1,94 @@
+// From a location to its storage. Credentials and authorities are read here and not with the command line, and the S3 library is
+// loaded here: a command that finds nothing to do needs none of them.
+
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { codeOf } from '../../../lib/connection-reason.ts'
+import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import { readMaterial } from '../../../lib/tls/material.ts'
+import { unwrap } from '../../../lib/typed-text.ts'
+import { readFileContent } from '../../../lib/watched-files.ts'
+import { BackupFailure } from './failure.ts'
+import { FileStore } from './file-store.ts'
+import type { Location, StoreLocation } from './location.ts'
+import type { S3Credentials, S3Settings } from './s3-store.ts'
+import type { BackupSource, BackupStore, StorageContext } from './storage.ts'
+import { UrlSource } from './url-source.ts'
+
+const CREDENTIAL_BYTES_MAX = 16 * 1024
+
+export interface StorageSettings {
+  readonly s3: S3Settings
+  readonly caFile: string | undefined
+  /** With a file for each variable, as a mounted Secret has them. */
+  readonly credentialsDirectory: string | undefined
+  /** The library may look for credentials by itself, at a cloud's metadata address too. */
+  readonly usesAmbientCredentials: boolean
+}
+
+type Opening = StorageSettings & StorageContext
+
+export async function openSource(location: Location, opening: Opening): Promise<BackupSource> {
+  if (location.kind !== 'url') return openStore(location, opening)
+  return new UrlSource(location.url, { ca: await readAuthorities(opening), signal: opening.signal })
+}
+
+export async function openStore(location: StoreLocation, opening: Opening): Promise<BackupStore> {
+  if (location.kind === 'file') return new FileStore(location.path, opening)
+  const credentials = opening.usesAmbientCredentials ? undefined : readCredentials(opening)
+  const ca = await readAuthorities(opening)
+  const { S3Store } = await import('./s3-store.ts').catch((cause: unknown) => {
+    if (codeOf(cause) !== 'ERR_MODULE_NOT_FOUND') throw cause
+    throw new BackupFailure('LIBRARY_MISSING', 'the library for S3 is not installed', {
+      cure: `use the member's image, or run "npm install @aws-sdk/client-s3" beside raftbase`,
+      cause,
+    })
+  })
+  return new S3Store({ ...opening.s3, location, credentials, ca }, opening)
+}
+
+function readCredentials({ credentialsDirectory: directory }: StorageSettings): S3Credentials {
+  const where = directory ?? 'the environment'
+  const read = (name: string): string => {
+    const text = directory === undefined ? process.env[name] : readIfPresent(join(directory, name))
+    const value = unwrap(text ?? '')
+    if (/^[\x20-\x7e]*$/.test(value)) return value
+    throw missing(`${name} in ${where} has more than one line, or characters that no key has`)
+  }
+  const accessKeyId = read('AWS_ACCESS_KEY_ID')
+  const secretAccessKey = read('AWS_SECRET_ACCESS_KEY')
+  const sessionToken = read('AWS_SESSION_TOKEN')
+  if (accessKeyId === '') throw missing(`${where} has no AWS_ACCESS_KEY_ID`)
+  if (secretAccessKey === '') throw missing(`${where} has no AWS_SECRET_ACCESS_KEY`)
+  return { accessKeyId, secretAccessKey, ...(sessionToken === '' ? {} : { sessionToken }) }
+}
+
+function readIfPresent(path: string): string | undefined {
+  try {
+    return existsSync(path) ? readTextFile(path, CREDENTIAL_BYTES_MAX) : undefined
+  } catch (error) {
+    throw error instanceof UnreadableFile ? missing(`${path} ${error.message}`) : error
+  }
+}
+
+function missing(detail: string): BackupFailure {
+  return new BackupFailure('CREDENTIALS_MISSING', detail, {
+    cure: 'give AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: as keys of the Secret, files in -s3-credentials-dir, or variables',
+  })
+}
+
+async function readAuthorities({ caFile }: StorageSettings): Promise<string | undefined> {
+  if (caFile === undefined) return undefined
+  const content = await readFileContent(caFile, REVOCATION_BYTES_MAX)
+  const none = { certificate: undefined, key: undefined, revocations: undefined }
+  const read = readMaterial({ ...none, authorities: caFile }, () => content)
+  if (read.ok) return read.material.authorities?.pem
+  throw new BackupFailure(
+    'CONFIG_INVALID',
+    `-storage-cacert ${caFile} ${read.problems[0]!.reason}`,
+    {
+      cure: 'give the certificate of the authority that signed that of the storage, in PEM',
+    },
+  )
+}

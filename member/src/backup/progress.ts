@@ -1,0 +1,61 @@
+// How far a backup command has come: a line of JSON at each phase and every few seconds, and the answer to GET /progress.
+
+import { once } from 'node:events'
+import type { Server } from 'node:http'
+import { answeringServer } from '../../../lib/answering-server.ts'
+import type { BackupProgress } from '../../../lib/backup-result.ts'
+import { systemTimers } from '../../../lib/clock.ts'
+import { listenError, listenHost } from '../../../lib/listen.ts'
+import type { HostPort } from '../address.ts'
+import { BackupFailure } from './failure.ts'
+
+const PERIOD_MS = 5000
+const JSON_TYPE = { 'content-type': 'application/json' }
+
+export class Progress {
+  readonly #print: (line: object) => void
+  readonly #timer = systemTimers.every(PERIOD_MS, () => this.#print(this.#now))
+  #now: BackupProgress = { phase: 'connecting', bytes: 0 }
+  #server: Server | undefined
+
+  constructor(print: (line: object) => void) {
+    this.#print = print
+  }
+
+  begin(phase: BackupProgress['phase'], totalBytes?: number): void {
+    this.#now = { phase, bytes: 0, ...(totalBytes === undefined ? {} : { totalBytes }) }
+    this.#print(this.#now)
+  }
+
+  add(bytes: number): void {
+    this.#now = { ...this.#now, bytes: this.#now.bytes + bytes }
+  }
+
+  /** Every other path answers 503: on the port of a member, nobody takes this for a member that is ready. */
+  async listen({ host, port }: HostPort): Promise<void> {
+    const unavailable = { status: 503, headers: JSON_TYPE, body: '{}\n' }
+    this.#server = answeringServer({
+      answer: ({ path }) =>
+        path === '/progress'
+          ? { status: 200, headers: JSON_TYPE, body: `${JSON.stringify(this.#now)}\n` }
+          : unavailable,
+      failure: unavailable,
+      log: { error: () => this.#print({ warning: 'a request for the progress failed' }) },
+      connectionsMax: 32,
+      headerBytesMax: 8192,
+      requestTimeoutMs: 5000,
+      idleTimeoutMs: 5000,
+    })
+    try {
+      await once(this.#server.listen(port, listenHost(host)), 'listening')
+    } catch (cause) {
+      const { message } = listenError(cause, { host, port, field: 'progress-addr' })
+      throw new BackupFailure('CONFIG_INVALID', message, { cure: 'correct -progress-addr', cause })
+    }
+  }
+
+  close(): void {
+    this.#timer.cancel()
+    this.#server?.close().closeAllConnections()
+  }
+}

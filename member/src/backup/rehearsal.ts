@@ -1,0 +1,90 @@
+// Verifies a stored backup by what it is for: it is read back, restored into a scratch directory, and that directory is read as a
+// member reads it at its start. Revision, count of keys and hash must be the same at each step.
+
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { BackupState, BackupTaken } from '../../../lib/backup-result.ts'
+import { codeOf } from '../../../lib/connection-reason.ts'
+import { hasCode } from '../../../lib/errors.ts'
+import { whyUnwritable } from '../../../lib/text-file.ts'
+import { StateMachineRestorer } from '../apply/state-restorer.ts'
+import { DiskFileSystem } from '../wal/disk.ts'
+import { SnapshotStore } from '../wal/snapshot-file.ts'
+import { BackupFailure, directoryFailure } from './failure.ts'
+import type { Progress } from './progress.ts'
+import { restoreInto } from './restore.ts'
+import type { BackupSource } from './storage.ts'
+
+const FOUNDER = { name: 'rehearsal', peerUrls: ['http://127.0.0.1:2380'] }
+
+interface Scratch extends AsyncDisposable {
+  readonly path: string
+}
+
+type Found = Pick<BackupState, 'revision' | 'keyCount' | 'hash'>
+
+/** A new folder in `parent`, which goes with all in it when it is disposed of. */
+export async function makeScratch(parent: string): Promise<Scratch> {
+  try {
+    await mkdir(parent, { recursive: true })
+    const path = await mkdtemp(join(parent, 'raftbase-verify-'))
+    return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) }
+  } catch (cause) {
+    const detail = `-verify-dir ${parent} ${whyUnwritable(codeOf(cause))}`
+    const cure = 'give a directory with room for twice the backup'
+    throw new BackupFailure('CONFIG_INVALID', detail, { cure, cause })
+  }
+}
+
+export async function rehearseRestore(options: {
+  readonly source: BackupSource
+  readonly stored: BackupTaken
+  readonly scratch: Scratch
+  readonly progress: Progress
+}): Promise<Found> {
+  const { source, stored, scratch, progress } = options
+  const directory = scratch.path
+  const restored = await restoreInto(
+    {
+      directory,
+      name: FOUNDER.name,
+      token: FOUNDER.name,
+      members: [FOUNDER],
+      raiseRevisionBy: 0,
+      compacts: false,
+    },
+    () => Promise.resolve({ source, sha256: stored.sha256, progress, phase: 'verifying' }),
+  )
+  // The state of the restore is garbage by now: two of them need not fit into memory.
+  globalThis.gc?.()
+  const found = await readBack(directory, restored.clusterId).catch((error: unknown) => {
+    if (!hasCode(error, 'SNAPSHOT_CORRUPT')) throw directoryFailure(error, directory)
+    throw differs(`the directory restored from ${source.location} is damaged: ${String(error)}`)
+  })
+  const { keyCount, hash } = restored.source
+  const expected = { revision: stored.revision, keyCount, hash }
+  if (describe(found) === describe(expected)) return found
+  throw differs(`${source.location} restores to ${describe(found)}, not ${describe(expected)}`)
+}
+
+async function readBack(directory: string, clusterId: string): Promise<Found> {
+  const fs = new DiskFileSystem()
+  const snapshots = await SnapshotStore.open({ fs, directory: join(directory, 'snap'), clusterId })
+  const newest = await snapshots.newest()
+  if (newest === undefined) throw differs('the restored directory has no snapshot')
+  const restorer = new StateMachineRestorer()
+  for await (const data of snapshots.read(newest.path)) restorer.addChunk(data)
+  const { store } = restorer.finish()
+  const hashed = store.hash(0)
+  const hash = hashed.ok ? hashed.hash.toString(16).padStart(8, '0') : ''
+  return { revision: store.revision, keyCount: store.keyCount, hash }
+}
+
+function describe({ revision, keyCount, hash }: Found): string {
+  return `revision ${revision} with ${keyCount} keys and hash ${hash}`
+}
+
+function differs(detail: string): BackupFailure {
+  const cure = 'do not rely on this backup: take another one, and report a bug if that fails too'
+  return new BackupFailure('VERIFY_FAILED', detail, { cure })
+}

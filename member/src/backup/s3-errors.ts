@@ -1,0 +1,60 @@
+// What the errors of the S3 library mean to somebody who named a bucket. Servers agree on HTTP's statuses more than on codes,
+// so both count. Pure.
+
+import type { BackupFailureCode } from '../../../lib/backup-result.ts'
+import { BackupFailure, connectionFailure, exists, notFound } from './failure.ts'
+
+/** Ceph, MinIO and others each have a code of their own for it. */
+const FULL = /quota|storagefull|nospace|insufficient(storage|capacity)/i
+const RIGHTS =
+  'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:AbortMultipartUpload and s3:DeleteObject'
+const REGION = 'give the region of the bucket (-s3-region)'
+
+const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>> = {
+  NoSuchBucket: ['BUCKET_NOT_FOUND', 'make the bucket, or correct its name'],
+  InvalidBucketName: ['BUCKET_NOT_FOUND', 'correct the name of the bucket'],
+  InvalidAccessKeyId: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
+  SignatureDoesNotMatch: ['STORAGE_DENIED', 'correct AWS_SECRET_ACCESS_KEY'],
+  ExpiredToken: ['STORAGE_DENIED', 'renew the credentials'],
+  InvalidToken: ['STORAGE_DENIED', 'correct AWS_SESSION_TOKEN'],
+  RequestTimeTooSkewed: ['STORAGE_DENIED', 'set the clock of this machine or of the server'],
+  AuthorizationHeaderMalformed: ['CONFIG_INVALID', REGION],
+  PermanentRedirect: ['CONFIG_INVALID', REGION],
+  InvalidObjectState: ['STORAGE_DENIED', 'bring the object back from the archive first'],
+}
+
+/** Undefined where no answer came. */
+export function statusOf(error: unknown): number | undefined {
+  const { $metadata } = error as { readonly $metadata?: { readonly httpStatusCode?: number } }
+  return $metadata?.httpStatusCode
+}
+
+export function s3Failure(
+  cause: unknown,
+  { location, server }: { readonly location: string; readonly server: string },
+): BackupFailure {
+  const { name, message } = cause as Error
+  if (name === 'CredentialsProviderError') {
+    return new BackupFailure('CREDENTIALS_MISSING', `no ambient credentials: ${message}`, {
+      cure: 'give this pod or machine an identity, or give keys in place of -s3-ambient-credentials',
+      cause,
+    })
+  }
+  const status = statusOf(cause)
+  if (status === undefined) return connectionFailure(cause, server)
+  if (name === 'NoSuchKey') return notFound(location)
+  if (status === 412) return exists(location)
+  const [code, cure] = judge(name, status)
+  const detail = `${server} answers HTTP ${status} for ${location}: ${name}: ${message.split('\n')[0]}`
+  return new BackupFailure(code, detail, { cure, cause })
+}
+
+function judge(name: string, status: number): readonly [BackupFailureCode, cure: string] {
+  if (status === 507 || FULL.test(name)) {
+    return ['STORAGE_FULL', 'raise the quota of the bucket or free space, or keep fewer backups']
+  }
+  if (Object.hasOwn(KNOWN, name)) return KNOWN[name]!
+  if (status === 401 || status === 403)
+    return ['STORAGE_DENIED', `check the credentials; ${RIGHTS}`]
+  return ['STORAGE_FAILED', 'check that the endpoint is that of an S3 API, and read its log']
+}

@@ -1,0 +1,90 @@
+// A backup behind an http or https URL, which can only be read. The URL may be presigned or hold a password: no message shows
+// more of it than its origin and path.
+
+import type { IncomingMessage } from 'node:http'
+import { systemTimers } from '../../../lib/clock.ts'
+import { BackupFailure, connectionFailure, notFound } from './failure.ts'
+import { showUrl } from './location.ts'
+import { arriving, type BackupSource, type Content, STALL_TIMEOUT_MS } from './storage.ts'
+
+const REDIRECTS_MAX = 5
+const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
+
+interface UrlOptions {
+  /** PEM; undefined: the authorities that Node.js trusts. */
+  readonly ca: string | undefined
+  readonly signal: AbortSignal
+}
+
+export class UrlSource implements BackupSource {
+  readonly location: string
+  readonly #url: URL
+  readonly #options: UrlOptions
+
+  constructor(url: URL, options: UrlOptions) {
+    this.location = showUrl(url)
+    this.#url = url
+    this.#options = options
+  }
+
+  async read(): Promise<Content> {
+    const { signal } = this.#options
+    let url = this.#url
+    for (let count = 0; count <= REDIRECTS_MAX; count++) {
+      const response = await this.#get(url)
+      const { statusCode = 0, headers } = response
+      if (statusCode === 200) {
+        const length = headers['content-length']
+        const chunks = arriving(response, { server: url.origin, signal })
+        return { chunks, sizeBytes: length === undefined ? undefined : Number(length) }
+      }
+      response.destroy()
+      if (!REDIRECTS.has(statusCode)) throw this.#refusal(statusCode)
+      url = this.#follow(url, headers.location)
+    }
+    throw this.#badRedirect(`more than ${REDIRECTS_MAX} times`)
+  }
+
+  #get(url: URL): Promise<IncomingMessage> {
+    const { ca, signal } = this.#options
+    const { get } = process.getBuiltinModule(url.protocol === 'https:' ? 'node:https' : 'node:http')
+    const options = { agent: false, ca, allowPartialTrustChain: true, signal }
+    return new Promise((resolve, reject) => {
+      const request = get(url, options, (response) => {
+        timer.cancel()
+        resolve(response)
+      })
+      const timer = systemTimers.after(STALL_TIMEOUT_MS, () => {
+        request.destroy(new Error('no answer in time'))
+      })
+      request.on('error', (error) => {
+        timer.cancel()
+        reject(signal.aborted ? (signal.reason as Error) : connectionFailure(error, url.origin))
+      })
+    })
+  }
+
+  /** User and password go along only with a relative address, which stays on the server. */
+  #follow(from: URL, target: string | undefined): URL {
+    const to = target === undefined ? null : URL.parse(target, from.href)
+    if (to?.protocol === 'https:' || (to?.protocol === 'http:' && from.protocol === 'http:'))
+      return to
+    throw this.#badRedirect('to an address without https')
+  }
+
+  #badRedirect(how: string): BackupFailure {
+    return new BackupFailure('CONFIG_INVALID', `${this.location} redirects ${how}`, {
+      cure: 'give the URL at which the file lies',
+    })
+  }
+
+  #refusal(statusCode: number): BackupFailure {
+    if (statusCode === 404 || statusCode === 410) return notFound(this.location)
+    const detail = `${this.location} answers HTTP ${statusCode}`
+    if (statusCode === 401 || statusCode === 403) {
+      const cure = 'check the credentials in the URL; a presigned one may have expired'
+      return new BackupFailure('STORAGE_DENIED', detail, { cure })
+    }
+    return new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the URL and its server' })
+  }
+}
