@@ -16,6 +16,7 @@ import { createClientServer, secureBesidePlain } from './client-url/client-liste
 import { createMetricsServer } from './client-url/metrics-listener.ts'
 import { Pages } from './client-url/pages.ts'
 import type { ProbeMetrics } from './client-url/probe-metrics.ts'
+import type { ClusterView } from './console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { clientConnectionsMax } from './limits.ts'
 import { closeServer, listening } from './listening.ts'
@@ -34,6 +35,7 @@ interface ClientOptions {
   readonly registry: Registry
   readonly security: MemberSecurity
   readonly probeMetrics: ProbeMetrics
+  readonly view: ClusterView
 }
 
 export async function openClients(
@@ -73,7 +75,7 @@ export async function openProbes(options: ClientOptions, address: ListenAddress)
 
 /** Undefined for a member without one. */
 export async function openRest(options: ClientOptions): Promise<RestServer | undefined> {
-  const { config, live, host, log, registry, security } = options
+  const { config, live, host, log, registry, security, view } = options
   if (config.apiListen === undefined) return undefined
   const limits = {
     ...REST_LIMITS,
@@ -83,7 +85,7 @@ export async function openRest(options: ClientOptions): Promise<RestServer | und
     connectionsMax: Math.min(REST_LIMITS.connectionsMax, connectionsMax(config)),
   }
   const { admission } = host
-  const app = createRestApp({ node: host, admission, log, metrics: registry, limits })
+  const app = createRestApp({ node: host, admission, log, metrics: registry, limits, view })
   security.secureFront(app.server)
   try {
     const { host: address, port } = config.apiListen
@@ -109,7 +111,9 @@ function createGrpc(options: ClientOptions): GrpcServer {
   return new GrpcServer({
     ...config.grpc,
     member: () => host.serving,
-    meters: registerCallMetrics(options.registry, systemClock),
+    meters: registerCallMetrics(options.registry, systemClock, (path) =>
+      options.view.traffic.of(path),
+    ),
     admission: host.admission,
     clock: systemClock,
     timers: systemTimers,

@@ -15,6 +15,7 @@ import { hasSocket, type ListenAddress } from './address.ts'
 import { logAlarms } from './alarm-log.ts'
 import { registerProbeMetrics } from './client-url/probe-metrics.ts'
 import type { MemberConfig } from './config.ts'
+import { ClusterView } from './console/cluster-view.ts'
 import { DiskSpace } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
 import { openClients, openProbes, openRest } from './front-ends.ts'
@@ -117,6 +118,7 @@ async function openAll(
   const { name, electionMs } = config
   const times = { clock: systemClock, timers: systemTimers }
   const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
+  const view = new ClusterView({ node: host, electionMs, ...times })
   const unsubscribe = host.onChange(() => {
     if (!host.isReady()) return
     unsubscribe()
@@ -134,9 +136,9 @@ async function openAll(
   })
   if (security.status !== undefined) host.reportTls(security.status)
   const logins = await startLogins(config, lifecycle)
-  const starter = createStarter({ ...options, host, metrics, security, logins })
+  const starter = createStarter({ ...options, host, metrics, security, logins, view })
   const probeMetrics = registerProbeMetrics(registry)
-  const opening = { config, live, host, log, registry, security, probeMetrics }
+  const opening = { config, live, host, log, registry, security, probeMetrics, view }
   for (const address of config.listenMetrics) {
     await lifecycle.start({
       name: 'probes',
@@ -226,6 +228,7 @@ function createStarter(
     readonly metrics: NodeMetrics
     readonly security: MemberSecurity
     readonly logins: Logins
+    readonly view: ClusterView
   },
 ): Starter {
   const { config, log, host } = options
@@ -291,9 +294,10 @@ async function openMember(
     readonly metrics: NodeMetrics
     readonly network: PeerNetwork
     readonly logins: Logins
+    readonly view: ClusterView
   },
 ): Promise<Member> {
-  const { config, metrics, network, live, directory, plan, ...told } = options
+  const { config, metrics, network, live, directory, plan, view, ...told } = options
   const { identity } = directory
   const log = options.log.child({ memberId: identity.memberId, cluster: identity.clusterId })
   const [clock, timers, prng] = [systemClock, systemTimers, systemPrng()]
@@ -328,7 +332,9 @@ async function openMember(
     describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
     isOneOfOurs: (peer) => isIdOf(identity.token, peer),
     onRemoved: () => member?.removedBy(),
+    onFigures: (from, payload) => view.received(from, payload),
   })
+  view.useLinks(transport)
   member = await Member.open({
     directory,
     initialMembers: plan.members,

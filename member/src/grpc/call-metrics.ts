@@ -24,10 +24,11 @@ const STREAMS: Readonly<Record<string, string>> = {
   '/grpc.health.v1.Health/Watch': 'server_stream',
 }
 
-/** Returns the meter of each method, by its path. */
+/** Returns the meter of each method, by its path. What `trafficOf` gives is also told the milliseconds of each call that succeeds. */
 export function registerCallMetrics(
   registry: Registry,
   clock: Clock,
+  trafficOf?: (path: string) => Histogram | undefined,
 ): ReadonlyMap<string, CallMeter> {
   const methods = [...METHODS.keys()].map((path) => ({
     path,
@@ -67,7 +68,8 @@ export function registerCallMetrics(
     help: 'Bytes of messages to clients.',
   })
   const versions = registerVersions(registry)
-  const meterOf = ({ labels, endings }: (typeof methods)[number]): CallMeter => {
+  const meterOf = ({ path, labels, endings }: (typeof methods)[number]): CallMeter => {
+    const traffic = trafficOf?.(path)
     const begun = started.labelled(...labels)
     const countVersion = versions[labels[0] === 'unary' ? 'unary' : 'stream']
     let duration: Histogram | undefined
@@ -82,7 +84,9 @@ export function registerCallMetrics(
       ended(code, startedMs) {
         endings[code]!++
         duration ??= durations.labelled(...labels)
-        duration.observe((clock.monotonicMs() - startedMs) / 1000)
+        const durationMs = clock.monotonicMs() - startedMs
+        duration.observe(durationMs / 1000)
+        if (code === CODES.ok) traffic?.observe(durationMs)
       },
     }
   }

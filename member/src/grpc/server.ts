@@ -8,6 +8,7 @@ import type { Logger } from '../../../lib/logger.ts'
 import { STREAMS_DEFAULT } from '../limits.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { AnswerPlainly, Call, CallHandler, CallMeter, ConnectionLimits } from './connection.ts'
+import { acceptCounted } from './counted-call.ts'
 import { throughDoorway } from './doorway.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from './own-http2.ts'
@@ -123,7 +124,7 @@ export class GrpcServer {
       log: this.#options.log,
       meters: this.#options.meters,
       answerPlainly,
-      accept: (call: Call) => this.accept(call),
+      accept: (call: Call) => this.#accept(call),
       onPing: () => pings.pinged(this.#options.clock.monotonicMs()),
       onClose: (closed: NodeConnection | OwnConnection) => {
         this.#connections.delete(closed)
@@ -157,6 +158,13 @@ export class GrpcServer {
 
   /** What serves a call, over gRPC or as JSON. */
   accept(call: Call): CallHandler {
+    const meter = this.#options.meters?.get(call.path)
+    if (meter === undefined) return this.#accept(call)
+    return acceptCounted(call, meter, (counted) => this.#accept(counted))
+  }
+
+  /** A connection counts its calls itself. */
+  #accept(call: Call): CallHandler {
     const method = METHODS.get(call.path)
     if (method === undefined) return refused(call, unknownMethod(call.path))
     if (this.#isStopping) return refused(call, STOPPED)

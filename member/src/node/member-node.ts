@@ -115,6 +115,8 @@ export interface KeyValue {
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
+  /** Its id in hex; empty or absent for a key without one. */
+  readonly lease?: string
 }
 
 export interface PutResult {

@@ -16,6 +16,8 @@ export const FRAME_TYPE = {
   pong: 4,
   /** The sender closes this connection on purpose; no payload. */
   goodbye: 5,
+  /** For the console: a question for the receiver's figures, or the sender's. From feature level 1. */
+  figures: 6,
 } as const
 
 type FrameType = (typeof FRAME_TYPE)[keyof typeof FRAME_TYPE]
@@ -36,7 +38,7 @@ const PREFIX_BYTES = 8
 /** Payloads up to this size are copied next to each other; larger ones are handed to the socket as they are. */
 const COPY_BYTES_MAX = 2048
 
-const TYPE_CRC: readonly number[] = [0, 1, 2, 3, 4, 5].map((type) => crc32(Buffer.from([type])))
+const TYPE_CRC: readonly number[] = [0, 1, 2, 3, 4, 5, 6].map((type) => crc32(Buffer.from([type])))
 
 export function frameOf(type: FrameType, payload: Uint8Array): Frame {
   return { type, payload, crc: crc32(payload, TYPE_CRC[type]) }

@@ -226,6 +226,7 @@ export class Link {
     switch (type) {
       case FRAME_TYPE.raft:
       case FRAME_TYPE.node:
+      case FRAME_TYPE.figures:
         return this.#options.onMessage(type, payload)
       case FRAME_TYPE.ping:
         if (payload.length !== 4) return 'pingLength'

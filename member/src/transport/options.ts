@@ -154,4 +154,6 @@ export interface PeerTransportOptions {
   readonly isOneOfOurs?: (identity: PeerIdentity) => boolean
   /** A peer refused this member because it was removed from the cluster. */
   readonly onRemoved?: () => void
+  /** What a peer gave to `sendFigures`. Returns false when it is malformed; must not throw. */
+  readonly onFigures?: (from: MemberId, payload: Uint8Array) => boolean
 }

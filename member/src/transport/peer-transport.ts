@@ -207,6 +207,12 @@ export class PeerTransport implements Transport {
     return this.#sendFrame(peer, frameOf(FRAME_TYPE.node, encodeNodeMessage(message)))
   }
 
+  /** As `sendToNode`, for bytes that are none of the driver's business. */
+  sendFigures(to: MemberId, payload: Uint8Array): boolean {
+    const peer = this.#peers.get(to)
+    return peer?.isOpen === true && this.#sendFrame(peer, frameOf(FRAME_TYPE.figures, payload))
+  }
+
   async sendSnapshot(
     to: MemberId,
     chunks: AsyncIterable<Uint8Array>,
@@ -318,6 +324,9 @@ export class PeerTransport implements Transport {
       if (message === undefined) return 'message'
       handler.onMessage(message)
       return undefined
+    }
+    if (type === FRAME_TYPE.figures) {
+      return this.#options.onFigures?.(from, payload) === false ? 'message' : undefined
     }
     const message = decoded(() => decodeNodeMessage(payload))
     if (message === undefined) return 'message'

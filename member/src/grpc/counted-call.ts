@@ -1,0 +1,39 @@
+// Counts a call that does not come over HTTP/2, whose connections count their own.
+
+import type { Accept, Call, CallHandler, CallMeter } from './connection.ts'
+import { type Code, CODES } from './status.ts'
+
+/** Serves `call` by `accept`, and tells `meter` once of its start and once of its end. */
+export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): CallHandler {
+  const startedMs = meter.started(call)
+  let hasEnded = false
+  const ended = (code: Code): void => {
+    if (!hasEnded) meter.ended(code, startedMs)
+    hasEnded = true
+  }
+  const { path, commonName, pieceBytes } = call
+  const handler = accept({
+    path,
+    commonName,
+    ...(pieceBytes === undefined ? {} : { pieceBytes }),
+    ...(call.sendPiece === undefined ? {} : { sendPiece: (bytes) => call.sendPiece!(bytes) }),
+    header: (name) => call.header(name),
+    send: (message) => call.send(message),
+    end(status, message) {
+      ended(status.code)
+      call.end(status, message)
+    },
+  })
+  return {
+    get needsMessage() {
+      return handler.needsMessage
+    },
+    message: (bytes) => handler.message(bytes),
+    halfClosed: () => handler.halfClosed(),
+    ready: () => handler.ready(),
+    closed() {
+      ended(CODES.canceled)
+      handler.closed()
+    },
+  }
+}
