@@ -11,7 +11,7 @@ annotations:
   artifacthub.io/category: database
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
-  artifacthub.io/operatorCapabilities: Basic Install
+  artifacthub.io/operatorCapabilities: Full Lifecycle
   artifacthub.io/prerelease: "true"
   artifacthub.io/containsSecurityUpdates: "false"
   artifacthub.io/images: |
@@ -24,12 +24,24 @@ annotations:
       description: The operator of RaftClusters, its CustomResourceDefinition and what protects a cluster's data
     - kind: added
       description: PodMonitors, alerts, Grafana dashboards and NetworkPolicies, each behind a value
+    - kind: added
+      description: Backups and their schedules, to S3-compatible storage and to volumes
   artifacthub.io/crds: |
     - kind: RaftCluster
       version: v1alpha1
       name: raftclusters.raftbase.io
       displayName: Raft cluster
       description: A replicated, versioned key space of 1 to 9 members
+    - kind: RaftBackup
+      version: v1alpha1
+      name: raftbackups.raftbase.io
+      displayName: Raft backup
+      description: One verified backup of a cluster, in a bucket or on a volume
+    - kind: RaftBackupSchedule
+      version: v1alpha1
+      name: raftbackupschedules.raftbase.io
+      displayName: Raft backup schedule
+      description: Backups at set times, and how long they are kept
   artifacthub.io/crdsExamples: |
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster
@@ -40,3 +52,21 @@ annotations:
         version: 0.2.0
         storage:
           size: 1Gi
+    - apiVersion: raftbase.io/v1alpha1
+      kind: RaftBackup
+      metadata:
+        name: first
+      spec:
+        clusterRef: {name: demo}
+        location:
+          pvc: {claimName: backups}
+    - apiVersion: raftbase.io/v1alpha1
+      kind: RaftBackupSchedule
+      metadata:
+        name: nightly
+      spec:
+        clusterRef: {name: demo}
+        schedule: 30 2 * * *
+        retention: {keepLast: 7}
+        location:
+          pvc: {claimName: backups}

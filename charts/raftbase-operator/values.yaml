@@ -19,8 +19,8 @@ memberImage:
 imagePullSecrets: []
 
 crds:
-  # Installs and upgrades the CustomResourceDefinition. It outlives an uninstall, and with it every RaftCluster. Set to
-  # false for a second operator in the cluster, or when the CRD comes from somewhere else.
+  # Installs and upgrades the CustomResourceDefinitions. They outlive an uninstall, and with them every RaftCluster and backup.
+  # Set to false for a second operator in the cluster, or when the CRDs come from somewhere else.
   enabled: true
 
 rbac:
@@ -41,7 +41,7 @@ rbac:
   certManager: false
   # Lets the operator make a PodMonitor and a PrometheusRule for each RaftCluster with spec.monitoring.
   monitoring: false
-  # Adds RaftClusters to the cluster's own view, edit and admin roles.
+  # Adds RaftClusters, their backups and schedules to the cluster's own view, edit and admin roles.
   aggregateRoles: true
 
 serviceAccount:

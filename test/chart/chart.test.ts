@@ -81,6 +81,12 @@ function text(...path: readonly string[]): string {
   return readFileSync(join(ROOT, ...path), 'utf8')
 }
 
+const DEFINITIONS = ['raftbackups.yaml', 'raftbackupschedules.yaml', 'raftclusters.yaml']
+
+function definitions(): readonly unknown[] {
+  return DEFINITIONS.map((file): unknown => parse(text('crds', file)))
+}
+
 describe.skipIf(SKIPPED !== undefined)('the chart', () => {
   test('passes helm lint without a warning', async () => {
     expect(await helm('lint', '--strict', '--quiet', CHART)).toMatchObject({ code: 0, stdout: '' })
@@ -97,18 +103,22 @@ describe.skipIf(SKIPPED !== undefined)('the chart', () => {
     expect(rendered).toBe(readFileSync(golden, 'utf8'))
   })
 
-  test('installs the CustomResourceDefinition, and leaves it at an uninstall', async () => {
-    const crd = (await objects()).find(({ kind }) => kind === 'CustomResourceDefinition')
-    expect(crd).toEqual(parse(text('crds', 'raftclusters.yaml')))
-    expect(crd?.metadata.annotations?.['helm.sh/resource-policy']).toBe('keep')
+  test('installs the CustomResourceDefinitions, and leaves them at an uninstall', async () => {
+    const crds = (await objects()).filter(({ kind }) => kind === 'CustomResourceDefinition')
+    expect(crds).toEqual(definitions())
+    for (const { metadata } of crds) {
+      expect(metadata.annotations?.['helm.sh/resource-policy']).toBe('keep')
+    }
   })
 
-  test('has a chart beside it with the definition alone, of the same version', async () => {
+  test('has a chart beside it with the definitions alone, of the same version', async () => {
     const alone = join(ROOT, 'charts', 'raftbase-crds')
     expect(await helm('lint', '--strict', '--quiet', alone)).toMatchObject({ code: 0, stdout: '' })
     const { code, stdout } = await helm('template', 'crds', alone)
     expect(code).toBe(0)
-    expect(parse(stdout)).toEqual(parse(text('crds', 'raftclusters.yaml')))
+    expect(parseAllDocuments(stdout).map((document): unknown => document.toJS())).toEqual(
+      definitions(),
+    )
     const versions = ['raftbase-crds', 'raftbase-operator'].map((name) => {
       const { version, appVersion } = parse(text('charts', name, 'Chart.yaml')) as Rendered & {
         version: string
@@ -177,10 +187,14 @@ describe.skipIf(SKIPPED !== undefined)('the chart', () => {
       { name: 'operator', image: `${values.image.repository}:${chart.appVersion}` },
       { name: 'member', image: `${values.memberImage.repository}:${chart.appVersion}` },
     ])
-    const crd = parse(text('crds', 'raftclusters.yaml')) as { spec: { names: { kind: string } } }
-    const { kind } = crd.spec.names
-    expect(said('crds')).toMatchObject([{ kind, name: 'raftclusters.raftbase.io' }])
-    expect(said('crdsExamples')).toMatchObject([{ kind, spec: { version: chart.appVersion } }])
+    const kinds = ['RaftCluster', 'RaftBackup', 'RaftBackupSchedule']
+    expect(said('crds')).toMatchObject(
+      kinds.map((kind) => ({ kind, name: `${kind.toLowerCase()}s.raftbase.io` })),
+    )
+    expect(said('crdsExamples')).toMatchObject([
+      { kind: 'RaftCluster', spec: { version: chart.appVersion } },
+      ...kinds.slice(1).map((kind) => ({ kind })),
+    ])
     expect(said('license')).toBe('Apache-2.0')
   })
 
@@ -346,9 +360,10 @@ describe.skipIf(SKIPPED !== undefined)('the chart', () => {
 })
 
 describe('the files of the chart', () => {
-  test('have the CustomResourceDefinition of crds/ (make chart copies it)', () => {
-    const copy = text('charts', 'raftbase-operator', 'files', 'raftclusters.yaml')
-    expect(copy).toBe(text('crds', 'raftclusters.yaml'))
+  test.each(DEFINITIONS)('have %s of crds/ (make chart copies it)', (file) => {
+    for (const chart of ['raftbase-operator', 'raftbase-crds']) {
+      expect(text('charts', chart, 'files', file)).toBe(text('crds', file))
+    }
   })
 
   test('have the version of package.json', () => {

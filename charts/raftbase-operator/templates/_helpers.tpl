@@ -121,6 +121,18 @@ toleration of the values for the same taint counts instead.
 - apiGroups: [raftbase.io]
   resources: [raftclusters/status, raftclusters/finalizers]
   verbs: [get, patch, update]
+- apiGroups: [raftbase.io]
+  resources: [raftbackups]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [raftbase.io]
+  resources: [raftbackupschedules]
+  verbs: [get, list, watch]
+- apiGroups: [raftbase.io]
+  resources: [raftbackups/status, raftbackups/finalizers, raftbackupschedules/status]
+  verbs: [get, patch, update]
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [get, list, watch, create, delete]
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
@@ -132,7 +144,12 @@ toleration of the values for the same taint counts instead.
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
+{{- if eq .Values.rbac.scope "Cluster" }}
+- apiGroups: [storage.k8s.io]
+  resources: [storageclasses]
+  verbs: [get, list]
+{{- end }}
 {{- if and .Values.rbac.secrets.enabled (not .Values.rbac.secrets.namespaces) }}
 {{ include "operator.secretRules" . }}
 {{- end }}

@@ -1,7 +1,10 @@
 {{- if .Values.crds.enabled }}
-{{- $crd := .Files.Get "files/raftclusters.yaml" }}
+{{- range list "raftbackups" "raftbackupschedules" "raftclusters" }}
+{{- $crd := $.Files.Get (printf "files/%s.yaml" .) }}
 {{- if not (contains "helm.sh/resource-policy: keep" $crd) }}
-{{- fail "files/raftclusters.yaml is missing, or an uninstall would delete it and with it every RaftCluster" }}
+{{- fail (printf "files/%s.yaml is missing, or an uninstall would delete it and with it all %s" . .) }}
 {{- end }}
-{{- $crd }}
+---
+{{ $crd }}
+{{- end }}
 {{- end }}

@@ -161,7 +161,8 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters, raftclusters/status]
+    resources:
+      [raftclusters, raftbackups, raftbackupschedules, raftclusters/status, raftbackups/status, raftbackupschedules/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -174,7 +175,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters]
+    resources: [raftclusters, raftbackups, raftbackupschedules]
     verbs: [create, update, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -186,6 +187,6 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters]
+    resources: [raftclusters, raftbackups, raftbackupschedules]
     verbs: [create, update, patch, delete, deletecollection]
 {{- end }}

@@ -94,11 +94,11 @@ export async function operatorRolledOut(): Promise<void> {
 
 /** Where somebody else's CRD may be installed already: it is brought up to date and left there. */
 export async function applyCrd(): Promise<void> {
-  const file = join(ROOT, 'crds', 'raftclusters.yaml')
+  const file = join(ROOT, 'crds')
   await kubectl(['apply', '--server-side', '--force-conflicts', '--filename', file])
   // A CRD that has no conditions yet is an error to kubectl wait, not something to wait for.
-  await waitFor({ what: 'the CRD to be established', timeoutMs: 30_000 }, () =>
-    kubectl(['wait', '--for=condition=Established', 'crd/raftclusters.raftbase.io']),
+  await waitFor({ what: 'the CRDs to be established', timeoutMs: 30_000 }, () =>
+    kubectl(['wait', '--for=condition=Established', '--filename', file]),
   )
 }
 

@@ -61,6 +61,18 @@ rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters/status, raftclusters/finalizers]
     verbs: [get, patch, update]
+  - apiGroups: [raftbase.io]
+    resources: [raftbackups]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [raftbase.io]
+    resources: [raftbackupschedules]
+    verbs: [get, list, watch]
+  - apiGroups: [raftbase.io]
+    resources: [raftbackups/status, raftbackups/finalizers, raftbackupschedules/status]
+    verbs: [get, patch, update]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -72,7 +84,10 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [get, list, watch, patch, delete]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [get, list]
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch]
@@ -111,7 +126,8 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters, raftclusters/status]
+    resources:
+      [raftclusters, raftbackups, raftbackupschedules, raftclusters/status, raftbackups/status, raftbackupschedules/status]
     verbs: [get, list, watch]
 
 ---
@@ -132,7 +148,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters]
+    resources: [raftclusters, raftbackups, raftbackupschedules]
     verbs: [create, update, patch, delete]
 
 ---
@@ -152,7 +168,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
-    resources: [raftclusters]
+    resources: [raftclusters, raftbackups, raftbackupschedules]
     verbs: [create, update, patch, delete, deletecollection]
 
 ---

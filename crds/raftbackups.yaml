@@ -1,0 +1,217 @@
+# The RaftBackup resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.test.ts tries the
+# rules on a real API server. A RaftBackupSchedule has the same fields, and a RaftCluster the same location.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: raftbackups.raftbase.io
+  annotations:
+    # Deleting the definition deletes every object of its kind: an uninstall leaves it.
+    helm.sh/resource-policy: keep
+spec:
+  group: raftbase.io
+  scope: Namespaced
+  names:
+    plural: raftbackups
+    singular: raftbackup
+    kind: RaftBackup
+    listKind: RaftBackupList
+    shortNames: [rbb]
+    categories: [raftbase]
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - { name: Cluster, type: string, jsonPath: .spec.clusterRef.name }
+        - { name: Size, type: string, jsonPath: .status.size }
+        - { name: Revision, type: integer, jsonPath: .status.revision }
+        - { name: Duration, type: string, jsonPath: .status.duration }
+        - name: Verdict
+          type: string
+          jsonPath: .status.verdict
+          description: Verified or Unverified when it is complete; else what it does, waits for or has failed with.
+        - { name: Age, type: date, jsonPath: .metadata.creationTimestamp }
+        - { name: Phase, type: string, priority: 1, jsonPath: .status.phase }
+        - { name: Encryption, type: string, priority: 1, jsonPath: .status.encryption }
+        - { name: File, type: string, priority: 1, jsonPath: .status.url }
+      schema:
+        openAPIV3Schema:
+          type: object
+          required: [spec]
+          description: One backup of a RaftCluster. Deleting it leaves its file.
+          x-kubernetes-validations:
+            - rule: "size(self.metadata.name) <= 55 && !self.metadata.name.contains('.')"
+              message: metadata.name has at most 55 characters and no dot, because Jobs are named after it
+          properties:
+            apiVersion: { type: string }
+            kind: { type: string }
+            metadata: { type: object }
+            spec:
+              type: object
+              required: [clusterRef]
+              x-kubernetes-validations:
+                - rule: self == oldSelf
+                  message: the spec of a RaftBackup cannot change; make another one
+              properties:
+                clusterRef:
+                  type: object
+                  description: The RaftCluster, in this namespace.
+                  required: [name]
+                  x-kubernetes-validations:
+                    - rule: self == oldSelf
+                      message: spec.clusterRef cannot change; make another object for another cluster
+                  properties:
+                    name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$' }
+                location:
+                  type: object
+                  description: Where the file is stored. Without it, spec.backup of the RaftCluster.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.pvc)
+                      message: a location has exactly one of s3 and pvc
+                  properties:
+                    s3:
+                      type: object
+                      description: A bucket of Amazon S3, or of a server that speaks its API.
+                      required: [bucket, credentialsSecretRef]
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyId) || (has(self.encryption) && self.encryption == 'KMS')"
+                          message: kmsKeyId goes with encryption KMS; set that, or remove the key
+                        - rule: "!has(self.caSecretRef) || !has(self.endpoint) || self.endpoint.startsWith('https://')"
+                          message: caSecretRef goes with an https endpoint; change the endpoint, or remove it
+                      properties:
+                        bucket:
+                          type: string
+                          maxLength: 255
+                          description: It must exist.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[A-Za-z0-9][-A-Za-z0-9._]*$')
+                              message: bucket is the name alone, without s3:// and without a slash; put folders into prefix
+                        prefix:
+                          type: string
+                          maxLength: 512
+                          description: Folders before the name of every object.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
+                              message: prefix is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                        endpoint:
+                          type: string
+                          maxLength: 512
+                          description: The URL of the server. Without it, Amazon S3.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^https?://[^/@?#$ ]+(/[^@?#$ ]*)?$') && isURL(self)"
+                              message: endpoint is a URL like https://s3.example.org:9000, without user, password or query
+                        region:
+                          type: string
+                          maxLength: 64
+                          pattern: '^[A-Za-z0-9][-A-Za-z0-9_]*$'
+                          description: Without it, us-east-1.
+                        forcePathStyle:
+                          type: boolean
+                          description: Whether the bucket is in the path, not in the host name. Without it, true where an endpoint is given.
+                        credentialsSecretRef:
+                          type: object
+                          description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
+                          required: [name]
+                          properties:
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                        caSecretRef:
+                          type: object
+                          description: A Secret with the authorities that sign the endpoint's certificate, under key or else ca.crt.
+                          required: [name]
+                          properties:
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                            key: { type: string, maxLength: 253, pattern: '^[-._a-zA-Z0-9]+$' }
+                        encryption:
+                          type: string
+                          enum: [Auto, AES256, KMS, None]
+                          description: On the server. Without it, Auto; that is the bucket's default, else AES256 where the server offers it.
+                        kmsKeyId:
+                          type: string
+                          maxLength: 2048
+                          pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
+                          description: The key of encryption KMS. Without it, the bucket's.
+                    pvc:
+                      type: object
+                      description: A PersistentVolumeClaim of this namespace that no member uses.
+                      required: [claimName]
+                      properties:
+                        claimName: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                        subPath:
+                          type: string
+                          maxLength: 512
+                          description: A folder of the volume.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
+                              message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                verify:
+                  type: boolean
+                  default: true
+                  description: Whether the Job reads the stored file back and restores it. That takes as much memory as a member.
+                timeoutSeconds:
+                  type: integer
+                  format: int32
+                  minimum: 10
+                  maximum: 604800
+                  default: 3600
+                  description: How long a backup waits for its cluster, and how long its Job may then take.
+                resources:
+                  type: object
+                  description: Of the Job's container. Without it, those of a member.
+                  properties:
+                    requests:
+                      type: object
+                      maxProperties: 16
+                      additionalProperties:
+                        x-kubernetes-int-or-string: true
+                        pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
+                    limits:
+                      type: object
+                      maxProperties: 16
+                      additionalProperties:
+                        x-kubernetes-int-or-string: true
+                        pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
+            status:
+              type: object
+              properties:
+                phase: { type: string, enum: [Pending, Running, Completed, Failed, Discarding] }
+                verdict: { type: string }
+                message: { type: string }
+                location:
+                  type: object
+                  description: Where the file is.
+                  x-kubernetes-preserve-unknown-fields: true
+                object: { type: string, description: The name of the file below the prefix or subPath of the location. }
+                url: { type: string }
+                runner:
+                  type: object
+                  description: What its Jobs run with, so that the file can be deleted when the cluster is gone.
+                  x-kubernetes-preserve-unknown-fields: true
+                clusterId: { type: string }
+                member: { type: string, description: From which it was read. }
+                sizeBytes: { type: integer, format: int64 }
+                size: { type: string }
+                sha256: { type: string, description: Of the whole file. }
+                revision: { type: integer, format: int64 }
+                raftIndex: { type: integer, format: int64 }
+                serverVersion: { type: string }
+                encryption: { type: string, description: As the storage reports it. }
+                verified: { type: boolean }
+                startTime: { type: string, format: date-time }
+                completionTime: { type: string, format: date-time }
+                duration: { type: string }
+                conditions:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys: [type]
+                  items:
+                    type: object
+                    required: [type, status, reason, message, lastTransitionTime]
+                    properties:
+                      type: { type: string }
+                      status: { type: string, enum: ["True", "False", Unknown] }
+                      observedGeneration: { type: integer, format: int64 }
+                      lastTransitionTime: { type: string, format: date-time }
+                      reason: { type: string }
+                      message: { type: string }
