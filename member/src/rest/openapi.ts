@@ -421,6 +421,10 @@ function valueHeaders(): object {
     'Raftbase-Create-Revision': integer('At which the key was created.'),
     'Raftbase-Mod-Revision': integer('At which the value was put.'),
     'Raftbase-Version': integer('Puts since the key was created.'),
+    'Raftbase-Lease': {
+      description: 'Id of the lease of the key, in hex; absent without one.',
+      schema: { type: 'string' },
+    },
   }
 }
 

@@ -274,7 +274,8 @@ test.each<readonly [string, Fault]>([
       // The order is gone: only the disk says what was decided.
       const { clusterId, dataDirectory } = await parkWith(after, {})
       outcomes.add(clusterId)
-      if (clusterId === OLD.clusterId) expect(dataDirectory.logEnd, `${nth}`).toEqual(LOG_END)
+      const logEnd = clusterId === OLD.clusterId ? LOG_END : undefined
+      expect(dataDirectory.logEnd, `change ${nth}`).toEqual(logEnd)
       await parkWith(after, { recovery: ORDER })
       expect(await stateOn(after), `change ${nth}`).toEqual(RECOVERED)
     }
