@@ -108,12 +108,22 @@ test-package: package $(OTHER_NODE) ## the npm package, installed in an empty fo
 	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run --project modules test/package
 
 .PHONY: test-clients
-test-clients: $(INSTALLED) ## etcd's clients in Python and Go against members; needs python3 and go
+test-clients: $(INSTALLED) ## etcd's clients in Python, Go and Java against members; needs python3, go and mvn
 	@python3 -m venv $(CLIENTS)/python
 	@$(CLIENTS)/python/bin/pip install --quiet --disable-pip-version-check -r test/clients/python/requirements.txt
 	@go -C test/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
+	@mvn -q -B -f test/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
 	@RAFTBASE_TEST_PYTHON=$(CURDIR)/$(CLIENTS)/python/bin/python RAFTBASE_TEST_GO_CLIENT=$(CURDIR)/$(CLIENTS)/go-client \
-	  vitest run --project modules test/clients
+	  RAFTBASE_TEST_JAVA_LIBRARIES=$(CURDIR)/$(CLIENTS)/java vitest run --project modules test/clients
+
+.PHONY: test-node-http2
+test-node-http2: $(INSTALLED) ## the tests of etcd's API on members with -client-http2=node; TESTS="NAME ..." for some
+	@RAFTBASE_TEST_FLAGS=-client-http2=node vitest run $(or $(TESTS),test/etcd-api test/clients)
+
+.PHONY: s3-server
+s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run against; needs go
+	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-s3 \
+	  go install -trimpath -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 .PHONY: test-e2e
 test-e2e: test-e2e-containers test-e2e-kind ## every end-to-end scenario
@@ -134,6 +144,7 @@ lint: $(INSTALLED) ## look for mistakes and check the format
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types
 	@tsc --noEmit
+	@tsc -p member/src/console/page
 
 .PHONY: fmt
 fmt: $(INSTALLED) ## format the sources
@@ -172,7 +183,8 @@ plugin: $(INSTALLED) ## write dist/kubectl-raftbase, its archive and its krew ma
 sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a CycloneDX bill of materials
 	@command -v npm >/dev/null || { echo 'make $@: npm is missing' >&2; exit 1; }
 	@mkdir -p $(DIST)
-	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && mkdir -p "$$staged/raftbase/operator" && \
+	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && mkdir -p "$$staged/raftbase/operator" "$$staged/raftbase/member/s3" && \
+	  cp member/s3/package.json "$$staged/raftbase/member/s3" && \
 	  cp package.json package-lock.json "$$staged/raftbase" && cp operator/package.json "$$staged/raftbase/operator" && \
 	  (cd "$$staged/raftbase" && npm pkg delete devDependencies && \
 	    npm install --package-lock-only --ignore-scripts --offline --no-audit --no-fund >/dev/null && \

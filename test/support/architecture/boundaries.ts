@@ -340,6 +340,7 @@ export const PACKAGE_HOMES: readonly {
   { name: 'ws', homes: ['operator/plugin/kube/tunnel.ts'] },
   { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
+  { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },
