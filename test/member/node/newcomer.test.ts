@@ -1,0 +1,75 @@
+// A member that joins goes through the cluster's past. Clients get nothing of that time from it (X1, X11).
+
+import { expect, test } from 'vitest'
+import type { RequestBody } from '../../../member/src/apply/request.ts'
+import { digestOf } from '../../../member/src/node/auth/simple-tokens.ts'
+import { MemberHost } from '../../../member/src/node/host.ts'
+import { loginIndex } from '../../../member/src/node/requests/outcomes.ts'
+import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
+
+const CALL = { timeoutMs: 5000 }
+const LETTERS = 'abcdefghijklmnop'
+const TURN_ON: readonly RequestBody[] = (
+  [
+    { action: 'addUser', user: 'root', passwordHash: new Uint8Array(0), hasNoPassword: true },
+    { action: 'grantRole', user: 'root', role: 'root' },
+    { action: 'enable' },
+  ] as const
+).map((change) => ({ type: 'auth', change }))
+
+async function outcomeOf<T>(cluster: MemberCluster, request: Promise<T>): Promise<T> {
+  const watched = watch(request)
+  await cluster.until('an answer', () => watched.outcome !== 'pending')
+  return request
+}
+
+/** A founder with a key and with authentication on, and a member that waits to be added. */
+async function scene() {
+  const cluster = new MemberCluster({ count: 2, settings: { raisesNewCluster: true } })
+  const [first, second] = cluster.hosts as [Host, Host]
+  const founder = await cluster.start(first, {}, [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
+  await cluster.until('the newest level', () => founder.stateMachine.level > 0)
+  await outcomeOf(cluster, put(first, 'secret').ended)
+  for (const request of TURN_ON) {
+    await outcomeOf(
+      cluster,
+      founder.requests.propose(request, CALL, () => {}),
+    )
+  }
+  const newcomer = await cluster.start(second, {}, [])
+  const logIn = async (): Promise<string> => {
+    const login = { type: 'login', digest: digestOf(LETTERS), ttlSeconds: 300 } as const
+    const caller = { user: 'root', revision: founder.access.revision }
+    const index = founder.requests.propose(login, { ...CALL, caller }, loginIndex)
+    return `${LETTERS}.${await outcomeOf(cluster, index)}`
+  }
+  const add = (): Promise<unknown> => {
+    const learner = { id: second.id, name: 'n2', peerUrls: ['http://n2:2380'] }
+    return outcomeOf(cluster, founder.membership.change({ type: 'addLearner', ...learner }, CALL))
+  }
+  return { cluster, newcomer, logIn, add }
+}
+
+test('a member that joins serves clients only from the entry on that added it', async () => {
+  const { cluster, newcomer, add } = await scene()
+  const { time } = cluster
+  const options = { name: 'n2', version: '1', electionMs: 1000, clock: time, timers: time }
+  const host = new MemberHost(options)
+  host.attach(newcomer)
+  host.complete()
+  expect(host.serving).toBeUndefined()
+  await add()
+  const served = await cluster.until('that it serves', () => host.serving)
+  expect([served.access.isEnabled, served.status().keyCount]).toEqual([true, 1])
+})
+
+test('a member that joins takes no token from before it was added', async () => {
+  const { cluster, newcomer, logIn, add } = await scene()
+  const before = await logIn()
+  await add()
+  await cluster.until('that it has joined', () => !newcomer.access.isNewcomer)
+  const after = await logIn()
+  await cluster.pass(300)
+  expect(newcomer.access.identify({ token: before })).toBe('invalidToken')
+  expect(newcomer.access.identify({ token: after })).toMatchObject({ user: 'root' })
+})
