@@ -70,6 +70,20 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
     expect(type('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
   })
 
+  test('has no library for S3, and says how to get it', () => {
+    const env = {
+      PATH: process.env.PATH,
+      AWS_ACCESS_KEY_ID: 'none',
+      AWS_SECRET_ACCESS_KEY: 'none',
+      AWS_EC2_METADATA_DISABLED: 'true',
+    }
+    const argv = ['backup', 'verify', 's3://backups/a.snap', '--s3-endpoint=http://127.0.0.1:1']
+    const program = join(folder, 'node_modules/.bin/raftbase')
+    const { status, stdout } = spawnSync(program, argv, { cwd: folder, env, encoding: 'utf8' })
+    const cure: unknown = expect.stringContaining('npm install @aws-sdk/client-s3')
+    expect([status, JSON.parse(stdout)]).toMatchObject([3, { code: 'LIBRARY_MISSING', cure }])
+  })
+
   // What is committed, not the working tree: npm clones the repository and compiles it.
   test.skipIf(!existsSync(join(ROOT, '.git')))(
     'is the same when it is installed from git',

@@ -14,6 +14,8 @@ const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>
   NoSuchBucket: ['BUCKET_NOT_FOUND', 'make the bucket, or correct its name'],
   InvalidBucketName: ['BUCKET_NOT_FOUND', 'correct the name of the bucket'],
   InvalidAccessKeyId: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
+  // The same of versitygw, with HTTP 404.
+  XAdminUserNotFound: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
   SignatureDoesNotMatch: ['STORAGE_DENIED', 'correct AWS_SECRET_ACCESS_KEY'],
   ExpiredToken: ['STORAGE_DENIED', 'renew the credentials'],
   InvalidToken: ['STORAGE_DENIED', 'correct AWS_SESSION_TOKEN'],

@@ -1,0 +1,414 @@
+// Backups in a real S3 server. A proxy before it plays what that server cannot: broken connections, lost answers, encryption.
+// Keys and endpoint are always given, and the library's look-up at a cloud's metadata address is switched off.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { type IncomingMessage, request, type ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import { S3 } from '@aws-sdk/client-s3'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from 'vitest'
+import { authority, leaf } from '../../support/certificates.ts'
+import { freePorts } from '../../support/process-cluster.ts'
+import {
+  canMountSmallDisks,
+  S3_BUCKET,
+  S3_KEYS,
+  S3_SERVER,
+  type S3Server,
+  startS3Server,
+} from '../../support/s3-server.ts'
+import { REPOSITORY } from '../cli/support.ts'
+import {
+  backup,
+  damaged,
+  ID,
+  memberWith,
+  OTHER_ID,
+  refused,
+  type Sample,
+  sample,
+  serve,
+  sha256Of,
+  temporaryFolder,
+} from './support.ts'
+
+if (S3_SERVER === undefined)
+  console.warn('skipped, no S3 server is built (make s3-server): backups in S3')
+
+const MIB = 1024 * 1024
+const PATIENCE = { timeout: 60_000, interval: 20 }
+const ENCRYPTION = 'x-amz-server-side-encryption'
+const ENVIRONMENT = {
+  AWS_ACCESS_KEY_ID: S3_KEYS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: S3_KEYS.secretAccessKey,
+  AWS_SESSION_TOKEN: '',
+  AWS_REGION: 'us-east-1',
+  AWS_EC2_METADATA_DISABLED: 'true',
+}
+
+let server: S3Server
+let s3: S3
+let small: Sample
+/** Three parts. */
+let large: Sample
+let key: string
+let location: string
+let keyCount = 0
+
+function run(name: string, ...flags: readonly string[]) {
+  const isGiven = flags.some((flag) => flag.startsWith('--s3-endpoint'))
+  return backup(name, location, ...(isGiven ? [] : [`--s3-endpoint=${server.endpoint}`]), ...flags)
+}
+
+async function take(snapshot: Sample, ...flags: readonly string[]) {
+  return run('take', `--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`, ...flags)
+}
+
+/** The checksum of the object under this test's key, and how many unfinished uploads that key has. */
+async function inBucket(client = s3): Promise<{ sha256: string | undefined; uploads: number }> {
+  const { Uploads = [] } = await client.listMultipartUploads({ Bucket: S3_BUCKET, Prefix: key })
+  const { Contents = [] } = await client.listObjectsV2({ Bucket: S3_BUCKET, Prefix: key })
+  if (Contents.length === 0) return { sha256: undefined, uploads: Uploads.length }
+  const { Body } = await client.getObject({ Bucket: S3_BUCKET, Key: key })
+  return { sha256: sha256Of(await Body!.transformToByteArray()), uploads: Uploads.length }
+}
+
+const NOTHING = { sha256: undefined, uploads: 0 }
+
+function clientOf({ endpoint }: S3Server): S3 {
+  const settings = { region: 'us-east-1', forcePathStyle: true, defaultsMode: 'standard' } as const
+  return new S3({ ...settings, endpoint, credentials: { ...S3_KEYS } })
+}
+
+async function put(Body: Buffer | string, Metadata?: Record<string, string>): Promise<void> {
+  await s3.putObject({ Bucket: S3_BUCKET, Key: key, Body, Metadata })
+}
+
+interface Passing {
+  readonly step: 'create' | 'part' | 'complete' | 'get' | 'other'
+  readonly asked: IncomingMessage
+  readonly answer: ServerResponse
+  /** Sends the request on; `change` may replace the body of the answer, or lose the answer. */
+  pass(change?: (body: Buffer) => Buffer | undefined): void
+  refuse(status: number, code: string): void
+}
+
+/** Returns the flag that leads through it. */
+async function proxy(handle: (passing: Passing) => unknown): Promise<string> {
+  const url = await serve((asked, answer) => {
+    const { method, headers } = asked
+    const pass: Passing['pass'] = (change = (body) => body) => {
+      const onward = request(`${server.endpoint}${asked.url}`, { method, headers, agent: false })
+      onward.on('error', () => answer.destroy())
+      onward.on('response', (got) => {
+        void got.toArray().then((chunks: Buffer[]) => {
+          const body = change(Buffer.concat(chunks))
+          if (body === undefined) answer.destroy()
+          else answer.writeHead(got.statusCode!, got.headers).end(body)
+        })
+      })
+      asked.pipe(onward)
+    }
+    const refuse = (status: number, code: string): void => {
+      const body = `<Error><Code>${code}</Code><Message>no</Message></Error>`
+      asked.resume().on('end', () => answer.writeHead(status).end(body))
+    }
+    handle({ step: stepOf(asked), asked, answer, pass, refuse })
+  })
+  return `--s3-endpoint=${url}`
+}
+
+function stepOf({ method, url = '' }: IncomingMessage): Passing['step'] {
+  if (method === 'POST') return url.includes('uploadId=') ? 'complete' : 'create'
+  if (method === 'PUT') return 'part'
+  return url.includes('x-id=GetObject') ? 'get' : 'other'
+}
+
+describe.skipIf(S3_SERVER === undefined)('a backup in S3', { timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    server = await startS3Server()
+    s3 = clientOf(server)
+    small = await sample(3)
+    large = await sample(34, MIB / 2)
+  }, 120_000)
+  afterAll(async () => {
+    s3.destroy()
+    await server.stop()
+  })
+  beforeEach(() => {
+    for (const [name, value] of Object.entries(ENVIRONMENT)) vi.stubEnv(name, value)
+    key = `prod/größe & mehr+/${++keyCount}-${ID}.snap`
+    location = `s3://${S3_BUCKET}/${key}`
+  })
+  afterEach(() => void vi.unstubAllEnvs())
+
+  test('goes up in parts, is verified, restored and deleted', async () => {
+    const [scratch, data] = [temporaryFolder(), temporaryFolder()]
+    const { sha256, revision } = large
+    const facts = { location, sha256, revision, sizeBytes: large.bytes.length, keyCount: 34 }
+    const taken = await take(large, `--verify-dir=${scratch}`)
+    expect(taken).toMatchObject({ ...facts, exitCode: 0, verified: true, encryption: 'none' })
+    expect(await inBucket()).toEqual({ sha256, uploads: 0 })
+    expect((await s3.headObject({ Bucket: S3_BUCKET, Key: key })).ETag).toMatch(/-3"?$/)
+    expect(readdirSync(scratch)).toEqual([])
+    const restored = await run('restore', `--data-dir=${data}`, `--sha256=${sha256}`)
+    expect(restored).toMatchObject({
+      result: 'restored',
+      source: { ...facts, hash: taken['hash'] },
+    })
+    const remove = () => run('delete', `--id=${ID}`, `--sha256=${sha256}`)
+    expect(await remove()).toMatchObject({ exitCode: 0, result: 'deleted' })
+    expect(await inBucket()).toEqual(NOTHING)
+    expect(await remove()).toMatchObject({ exitCode: 0, result: 'absent' })
+    expect(await run('verify')).toMatchObject(refused('BACKUP_NOT_FOUND', location))
+  })
+
+  test('takes its keys from the files of a Secret, however they were saved', async () => {
+    const secret = temporaryFolder()
+    vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'not this one')
+    writeFileSync(join(secret, 'AWS_ACCESS_KEY_ID'), `\uFEFF${S3_KEYS.accessKeyId}\r\n`)
+    const flag = `--s3-credentials-dir=${secret}`
+    expect(await take(small, flag)).toMatchObject(
+      refused('CREDENTIALS_MISSING', `${secret} has no AWS_SECRET_ACCESS_KEY`),
+    )
+    writeFileSync(join(secret, 'AWS_SECRET_ACCESS_KEY'), `${S3_KEYS.secretAccessKey}\n`)
+    expect(await take(small, flag)).toMatchObject({ result: 'taken' })
+  })
+
+  test.each([
+    ['AWS_ACCESS_KEY_ID', 'wrong-one', 'STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
+    ['AWS_SECRET_ACCESS_KEY', 'wrong-one', 'STORAGE_DENIED', 'correct AWS_SECRET_ACCESS_KEY'],
+    ['AWS_ACCESS_KEY_ID', '', 'CREDENTIALS_MISSING', 'give AWS_ACCESS_KEY_ID'],
+    ['AWS_REGION', 'eu-west-1', 'CONFIG_INVALID', 'give the region'],
+  ])('with %s="%s" is refused as %s', async (name, value, code, cure) => {
+    vi.stubEnv(name, value)
+    const outcome = await take(small)
+    expect(outcome).toMatchObject(refused(code))
+    expect(outcome['cure']).toContain(cure)
+    expect(JSON.stringify(outcome)).not.toContain(S3_KEYS.secretAccessKey)
+    expect(await inBucket()).toEqual(NOTHING)
+  })
+
+  test('is not taken for absent where the bucket is missing, or the server is no S3', async () => {
+    const other = await serve((_, answer) => answer.writeHead(404).end('nothing here'))
+    const asked = await run('delete', `--id=${ID}`, `--s3-endpoint=${other}`)
+    expect(asked).toMatchObject({ exitCode: 1, code: 'STORAGE_FAILED' })
+    location = `s3://no-such-bucket/${key}`
+    expect(await take(small)).toMatchObject(refused('BUCKET_NOT_FOUND'))
+    expect(await run('delete', `--id=${ID}`)).toMatchObject(refused('BUCKET_NOT_FOUND'))
+  })
+
+  test('goes to a server with a private authority only when that is given', async () => {
+    const ca = authority()
+    const secure = await startS3Server({ tls: leaf(ca) })
+    onTestFinished(() => secure.stop())
+    const file = join(temporaryFolder(), 'ca.crt')
+    const flags = [`--s3-endpoint=${secure.endpoint}`, `--storage-cacert=${file}`] as const
+    expect(await take(small, flags[0])).toMatchObject(refused('STORAGE_UNTRUSTED'))
+    expect(await take(small, ...flags)).toMatchObject(refused('CONFIG_INVALID', 'does not exist'))
+    writeFileSync(file, authority('another').certificate)
+    expect(await take(small, ...flags)).toMatchObject(refused('STORAGE_UNTRUSTED'))
+    writeFileSync(file, ca.certificate.replaceAll('\n', '\r\n'))
+    expect(await take(large, ...flags)).toMatchObject({ result: 'taken', sha256: large.sha256 })
+  })
+
+  test.skipIf(!canMountSmallDisks())(
+    'says that the bucket is full, and leaves nothing',
+    async () => {
+      const full = await startS3Server({ sizeBytes: 10 * MIB })
+      onTestFinished(() => full.stop())
+      const flag = `--s3-endpoint=${full.endpoint}`
+      expect(await take(large, flag)).toMatchObject(refused('STORAGE_FULL'))
+      expect(await inBucket(clientOf(full))).toEqual(NOTHING)
+      expect(await take(small, flag)).toMatchObject({ result: 'taken' })
+    },
+  )
+
+  test.each([
+    ['without a mark', undefined],
+    ['of another backup', { 'raftbase-backup-id': OTHER_ID }],
+  ])('neither replaces nor deletes an object %s', async (_, metadata) => {
+    await put(small.bytes, metadata)
+    expect(await take(large)).toMatchObject(refused('BACKUP_EXISTS'))
+    const deleted = await run('delete', `--id=${ID}`, `--sha256=${small.sha256}`)
+    expect(deleted).toMatchObject(refused('BACKUP_FOREIGN'))
+    expect(await inBucket()).toEqual({ sha256: small.sha256, uploads: 0 })
+  })
+
+  test('does not replace an object that comes at the last moment', async () => {
+    const flag = await proxy(async (passing) => {
+      if (passing.step === 'complete') await put('theirs')
+      passing.pass()
+    })
+    expect(await take(small, flag)).toMatchObject(refused('BACKUP_EXISTS'))
+    expect(await inBucket()).toEqual({ sha256: sha256Of(Buffer.from('theirs')), uploads: 0 })
+  })
+
+  test('does not delete other bytes under its mark, nor an object that comes at the last moment', async () => {
+    await take(small)
+    const deleted = await run('delete', `--id=${ID}`, `--sha256=${large.sha256}`)
+    expect(deleted).toMatchObject(refused('BACKUP_FOREIGN', small.sha256))
+    const flag = await proxy(async (passing) => {
+      if (passing.asked.method === 'DELETE') await put('theirs')
+      passing.pass()
+    })
+    expect(await run('delete', `--id=${ID}`, flag)).toMatchObject(refused('BACKUP_FOREIGN'))
+    expect((await inBucket()).sha256).toBe(sha256Of(Buffer.from('theirs')))
+  })
+
+  test('is reported by a second run with the same id, and after a lost answer', async () => {
+    let count = 0
+    const flag = await proxy((passing) => {
+      const isLost = passing.step === 'complete' && count++ === 0
+      passing.pass((body) => (isLost ? undefined : body))
+    })
+    const { sha256, revision } = small
+    expect(await take(small, flag)).toMatchObject({ result: 'taken', sha256, revision })
+    expect(await take(large)).toMatchObject({ result: 'taken', reused: true, sha256, revision })
+  })
+
+  test('outlasts a part that breaks once, and leaves nothing when one always breaks', async () => {
+    let breaksLeft = Infinity
+    const flag = await proxy((passing) => {
+      const { asked, answer } = passing
+      if (asked.url!.includes('partNumber=2') && breaksLeft-- > 0)
+        asked.once('data', () => answer.destroy())
+      else passing.pass()
+    })
+    expect(await take(large, flag)).toMatchObject({ exitCode: 1, code: 'STORAGE_UNREACHABLE' })
+    expect(await inBucket()).toEqual(NOTHING)
+    breaksLeft = 1
+    expect(await take(large, flag)).toMatchObject({ result: 'taken' })
+    expect(await inBucket()).toEqual({ sha256: large.sha256, uploads: 0 })
+  })
+
+  test('of a member that ends too early is never taken for whole', async () => {
+    const seen: unknown[] = []
+    const member = await memberWith(large, {
+      send: async (to) => {
+        seen.push(await inBucket())
+        to.end(seen.length === 1 ? large.bytes.subarray(0, -1) : large.bytes)
+      },
+    })
+    const outcome = await run('take', `--id=${ID}`, `--endpoints=${member}`, '--timeout=60s')
+    expect(outcome).toMatchObject({ result: 'taken', sha256: large.sha256, reused: false })
+    expect(seen).toEqual([NOTHING, NOTHING])
+  })
+
+  test('that comes back damaged fails its verification, and the failure says what is stored', async () => {
+    const flag = await proxy((passing) => {
+      passing.pass((body) => (body.equals(small.bytes) ? damaged(body) : body))
+    })
+    expect(await take(small, flag, `--verify-dir=${temporaryFolder()}`)).toMatchObject({
+      ...refused('VERIFY_FAILED', 'is damaged'),
+      stored: { sha256: small.sha256, verified: false },
+    })
+  })
+
+  test('is completed without the condition where the server has none', async () => {
+    const flag = await proxy((passing) => {
+      if ('if-none-match' in passing.asked.headers) passing.refuse(501, 'NotImplemented')
+      else passing.pass()
+    })
+    const outcome = await take(small, flag)
+    expect(outcome).toMatchObject({ result: 'taken' })
+    expect(outcome.log).toContain('has no conditional writes')
+  })
+
+  test.each([
+    ['offers it', 'auto', 'AES256', [undefined, 'AES256']],
+    ['has a default', 'auto', 'aws:kms', [undefined]],
+    ['demands it', 'auto', 'AES256', [undefined, 'AES256']],
+    ['refuses it', 'auto', 'none', [undefined, 'AES256']],
+    ['offers it', 'none', 'none', [undefined]],
+    ['offers it', 'aws:kms', 'aws:kms', ['aws:kms']],
+  ])(
+    'in a bucket that %s, with encryption %s, is stored with %s',
+    async (kind, mode, encryption, asks) => {
+      const asked: unknown[] = []
+      let cipher: string | undefined
+      const flag = await proxy((passing) => {
+        if (passing.step === 'create') {
+          const wanted = passing.asked.headers[ENCRYPTION] as string | undefined
+          asked.push(wanted)
+          if (kind === 'demands it' && wanted === undefined)
+            return passing.refuse(403, 'AccessDenied')
+          if (kind === 'refuses it' && wanted !== undefined)
+            return passing.refuse(501, 'NotImplemented')
+          cipher = wanted ?? (kind === 'has a default' ? 'aws:kms' : undefined)
+        }
+        if (cipher !== undefined) passing.answer.setHeader(ENCRYPTION, cipher)
+        return passing.pass()
+      })
+      expect(await take(small, flag, `--s3-encryption=${mode}`)).toMatchObject({
+        exitCode: 0,
+        encryption,
+      })
+      expect(asked).toEqual(asks)
+      expect(await inBucket()).toEqual({ sha256: small.sha256, uploads: 0 })
+    },
+  )
+
+  test('is not stored in the clear by a server that ignores the encryption it is asked for', async () => {
+    expect(await take(small, '--s3-encryption=AES256')).toMatchObject(
+      refused('ENCRYPTION_UNAVAILABLE'),
+    )
+    expect(await inBucket()).toEqual(NOTHING)
+  })
+
+  /** The image's entry, stopped by `signal` in the middle of an upload. */
+  async function stopUpload(
+    signal: NodeJS.Signals,
+  ): Promise<{ exitCode: unknown; message: string }> {
+    const folder = temporaryFolder()
+    const log = join(folder, 'termination-log')
+    writeFileSync(log, '')
+    const member = await memberWith(large, {
+      send: (to) => to.write(large.bytes.subarray(0, 9 * MIB)),
+    })
+    const [port] = await freePorts(1)
+    const flags = [
+      `--id=${ID}`,
+      `--endpoints=${member}`,
+      `--s3-endpoint=${server.endpoint}`,
+      `--progress-addr=127.0.0.1:${port}`,
+      `--termination-log=${log}`,
+    ]
+    const argv = [join(REPOSITORY, 'member/src/entry.ts'), 'backup', 'take', location, ...flags]
+    const child = spawn(process.execPath, argv, { env: ENVIRONMENT, stdio: 'ignore' })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const ended = once(child, 'exit')
+    await vi.waitFor(async () => {
+      const progress: unknown = await (await fetch(`http://127.0.0.1:${port}/progress`)).json()
+      expect(progress).toEqual({ phase: 'uploading', bytes: 9 * MIB })
+    }, PATIENCE)
+    expect((await fetch(`http://127.0.0.1:${port}/readyz`)).status).toBe(503)
+    child.kill(signal)
+    return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
+  }
+
+  test('shows its progress, and on SIGTERM aborts its upload and says so', async () => {
+    const { exitCode, message } = await stopUpload('SIGTERM')
+    expect([exitCode, JSON.parse(message)]).toMatchObject([1, { code: 'INTERRUPTED' }])
+    expect(await inBucket()).toEqual(NOTHING)
+  })
+
+  test('that is killed leaves no object, and only its own id clears the upload away', async () => {
+    await stopUpload('SIGKILL')
+    expect(await run('delete', `--id=${OTHER_ID}`)).toMatchObject({ result: 'absent' })
+    expect(await inBucket()).toEqual({ sha256: undefined, uploads: 1 })
+    expect(await run('delete', `--id=${ID}`)).toMatchObject({ result: 'absent' })
+    expect(await inBucket()).toEqual(NOTHING)
+  })
+})

@@ -1,0 +1,162 @@
+// Backups as files on a volume, the choice of the member, and the command line.
+
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { beforeAll, beforeEach, expect, test } from 'vitest'
+import { canMountSmallDisks, withSmallDisk } from '../../support/s3-server.ts'
+import { LAUNCHER, run } from '../cli/support.ts'
+import {
+  backup,
+  damaged,
+  ID,
+  memberWith,
+  OTHER_ID,
+  outcomeOf,
+  refused,
+  type Sample,
+  sample,
+  serve,
+  temporaryFolder,
+} from './support.ts'
+
+let snapshot: Sample
+let file: string
+
+beforeAll(async () => {
+  snapshot = await sample(20, 8192)
+})
+beforeEach(() => {
+  file = join(temporaryFolder(), 'b.snap')
+})
+
+async function take(...flags: readonly string[]) {
+  return backup('take', file, `--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`, ...flags)
+}
+
+function beside(): string[] {
+  return readdirSync(dirname(file)).toSorted()
+}
+
+test('a backup is a private file with a mark, which a second run reports and delete removes', async () => {
+  file = join(dirname(file), 'new/folder/b.snap')
+  const log = join(temporaryFolder(), 'termination-log')
+  const { sha256, revision } = snapshot
+  const taken = await take(`--verify-dir=${temporaryFolder()}`, `--termination-log=${log}`)
+  expect(taken).toMatchObject({ exitCode: 0, sha256, revision, verified: true, keyCount: 20 })
+  expect(taken).toMatchObject(JSON.parse(readFileSync(log, 'utf8')) as object)
+  expect(readFileSync(file).equals(snapshot.bytes)).toBe(true)
+  expect([beside(), statSync(file).mode & 0o777]).toEqual([['b.snap', 'b.snap.mark'], 0o600])
+  expect(await take()).toMatchObject({ reused: true, verified: false, sha256, revision })
+  expect(await backup('delete', file, `--id=${ID}`)).toMatchObject({ result: 'deleted' })
+  expect(beside()).toEqual([])
+})
+
+test('a file of somebody else is neither replaced nor deleted', async () => {
+  writeFileSync(file, snapshot.bytes)
+  expect(await take()).toMatchObject(refused('BACKUP_EXISTS'))
+  const deleted = await backup('delete', file, `--id=${ID}`, `--sha256=${snapshot.sha256}`)
+  expect(deleted).toMatchObject(refused('BACKUP_FOREIGN', 'has no mark'))
+  expect(beside()).toEqual(['b.snap'])
+})
+
+test('a file that comes during the transfer stays, and gets no mark', async () => {
+  const member = await memberWith(snapshot, {
+    send: (to) => {
+      writeFileSync(file, 'theirs')
+      to.end(snapshot.bytes)
+    },
+  })
+  const outcome = await backup('take', file, `--id=${ID}`, `--endpoints=${member}`)
+  expect(outcome).toMatchObject(refused('BACKUP_EXISTS'))
+  expect([beside(), readFileSync(file, 'utf8')]).toEqual([['b.snap'], 'theirs'])
+})
+
+test('a mark holds for one id and for the bytes that it was made with', async () => {
+  await take()
+  expect(await backup('delete', file, `--id=${OTHER_ID}`)).toMatchObject(
+    refused('BACKUP_FOREIGN', ID),
+  )
+  writeFileSync(file, (await sample(1)).bytes)
+  expect(await backup('delete', file, `--id=${ID}`)).toMatchObject(
+    refused('BACKUP_FOREIGN', 'SHA-256'),
+  )
+  expect(await take()).toMatchObject(refused('CHECKSUM_MISMATCH'))
+  expect(beside()).toEqual(['b.snap', 'b.snap.mark'])
+})
+
+test('what a killed run left is cleared away by its own id only', async () => {
+  await take()
+  rmSync(file)
+  const [own, other] = [ID, OTHER_ID].map((id) => `b.snap.${id}.0123456789abcdef.part`)
+  for (const name of [own!, other!]) writeFileSync(join(dirname(file), name), 'half')
+  expect(await take()).toMatchObject({ result: 'taken', reused: false })
+  expect(beside()).toEqual(['b.snap', other, 'b.snap.mark'])
+})
+
+test('followers are asked first, and the next member when one breaks off or sends damage', async () => {
+  const { bytes } = snapshot
+  const members = await Promise.all([
+    memberWith(snapshot, { name: 'leader', role: 'leader' }),
+    memberWith(snapshot, { send: (to) => to.write(bytes.subarray(0, 999), () => to.destroy()) }),
+    memberWith(snapshot, { send: (to) => to.end(damaged(bytes)) }),
+    memberWith(snapshot, { name: 'sound' }),
+  ])
+  const outcome = await backup('take', file, `--id=${ID}`, `--endpoints=${members.join(',')}`)
+  expect(outcome).toMatchObject({ member: 'sound', sha256: snapshot.sha256 })
+  expect(beside()).toEqual(['b.snap', 'b.snap.mark'])
+})
+
+test('without a member that answers, nothing is made and another try may help', async () => {
+  const url = await serve((_, answer) => answer.destroy())
+  const outcome = await backup('take', file, `--id=${ID}`, `--endpoints=${url}`, '--timeout=100ms')
+  expect(outcome).toMatchObject({ exitCode: 1, code: 'CLUSTER_UNREACHABLE', retryable: true })
+  expect([outcome['detail'], beside()]).toEqual([expect.stringContaining(url), []])
+})
+
+test('a backup that restores to another revision than the member told fails its verification', async () => {
+  const member = await memberWith({ ...snapshot, revision: 99 })
+  const flags = [`--endpoints=${member}`, `--verify-dir=${temporaryFolder()}`]
+  expect(await backup('take', file, `--id=${ID}`, ...flags)).toMatchObject(
+    refused('VERIFY_FAILED', 'not revision 99'),
+  )
+})
+
+test.skipIf(!canMountSmallDisks())(
+  'a full volume is named as such',
+  { timeout: 60_000 },
+  async () => {
+    const [program, ...args] = withSmallDisk(dirname(file), 65_536)
+    const flags = [`--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`]
+    const result = await run(program!, [
+      ...args,
+      process.execPath,
+      LAUNCHER,
+      'backup',
+      'take',
+      file,
+      ...flags,
+    ])
+    expect(outcomeOf(result)).toMatchObject(refused('STORAGE_FULL', file))
+  },
+)
+
+test.each([
+  [['take', 'FILE'], '-id: is missing'],
+  [['take', 'FILE', '--id=../../x/y'], 'is no id'],
+  [['take', 's3://bucket', `--id=${ID}`], 'names only a bucket'],
+  [['take', 's3://bucket/a//b', `--id=${ID}`], 'has an empty part'],
+  [['take', 's3://bucket/daily/', `--id=${ID}`], 'names a folder'],
+  [['take', 'gs://bucket/a', `--id=${ID}`], 'begins with gs://'],
+  [['take', 'http://127.0.0.1/a?token=hidden', `--id=${ID}`], 'can only be read'],
+  [['take', 'FILE', `--id=${ID}`, '--s3-encryption=AES256'], 'cannot encrypt a file'],
+  [['take', 'FILE', `--id=${ID}`, '--s3-kms-key-id=k'], 'needs -s3-encryption aws:kms'],
+  [['verify'], 'RAFTBASE_BACKUP_LOCATION is not set'],
+  [['verify', 'FILE', '--sha256=abc'], 'is no SHA-256'],
+  [['verify', 'FILE', '--s3-endpoint=ftp://127.0.0.1'], 'is no http or https address'],
+  [['restore', 'FILE', '--membership-file=m', '--initial-cluster-token=t'], 'leave it out'],
+])('%j is a malformed command line: %s', async (argv, reason) => {
+  const outcome = await backup(...argv.map((word) => (word === 'FILE' ? file : word)))
+  expect(outcome).toMatchObject({ ...refused('CONFIG_INVALID', reason), exitCode: 2 })
+  expect(JSON.stringify(outcome)).not.toContain('hidden')
+  expect(existsSync(file)).toBe(false)
+})

@@ -1,0 +1,95 @@
+// A real S3 server for tests: versitygw, as `make s3-server` builds it. It checks signatures and honours If-None-Match, and
+// keeps each bucket in a folder.
+
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { eventually, freePorts } from './process-cluster.ts'
+
+const BUILT = join(import.meta.dirname, '../../node_modules/.cache/raftbase-s3/versitygw')
+
+/** The path of the program, a static binary; undefined where there is none. */
+export const S3_SERVER = [
+  process.env['RAFTBASE_TEST_S3_SERVER'] ?? BUILT,
+  ...(process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, 'versitygw')),
+].find((path) => existsSync(path))
+
+export const S3_BUCKET = 'backups'
+export const S3_KEYS = { accessKeyId: 'test-access', secretAccessKey: 'test/secret+key' } as const
+
+export interface S3Server {
+  readonly endpoint: string
+  stop(): Promise<void>
+}
+
+interface S3ServerOptions {
+  readonly tls?: { readonly certificate: string; readonly key: string }
+  /** Of the bucket; needs {@link canMountSmallDisks}. */
+  readonly sizeBytes?: number
+}
+
+/** Whether a process can have a small file system of its own here. */
+export function canMountSmallDisks(): boolean {
+  const [program, ...args] = withSmallDisk(tmpdir(), 4096)
+  return spawnSync(program!, [...args, 'true']).status === 0
+}
+
+/** The beginning of a command line whose program, and nobody else, sees a file system of this size at `folder`. */
+export function withSmallDisk(folder: string, sizeBytes: number): readonly string[] {
+  const script = `mount -t tmpfs -o size=${sizeBytes} tmpfs "$0" && exec "$@"`
+  return ['unshare', '--map-root-user', '--mount', 'sh', '-c', script, folder]
+}
+
+export async function startS3Server({ tls, sizeBytes }: S3ServerOptions = {}): Promise<S3Server> {
+  const folder = mkdtempSync(join(tmpdir(), 'raftbase-s3-'))
+  const at = (...names: readonly string[]): string => join(folder, ...names)
+  for (const path of [at('data', S3_BUCKET), at('meta')]) mkdirSync(path, { recursive: true })
+  if (tls !== undefined) {
+    writeFileSync(at('tls.crt'), tls.certificate)
+    writeFileSync(at('tls.key'), tls.key)
+  }
+  const [port] = (await freePorts(1)) as [number]
+  const [program, ...args] = [
+    ...(sizeBytes === undefined ? [] : withSmallDisk(at('data', S3_BUCKET), sizeBytes)),
+    S3_SERVER!,
+    `--port=127.0.0.1:${port}`,
+    '--quiet',
+    ...(tls === undefined ? [] : ['--cert', at('tls.crt'), '--key', at('tls.key')]),
+    'posix',
+    `--sidecar=${at('meta')}`,
+    at('data'),
+  ]
+  const keys = { ROOT_ACCESS_KEY: S3_KEYS.accessKeyId, ROOT_SECRET_KEY: S3_KEYS.secretAccessKey }
+  const child = spawn(program, args, { env: { PATH: process.env['PATH'], ...keys } })
+  const ended = once(child, 'close')
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  }
+  const stop = async (): Promise<void> => {
+    child.kill('SIGKILL')
+    await ended
+    rmSync(folder, { recursive: true, force: true })
+  }
+  try {
+    const patience = { timeoutMs: 25_000, everyMs: 20, explain: () => output }
+    await eventually('an S3 server that listens', () => listens(port), patience)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  return { endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${port}`, stop }
+}
+
+function listens(port: number): Promise<true | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', () => resolve(undefined))
+  })
+}
