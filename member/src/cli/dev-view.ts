@@ -41,6 +41,13 @@ export function renderViews(views: readonly MemberView[], leadership: Leadership
   return renderTable(headings, rows)
 }
 
+/** Of a follower where one answers: its page stays up while somebody tries what happens when the leader dies. */
+export function renderConsoleLink(views: readonly MemberView[], { leader }: Leadership): string {
+  const answering = views.filter(({ seen }) => typeof seen !== 'string')
+  const { plan } = answering.find((view) => view.plan.name !== leader) ?? answering[0]!
+  return `console: ${plan.apiUrl}/console/`
+}
+
 function roleOf({ plan, seen }: MemberView, { leader }: Leadership): string {
   if (typeof seen === 'string') return seen
   // A deposed leader may not know it yet.

@@ -15,7 +15,7 @@ import type { ClientTls } from './client-tls.ts'
 import { certificatePaths, type DevCertificates, makeCertificates } from './dev-certificates.ts'
 import { DevMembers, NODE_FLAGS, type MemberEnd } from './dev-members.ts'
 import { findObstacle, type PlannedMember, planMembers } from './dev-plan.ts'
-import { findLeadership, type MemberView, renderViews } from './dev-view.ts'
+import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './dev-view.ts'
 import { lifelineCut } from './lifeline.ts'
 import { type LogLine, renderLogLine } from './log-line.ts'
 import { isOfUser, MemberClient } from './member-client.ts'
@@ -202,6 +202,7 @@ class DevCluster {
     if (!leadership.isAgreed && sinceMs < AGREEMENT_MS) return false
     const separator = this.#shownLeader === undefined ? '' : '\n'
     process.stdout.write(separator + renderViews(views, leadership))
+    process.stdout.write(`\n${renderConsoleLink(views, leadership)}\n`)
     if (this.#certificates !== undefined && this.#shownLeader === undefined) {
       process.stdout.write(`\n${howToConnect(this.#certificates, this.#plan[0]!.apiUrl)}\n`)
     }
@@ -227,7 +228,7 @@ function howToConnect({ authority, client }: DevCertificates, apiUrl: string): s
 
 function howToLook(apiUrl: string): string {
   const command = `raftbase status --endpoints ${apiUrl} --user NAME:PASSWORD`
-  return `authentication is on, so members tell only users who leads: ${command}\n`
+  return `authentication is on, so members tell only users who leads: ${command}\nconsole: ${apiUrl}/console/\n`
 }
 
 function complain(what: string): number {

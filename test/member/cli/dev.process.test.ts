@@ -132,14 +132,17 @@ async function killMember(dev: Dev, name: string): Promise<void> {
   )
 }
 
-test('three members: one table with a leader, nothing else, and a clean end on SIGINT', async () => {
+test('three members: one table with a leader, a link to the console, nothing else, and a clean end on SIGINT', async () => {
   const dev = await startDev(3)
   const roles = Object.values(await dev.table(1)).toSorted()
   expect(roles).toEqual(['follower', 'follower', 'leader'])
+  const link = await eventually('a link', () => /^console: \S+(?=\n)/m.exec(dev.stdout)?.[0])
+  const script = await fetch(`${link.slice('console: '.length)}main.js`)
+  expect([script.status, await script.text()]).toEqual([200, expect.stringContaining(".js'")])
   dev.child.kill('SIGINT')
   expect(await dev.ended).toBe(0)
   expect(dev.stderr).toBe('')
-  expect(dev.stdout.split('\n').slice(4)).toEqual(['stopped 3 members', ''])
+  expect(dev.stdout.split('\n').slice(4)).toEqual(['', link, 'stopped 3 members', ''])
   await dev.allGone()
 })
 
