@@ -84,6 +84,7 @@ function valueAnswer(call: Call, kv: KeyValue, revision: Record<string, string>)
     'raftbase-create-revision': String(kv.createRevision),
     'raftbase-mod-revision': String(kv.modRevision),
     'raftbase-version': String(kv.version),
+    ...(kv.lease === undefined || kv.lease === '' ? {} : { 'raftbase-lease': kv.lease }),
   }
   if (matchesTag(call.headers['if-none-match'], etag)) return { status: 304, headers, body: '' }
   // A copy: the socket may still be sending it when the state's own memory is written again.
