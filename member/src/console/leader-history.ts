@@ -32,7 +32,8 @@ export class LeaderHistory {
     const last = this.#leaderships.at(-1)
     const isSame = leader?.id === this.#leaderId && term === last?.term
     if (last !== undefined && last.untilMs === undefined) {
-      if (isSame) return
+      // A member that joins learns the name of its leader late.
+      if (isSame) return this.#replaceLast({ ...last, leader: leader.name })
       const untilMs = Math.max(last.fromMs, lostSinceMs(this.#leaderId) ?? nowMs)
       this.#replaceLast({ ...last, untilMs })
     }

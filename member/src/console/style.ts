@@ -26,6 +26,7 @@ h1 { font-size: 19px; line-height: 1.3; }
 h2 { font-size: 14px; }
 h2 span { font-weight: 400; }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; }
+input:focus-visible, textarea:focus-visible { outline-offset: -1px; }
 [tabindex="-1"]:focus-visible { outline: none; }
 .muted { color: var(--muted); }
 .small { font-size: 12.5px; }
@@ -84,9 +85,9 @@ label input, label .muted { font-weight: 400; }
 .facts dd { font-weight: 600; }
 
 .tiles { display: grid; grid-template-columns: repeat(4, minmax(0, 1fr)); gap: 16px; }
-.tile { gap: 0; padding-bottom: 0; overflow: hidden; grid-template-rows: auto auto 1fr auto; }
+.tile { gap: 0; grid-template-rows: auto auto 1fr auto; }
 .figure strong { font-size: 26px; font-weight: 600; letter-spacing: -.02em; }
-.chart { width: calc(100% + 40px); height: 52px; margin: 6px -20px 0; color: var(--accent); }
+.chart { width: 100%; height: 44px; margin-top: 6px; overflow: visible; color: var(--accent); border-bottom: 1px solid var(--line); }
 .chart.reads { color: var(--reads); }
 .chart .area { fill: currentColor; opacity: .12; }
 .chart .line { fill: none; stroke: currentColor; stroke-width: 1.75; stroke-linejoin: round; stroke-linecap: round; vector-effect: non-scaling-stroke; }
@@ -94,7 +95,7 @@ label input, label .muted { font-weight: 400; }
 table { width: 100%; border-collapse: collapse; table-layout: fixed; }
 th, td { padding: 9px 20px 9px 0; text-align: left; overflow-wrap: anywhere; }
 thead th { padding-block: 0 6px; color: var(--muted); font-size: 12.5px; font-weight: 400; }
-thead th:nth-child(3), thead th:nth-child(4) { width: 13%; }
+thead th:nth-child(n + 2):nth-child(-n + 4) { width: 14%; }
 tbody tr { border-top: 1px solid var(--line); }
 tbody tr:last-child > * { padding-bottom: 0; }
 tr > :last-child { padding-right: 0; }
@@ -107,7 +108,9 @@ tr > :last-child { padding-right: 0; }
 .lanes svg { width: 100%; height: 14px; border-radius: 3px; background: var(--sunk); }
 .lanes .led { fill: var(--accent); }
 .lanes .gap { fill: var(--bad); }
-.axis { grid-column: 2; display: flex; justify-content: space-between; color: var(--muted); }
+.axis { grid-column: 2; display: flex; flex-wrap: wrap; gap: 0 14px; color: var(--muted); }
+.axis > :nth-child(2), .axis > :last-child { margin-left: auto; }
+.legend::before { content: ""; display: inline-block; width: 9px; height: 9px; margin-right: 5px; border-radius: 2px; background: var(--tone, var(--accent)); }
 .changes { display: grid; grid-template-columns: auto auto 1fr; gap: 6px 14px; max-height: 220px; overflow-y: auto; list-style: none; overflow-wrap: anywhere; }
 .changes:empty { display: none; }
 .changes li { grid-column: 1 / -1; display: grid; grid-template-columns: subgrid; align-items: baseline; justify-items: start; }
@@ -148,9 +151,13 @@ dialog .actions { justify-content: end; }
   .user span { display: none; }
   .dashboard, .overview, .tiles { gap: 12px; }
   .card { padding-inline: 14px; }
-  .chart { width: calc(100% + 28px); height: 40px; margin-inline: -14px; }
+  .chart { height: 32px; }
   .figure strong { font-size: 21px; }
   .facts { column-gap: 20px; }
+  .dashboard:has(.overview[hidden]) .facts { display: none; }
+  .value .grow { flex-basis: 100%; }
+  .value .tools button:first-of-type { margin-left: -8px; }
+  header:has(.user) .brand { font-size: 0; gap: 0; }
   button, button.quiet { min-height: 40px; }
   /* Phones zoom into a field with smaller letters. */
   input, input.bytes, textarea { font-size: 16px; }
@@ -159,7 +166,8 @@ dialog .actions { justify-content: end; }
   tbody tr { display: grid; grid-template-columns: 1fr 1fr; gap: 8px 16px; padding-block: 12px; }
   tbody tr:last-child { padding-bottom: 0; }
   th, td { padding: 0; }
-  td:not([data-column="Role"])::before { content: attr(data-column); display: block; color: var(--muted); font-size: 12.5px; }
+  td[colspan] { grid-column: 1 / -1; }
+  td[data-column]:not([data-column="Role"])::before { content: attr(data-column); display: block; color: var(--muted); font-size: 12.5px; }
   .changes { grid-template-columns: auto 1fr; max-height: 320px; }
   .changes li > :last-child { grid-column: 1 / -1; margin-bottom: 4px; }
 }

@@ -43,7 +43,6 @@ export function escapeKey(key: Bytes): string {
   const text = decodeText(key)
   if (text !== undefined)
     return text.replaceAll(new RegExp(ESCAPED, 'gu'), (found) => escape(encodeText(found)))
-  const isPlain = (byte: number): boolean => byte >= 0x20 && byte < 0x7f && byte !== 0x5c
   return Array.from(key, (byte) =>
     isPlain(byte) ? String.fromCharCode(byte) : `\\x${hexOf(byte)}`,
   ).join('')
@@ -76,8 +75,10 @@ export function writeValue(value: Bytes, notation: Notation): string {
   if (notation !== 'hex') {
     return new TextDecoder('utf-8', { ignoreBOM: true }).decode(value).replaceAll('\r\n', '\n')
   }
-  const after = (i: number): string => ((i + 1) % HEX_BYTES_PER_LINE === 0 ? '\n' : ' ')
-  return Array.from(value, (byte, i) => hexOf(byte) + after(i))
+  return Array.from(
+    value,
+    (byte, i) => hexOf(byte) + ((i + 1) % HEX_BYTES_PER_LINE === 0 ? '\n' : ' '),
+  )
     .join('')
     .trimEnd()
 }
@@ -93,4 +94,9 @@ export function readValue(text: string, notation: Notation): Bytes | undefined {
 
 function hexOf(byte: number): string {
   return byte.toString(16).padStart(2, '0')
+}
+
+/** Printable ASCII, but for the backslash. */
+function isPlain(byte: number): boolean {
+  return byte >= 0x20 && byte < 0x7f && byte !== 0x5c
 }

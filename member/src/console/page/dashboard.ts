@@ -81,8 +81,6 @@ export class Dashboard {
       return
     }
     const facts = { Keys: state.keyCount, Revision: state.revision, Term: state.term }
-    const fact = (name: string, value: string) =>
-      html('div', {}, html('dt', {}, name), html('dd', {}, value))
     update(
       this.#facts,
       ...Object.entries(facts).map(([name, count]) => fact(name, formatCount(count))),
@@ -102,4 +100,8 @@ export class Dashboard {
       words,
     )
   }
+}
+
+function fact(name: string, value: string): HTMLElement {
+  return html('div', {}, html('dt', {}, name), html('dd', {}, value))
 }

@@ -31,7 +31,7 @@ export function leadersCard(state: ConsoleState): HTMLElement {
         html('span', {}, text),
       )
     })
-  const since = `as ${state.name} saw it since it started, ${formatTime(state.startedAtMs, state.nowMs)}`
+  const since = `as ${state.name} has seen it since its start at ${formatTime(state.startedAtMs, state.nowMs)}`
   return html(
     'section',
     { class: 'card', 'aria-label': 'Leadership' },
@@ -102,7 +102,12 @@ function lanes({ leaderships, members, nowMs }: ConsoleState): HTMLElement {
     const led = drawn.filter(({ leader }) => leader === name).map((span) => block('led', span))
     return [html('span', {}, name), svg('svg', {}, ...led, ...gaps.map((gap) => block('gap', gap)))]
   })
-  const axis = [formatTime(startMs, nowMs), 'now'].map((text) => html('span', {}, text))
+  const axis = [
+    html('span', {}, formatTime(startMs, nowMs)),
+    html('span', { class: 'legend' }, 'leads'),
+    html('span', { class: 'legend bad' }, 'no leader'),
+    html('span', {}, 'now'),
+  ]
   return html(
     'div',
     { class: 'lanes', 'aria-hidden': 'true' },

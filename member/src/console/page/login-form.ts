@@ -26,7 +26,7 @@ export class LoginForm {
       { class: 'card login' },
       submit,
       html('h1', {}, 'Log in'),
-      html('p', { class: 'muted' }, 'This cluster shows itself to its users only.'),
+      html('p', { class: 'muted' }, 'Authentication is on in this cluster.'),
       html('label', {}, 'User', this.#user),
       html('label', {}, 'Password', this.#password),
       this.#problem,

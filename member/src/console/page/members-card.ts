@@ -25,23 +25,27 @@ export function membersCard(state: ConsoleState, rates: Rates): HTMLElement {
 
 function row(member: MemberState, { memberId }: ConsoleState, rates: Rates): HTMLElement {
   const { id, name, version, role, isReachable, problem, figures } = member
-  const cell = (column: (typeof COLUMNS)[number], ...children: readonly Child[]) =>
-    html('td', { 'data-column': column }, ...children)
   const about = [version, id === memberId ? 'serves this page' : ''].filter((part) => part !== '')
   const badge = isReachable
     ? html('span', { class: `badge ${role}` }, ROLES[role])
     : html('span', { class: 'badge bad' }, 'Unreachable')
   const own = rates.ofMembers.get(id)
   const perSecond = own === undefined ? undefined : own.reads.perSecond + own.writes.perSecond
+  const rest =
+    problem === undefined
+      ? [
+          cell('Requests', perSecond === undefined ? UNKNOWN : `${formatCount(perSecond)}/s`),
+          cell('Disk', ...diskOf(figures)),
+          cell('Quota', ...quotaOf(figures)),
+        ]
+      : [html('td', { colspan: 3, class: 'muted' }, problem)]
   return html(
     'tr',
     {},
     html('th', { scope: 'row', title: `Member id ${id}` }, name || id, note(about.join(' · '))),
-    cell('Role', badge, problem === undefined ? undefined : note(problem)),
+    cell('Role', badge),
     cell('Lag', lagOf(member)),
-    cell('Requests', perSecond === undefined ? UNKNOWN : `${formatCount(perSecond)}/s`),
-    cell('Disk', ...diskOf(figures)),
-    cell('Quota', ...quotaOf(figures)),
+    ...rest,
   )
 }
 
@@ -76,4 +80,8 @@ function bar(share: number): SVGElement {
 
 function note(text: string): HTMLElement {
   return html('span', { class: 'note' }, text)
+}
+
+function cell(column: (typeof COLUMNS)[number], ...children: readonly Child[]): HTMLElement {
+  return html('td', { 'data-column': column }, ...children)
 }

@@ -76,7 +76,7 @@ function chart(
   const runs: (readonly [x: string, y: string])[][] = []
   for (const [i, { atMs, value }] of points.entries()) {
     if (i === 0 || atMs - points[i - 1]!.atMs > GAP_MS) runs.push([])
-    const [x, y] = [WIDTH * (1 - (nowMs - atMs) / spanMs), (HEIGHT - 2) * (1 - (0.9 * value) / top)]
+    const [x, y] = [WIDTH * (1 - (nowMs - atMs) / spanMs), HEIGHT * (1 - (0.9 * value) / top)]
     runs.at(-1)!.push([x.toFixed(1), y.toFixed(1)])
   }
   const line = runs.map((run) => `M${run.join('L')}h0`).join('')

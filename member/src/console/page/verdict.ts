@@ -102,8 +102,6 @@ function ofWarnings(state: ConsoleState): Verdict | undefined {
     title,
     detail,
   })
-  const are = (some: readonly MemberState[]) =>
-    `${namesOf(some)} ${some.length === 1 ? 'is' : 'are'}`
   const lost = members.filter(({ isReachable }) => !isReachable)
   if (lost.length > 0) return warn(`${are(lost)} unreachable`)
   if (notReadyReason === 'catchingUp') return warn(`${name} is catching up`)
@@ -156,4 +154,9 @@ function leaderOf({ members }: ConsoleState): MemberState | undefined {
 
 function namesOf(members: readonly MemberState[]): string {
   return listed(members.map(({ name, id }) => name || id))
+}
+
+/** `n1 is`, `n1 and n2 are`. */
+function are(members: readonly MemberState[]): string {
+  return `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'}`
 }

@@ -1,0 +1,77 @@
+// Chromium for the console's tests: that of RAFTBASE_CHROMIUM, or one on the PATH. With RAFTBASE_SCREENSHOTS set to a directory,
+// the tests leave pictures of what they saw there.
+
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
+import { expect, onTestFinished, vi } from 'vitest'
+
+const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
+/** Of every wait. */
+export const PATIENCE_MS = 30_000
+
+export const CHROMIUM =
+  process.env['RAFTBASE_CHROMIUM'] ??
+  (process.env['PATH'] ?? '')
+    .split(delimiter)
+    .flatMap((directory) => NAMES.map((name) => join(directory, name)))
+    .find((path) => existsSync(path))
+
+if (CHROMIUM === undefined) {
+  process.stderr.write(
+    'SKIPPED: the console in a browser; install chromium, or set RAFTBASE_CHROMIUM\n',
+  )
+}
+
+export async function launch(): Promise<Browser> {
+  const { chromium } = await import('playwright-core')
+  // Playwright adds the flags that keep Chromium from calling home.
+  return chromium.launch({ executablePath: CHROMIUM!, args: ['--disable-gpu', '--disable-quic'] })
+}
+
+/** A page that fails its test if a script throws, the policy blocks something, a dialog opens, or another origin is asked. */
+export async function openPage(
+  browser: Browser,
+  url: string,
+  options: BrowserContextOptions = {},
+): Promise<Page> {
+  const context = await browser.newContext({ viewport: { width: 1200, height: 860 }, ...options })
+  context.setDefaultTimeout(PATIENCE_MS)
+  const page = await context.newPage()
+  const mishaps: string[] = []
+  page.on('pageerror', (error) => mishaps.push(String(error)))
+  page.on('dialog', (dialog) => {
+    mishaps.push(`dialog: ${dialog.message()}`)
+    void dialog.dismiss()
+  })
+  page.on('console', (message) => {
+    if (/Content.Security.Policy|Trusted/i.test(message.text())) mishaps.push(message.text())
+  })
+  page.on('request', (request) => {
+    if (new URL(request.url()).origin !== new URL(url).origin) mishaps.push(request.url())
+  })
+  onTestFinished(async () => {
+    await context.close()
+    expect(mishaps).toEqual([])
+  })
+  await page.goto(url)
+  return page
+}
+
+/** Waits until the element shows this. */
+export async function expectText(locator: Locator, text: string | RegExp): Promise<void> {
+  const check = async () => expect((await locator.allInnerTexts()).join('\n')).toMatch(text)
+  await vi.waitFor(check, { timeout: PATIENCE_MS, interval: 50 })
+}
+
+export async function expectNoSidewaysScrolling(page: Page): Promise<void> {
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(
+    page.viewportSize()!.width,
+  )
+}
+
+export async function screenshot(page: Page, name: string): Promise<void> {
+  const directory = process.env['RAFTBASE_SCREENSHOTS']
+  if (directory === undefined) return
+  await page.screenshot({ path: join(directory, `${name}.png`), fullPage: true })
+}
