@@ -14,6 +14,7 @@ export const SHARING_SCENARIOS = [
   'bootstrap',
   'deletion',
   'member-lost',
+  'plugin',
 ] as const
 
 /** These do something to nodes or to the operator, or want no leader to change: one after the other, in this order. */
