@@ -317,11 +317,7 @@ async function openMember(
     timers,
     prng,
     log,
-    limits: {
-      ...DEFAULT_TRANSPORT_LIMITS,
-      keepAliveMs: Math.ceil(config.electionMs / 2),
-      keepAliveTimeoutMs: SILENT_ELECTIONS * config.electionMs,
-    },
+    limits: transportLimits(config),
     metrics: metrics.transport,
     isRemoved: (id) => member?.stateMachine.removed.has(id) ?? false,
     hasTakenPart: (id) => member?.hasTakenPart(id) ?? false,
@@ -357,6 +353,14 @@ async function openMember(
     log,
   })
   return member
+}
+
+function transportLimits(config: MemberConfig): typeof DEFAULT_TRANSPORT_LIMITS {
+  return {
+    ...DEFAULT_TRANSPORT_LIMITS,
+    keepAliveMs: Math.ceil(config.electionMs / 2),
+    keepAliveTimeoutMs: SILENT_ELECTIONS * config.electionMs,
+  }
 }
 
 /** The limits that are in force when they are asked for. */

@@ -46,14 +46,14 @@ export class Writer {
 
   /** An unsigned varint below 2^32. */
   uint32(value: number): void {
-    if (value >>> 0 !== value) unfit(value, 'not not an unsigned 32-bit integer')
+    if (value >>> 0 !== value) unfit(value, 'not an unsigned 32-bit integer')
     this.#ensure(5)
     this.#varint32(value)
   }
 
   /** A signed 32-bit varint, or an enum's number: a negative one takes ten bytes, as protobuf says. */
   int32(value: number): void {
-    if ((value | 0) !== value) unfit(value, 'not not a signed 32-bit integer')
+    if ((value | 0) !== value) unfit(value, 'not a signed 32-bit integer')
     this.#ensure(10)
     if (value >= 0) this.#varint32(value)
     else this.#varint64(value >>> 0, 0xffffffff)
@@ -61,9 +61,7 @@ export class Writer {
 
   /** An unsigned varint up to 2^53 - 1 (X20). */
   safeUint(value: number): void {
-    invariant(Number.isSafeInteger(value) && value >= 0, 'not not a safe unsigned integer', {
-      value,
-    })
+    if (!Number.isSafeInteger(value) || value < 0) unfit(value, 'not a safe unsigned integer')
     this.#ensure(8)
     if (value < TWO_32) this.#varint32(value)
     else this.#varint64(value >>> 0, Math.floor(value / TWO_32))
@@ -71,20 +69,20 @@ export class Writer {
 
   /** A signed varint from -(2^53 - 1) to 2^53 - 1 (X20). */
   safeInt(value: number): void {
-    if (!Number.isSafeInteger(value)) unfit(value, 'not not a safe integer')
+    if (!Number.isSafeInteger(value)) unfit(value, 'not a safe integer')
     this.#ensure(10)
     if (value >= 0 && value < TWO_32) this.#varint32(value)
     else this.#varint64(value >>> 0, Math.floor(value / TWO_32) >>> 0)
   }
 
   uint64(value: bigint): void {
-    if (value < 0n || value >= TWO_64) unfit(value, 'not not an unsigned 64-bit integer')
+    if (value < 0n || value >= TWO_64) unfit(value, 'not an unsigned 64-bit integer')
     this.#ensure(10)
     this.#varint64(Number(value & 0xffffffffn), Number(value >> 32n))
   }
 
   int64(value: bigint): void {
-    if (value < -TWO_63 || value >= TWO_63) unfit(value, 'not not a signed 64-bit integer')
+    if (value < -TWO_63 || value >= TWO_63) unfit(value, 'not a signed 64-bit integer')
     this.#ensure(10)
     const bits = BigInt.asUintN(64, value)
     this.#varint64(Number(bits & 0xffffffffn), Number(bits >> 32n))
@@ -95,14 +93,12 @@ export class Writer {
   }
 
   fixed64(value: bigint): void {
-    if (value < 0n || value >= TWO_64) unfit(value, 'not not an unsigned 64-bit integer')
+    if (value < 0n || value >= TWO_64) unfit(value, 'not an unsigned 64-bit integer')
     this.#fixed64(Number(value & 0xffffffffn), Number(value >> 32n))
   }
 
   safeFixed64(value: number): void {
-    invariant(Number.isSafeInteger(value) && value >= 0, 'not not a safe unsigned integer', {
-      value,
-    })
+    if (!Number.isSafeInteger(value) || value < 0) unfit(value, 'not a safe unsigned integer')
     this.#fixed64(value >>> 0, Math.floor(value / TWO_32))
   }
 
