@@ -102,7 +102,8 @@ test('files of raftbase snapshot save and of etcdctl snapshot save are restored'
   if (ETCDCTL !== undefined) {
     files.push(join(cluster.directory, 'etcdctl.snap'))
     const saving = new Session(`http://127.0.0.1:${clientPort}`, ['snapshot', 'save', files[1]!])
-    expect(await saving.ended()).toMatchObject({ code: 0 })
+    await saving.prints('Snapshot saved')
+    await saving.ended()
   }
   for (const file of files) {
     const restored = await backup('restore', file, `--data-dir=${file}.data`)

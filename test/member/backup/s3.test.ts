@@ -112,7 +112,9 @@ async function proxy(handle: (passing: Passing) => unknown): Promise<string> {
       const onward = request(`${server.endpoint}${asked.url}`, { method, headers, agent: false })
       onward.on('error', () => answer.destroy())
       onward.on('response', (got) => {
-        void got.toArray().then((chunks: Buffer[]) => {
+        const chunks: Buffer[] = []
+        got.on('data', (chunk: Buffer) => chunks.push(chunk))
+        got.on('end', () => {
           const body = change(Buffer.concat(chunks))
           if (body === undefined) answer.destroy()
           else answer.writeHead(got.statusCode!, got.headers).end(body)
@@ -133,6 +135,35 @@ function stepOf({ method, url = '' }: IncomingMessage): Passing['step'] {
   if (method === 'POST') return url.includes('uploadId=') ? 'complete' : 'create'
   if (method === 'PUT') return 'part'
   return url.includes('x-id=GetObject') ? 'get' : 'other'
+}
+
+/** The image's entry, stopped by `signal` in the middle of an upload. */
+async function stopUpload(signal: NodeJS.Signals): Promise<{ exitCode: unknown; message: string }> {
+  const folder = temporaryFolder()
+  const log = join(folder, 'termination-log')
+  writeFileSync(log, '')
+  const member = await memberWith(large, {
+    send: (to) => to.write(large.bytes.subarray(0, 9 * MIB)),
+  })
+  const [port] = await freePorts(1)
+  const flags = [
+    `--id=${ID}`,
+    `--endpoints=${member}`,
+    `--s3-endpoint=${server.endpoint}`,
+    `--progress-addr=127.0.0.1:${port}`,
+    `--termination-log=${log}`,
+  ]
+  const argv = [join(REPOSITORY, 'member/src/entry.ts'), 'backup', 'take', location, ...flags]
+  const child = spawn(process.execPath, argv, { env: ENVIRONMENT, stdio: 'ignore' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = once(child, 'exit')
+  await vi.waitFor(async () => {
+    const progress: unknown = await (await fetch(`http://127.0.0.1:${port}/progress`)).json()
+    expect(progress).toEqual({ phase: 'uploading', bytes: 9 * MIB })
+  }, PATIENCE)
+  expect((await fetch(`http://127.0.0.1:${port}/readyz`)).status).toBe(503)
+  child.kill(signal)
+  return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
 }
 
 describe.skipIf(S3_SERVER === undefined)('a backup in S3', { timeout: 120_000 }, () => {
@@ -366,37 +397,6 @@ describe.skipIf(S3_SERVER === undefined)('a backup in S3', { timeout: 120_000 },
     )
     expect(await inBucket()).toEqual(NOTHING)
   })
-
-  /** The image's entry, stopped by `signal` in the middle of an upload. */
-  async function stopUpload(
-    signal: NodeJS.Signals,
-  ): Promise<{ exitCode: unknown; message: string }> {
-    const folder = temporaryFolder()
-    const log = join(folder, 'termination-log')
-    writeFileSync(log, '')
-    const member = await memberWith(large, {
-      send: (to) => to.write(large.bytes.subarray(0, 9 * MIB)),
-    })
-    const [port] = await freePorts(1)
-    const flags = [
-      `--id=${ID}`,
-      `--endpoints=${member}`,
-      `--s3-endpoint=${server.endpoint}`,
-      `--progress-addr=127.0.0.1:${port}`,
-      `--termination-log=${log}`,
-    ]
-    const argv = [join(REPOSITORY, 'member/src/entry.ts'), 'backup', 'take', location, ...flags]
-    const child = spawn(process.execPath, argv, { env: ENVIRONMENT, stdio: 'ignore' })
-    onTestFinished(() => void child.kill('SIGKILL'))
-    const ended = once(child, 'exit')
-    await vi.waitFor(async () => {
-      const progress: unknown = await (await fetch(`http://127.0.0.1:${port}/progress`)).json()
-      expect(progress).toEqual({ phase: 'uploading', bytes: 9 * MIB })
-    }, PATIENCE)
-    expect((await fetch(`http://127.0.0.1:${port}/readyz`)).status).toBe(503)
-    child.kill(signal)
-    return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
-  }
 
   test('shows its progress, and on SIGTERM aborts its upload and says so', async () => {
     const { exitCode, message } = await stopUpload('SIGTERM')

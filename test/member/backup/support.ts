@@ -88,9 +88,8 @@ export type Outcome = Readonly<Record<string, unknown>> & {
 }
 
 export function outcomeOf({ code, stdout, stderr }: Result): Outcome {
-  expect(stdout, stderr).toMatch(/^[^\n]+\n$/)
-  const message = parseBackupMessage(stdout)
-  expect(message, stdout).toBeDefined()
+  const message = /^[^\n]+\n$/.test(stdout) ? parseBackupMessage(stdout) : undefined
+  if (message === undefined) throw new Error(`no line with a message:\n${stdout}\n${stderr}`)
   return { ...message, exitCode: code, log: stderr }
 }
 
