@@ -269,6 +269,19 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   {
+    // A second controller: like the first, it knows the runtime by its interfaces only.
+    root: 'operator/src/backup/',
+    imports: [
+      LIB,
+      { path: 'operator/src/api/' },
+      { path: 'operator/src/resources/' },
+      types('operator/src/controller/'),
+      { path: 'operator/src/kube/errors.ts' },
+      types('operator/src/kube/'),
+    ],
+    externals: ['croner'],
+  },
+  {
     // Makes keys and signs with them: the only place in the operator that sees any.
     root: 'operator/src/pki/',
     imports: [LIB, { path: 'operator/src/api/' }],
@@ -341,6 +354,7 @@ export const PACKAGE_HOMES: readonly {
   { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
+  { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },
