@@ -98,11 +98,8 @@ async function main(): Promise<void> {
   const { names, systems, wantsHelp, runs, seconds, inFlight, loop } = readArguments()
   if (wantsHelp) return console.log(HELP)
   const workspace = new Workspace().removeAtExit()
-  const clusters: Cluster[] = []
-  for (const system of systems) {
-    clusters.push(await Cluster.plan(workspace, system))
-    await clusters.at(-1)!.start()
-  }
+  const clusters = await Cluster.plan(workspace, systems)
+  for (const cluster of clusters) await cluster.start()
   for (const name of names) {
     const valueBytes = name === 'list' ? 1024 : 256
     const sides = clusters.map((cluster) => {
@@ -126,7 +123,7 @@ async function main(): Promise<void> {
     }
   }
   for (const cluster of clusters) {
-    await checkHashes(cluster.members.map(({ witness }) => witness))
+    await checkHashes(cluster.members)
     // A profile is written at an orderly end.
     await cluster.remove(cluster.system.name === 'raftbase' ? 'SIGTERM' : 'SIGKILL')
   }

@@ -40,7 +40,10 @@ export function currentStatuses(witnesses: readonly Witness[]): Promise<readonly
   )
 }
 
-export async function checkHashes(witnesses: readonly Witness[]): Promise<void> {
+export async function checkHashes(
+  members: readonly { readonly witness: Witness }[],
+): Promise<void> {
+  const witnesses = members.map(({ witness }) => witness)
   const revision = Math.min(...(await currentStatuses(witnesses)).map((status) => status.revision))
   const hashes = await Promise.all(witnesses.map((witness) => witness.hash(revision)))
   if (new Set(hashes).size === 1) return

@@ -43,16 +43,22 @@ export class Cluster {
   readonly #flags: readonly string[]
   readonly #processes = new Map<Member, ChildProcess>()
 
-  /** Starts nothing yet. */
-  static async plan(workspace: Workspace, system: System, options: ClusterOptions = {}) {
+  /** One for each system, on ports that differ. Starts nothing yet. */
+  static async plan(
+    workspace: Workspace,
+    systems: readonly System[],
+    options: ClusterOptions = {},
+  ) {
     const { size = 3, flags = [] } = options
-    const free = await freePorts(3 * size)
-    const members = Array.from({ length: size }, (_, i): Member => {
-      const ports = { client: free[3 * i]!, peer: free[3 * i + 1]!, api: free[3 * i + 2]! }
-      const client = new Client(ports.client)
-      return { name: `n${i + 1}`, ports, client, witness: system.witness(ports) }
+    const free = [...(await freePorts(3 * size * systems.length))]
+    return systems.map((system) => {
+      const members = Array.from({ length: size }, (_, i): Member => {
+        const ports = { client: free.pop()!, peer: free.pop()!, api: free.pop()! }
+        const client = new Client(ports.client)
+        return { name: `n${i + 1}`, ports, client, witness: system.witness(ports) }
+      })
+      return new Cluster({ workspace, system, members, flags })
     })
-    return new Cluster({ workspace, system, members, flags })
   }
 
   private constructor(parts: {

@@ -36,12 +36,23 @@ export type RunOptions = (Omit<ClosedLoop, 'channels'> | Omit<OpenLoop, 'channel
   readonly connect?: (member: Member) => Channel
   /** For a load that is meant to be too much. */
   readonly mayFail?: boolean
+  /** Waits for what the calls have caused, such as events of watches. */
+  readonly effects?: (load: LoadResult) => Promise<void>
 }
 
 export const USUAL_LOAD = { connections: 4, inFlight: 256 } as const
 
 /** Throws SpoiledRun or WrongResult. Nothing else may write to the cluster meanwhile. */
 export async function observe(cluster: Cluster, options: RunOptions): Promise<Run> {
+  try {
+    return await runAndCheck(cluster, options)
+  } catch (error) {
+    if (error instanceof Error) error.message = `${cluster.system.name}: ${error.message}`
+    throw error
+  }
+}
+
+async function runAndCheck(cluster: Cluster, options: RunOptions): Promise<Run> {
   const witnesses = cluster.members.map(({ witness }) => witness)
   const through = options.through ?? [await cluster.leader()]
   const statusesBefore = await currentStatuses(witnesses)
@@ -49,6 +60,7 @@ export async function observe(cluster: Cluster, options: RunOptions): Promise<Ru
   const before = count(cluster)
   const load = await drive(through, options)
   const memories = cluster.members.map((member) => memoryOf(cluster.pid(member)))
+  if (load.refused + load.unknown === 0) await options.effects?.(load)
   await cluster.quiet()
   const after = count(cluster)
   const metrics = await scrape(cluster)
@@ -60,7 +72,7 @@ export async function observe(cluster: Cluster, options: RunOptions): Promise<Ru
   const { writes } = options.workload
   const grownBy = statuses[0]!.revision - statusesBefore[0]!.revision
   checkRevision(grownBy, writes === undefined ? { acknowledged: 0, unknown: 0 } : load)
-  for (const witness of witnesses) await writes?.readBack(witness, { mayBeNewer: load.unknown > 0 })
+  for (const witness of witnesses) await writes?.readBack(witness)
 
   const members = cluster.members.map(({ name }, i) => ({
     name,

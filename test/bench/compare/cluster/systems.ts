@@ -30,6 +30,7 @@ export interface RaftbaseOptions {
   readonly name?: string
   readonly program?: string
   readonly nodeFlags?: readonly string[]
+  readonly environment?: System['environment']
   readonly flags?: readonly string[]
 }
 
@@ -37,11 +38,12 @@ export interface RaftbaseOptions {
 export function raftbase(options: RaftbaseOptions = {}): System {
   const { name = 'raftbase', nodeFlags = NODE_FLAGS, flags = [] } = options
   const program = options.program ?? join(REPOSITORY, 'member/raftbase.js')
-  const settings = Object.entries(NODE_ENVIRONMENT).map((setting) => setting.join('='))
+  const environment = options.environment ?? NODE_ENVIRONMENT
+  const settings = Object.entries(environment).map((setting) => setting.join('='))
   return {
     name,
     description: `${name} on Node.js ${process.versions.node} with \`${[...settings, ...nodeFlags, ...flags].join(' ')}\``,
-    environment: NODE_ENVIRONMENT,
+    environment,
     command: ({ api }) => [
       process.execPath,
       ...nodeFlags,

@@ -22,6 +22,8 @@ export class Keys {
   readonly #filler: Buffer
   /** The stamp of the next write. */
   nextStamp = 0
+  /** After writes of unknown outcome a key may be newer than we know, but never older. */
+  mayBeNewer = false
 
   constructor(options: { name: string; count: number; valueBytes?: number }) {
     this.count = options.count
@@ -75,11 +77,8 @@ export class Keys {
     this.#stamps[index] = stamp
   }
 
-  /**
-   * Reads back keys from all over the range, and the one written last. After writes of unknown outcome a key may be newer than
-   * we know, but never older.
-   */
-  async readBack(witness: Witness, options: { mayBeNewer: boolean }): Promise<void> {
+  /** Reads back keys from all over the range, and the one written last. */
+  async readBack(witness: Witness): Promise<void> {
     const written = Math.min(this.count, this.nextStamp)
     if (written === 0) return
     const stamps = Array.from({ length: SAMPLE_COUNT }, (_, i) => (i * written) / SAMPLE_COUNT)
@@ -88,7 +87,7 @@ export class Keys {
       const revision = this.revisions[index]!
       if (revision === 0) return
       const stored = await witness.get(this.key(index))
-      if (options.mayBeNewer && stored !== undefined && stored.modRevision > revision) return
+      if (this.mayBeNewer && stored !== undefined && stored.modRevision > revision) return
       const value = this.value(this.#stamps[index]!)
       if (stored?.modRevision === revision && stored.value.equals(value)) return
       throw new WrongResult(

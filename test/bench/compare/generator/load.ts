@@ -142,7 +142,9 @@ class Load implements Receiver {
       this.#acknowledged++
       this.#options.onAcknowledged?.(slot.plannedMs, nowMs)
     } else {
+      const { writes } = this.#options.workload
       if (status === RESOURCE_EXHAUSTED) this.#refused++
+      else if (writes !== undefined) writes.mayBeNewer = true
       this.#firstFailure ??= `status ${status}: ${message}`
     }
     this.#advance(nowMs)
