@@ -1,5 +1,5 @@
-// `make bench`: runs the benchmarks of this folder one after the other, each in a process of its own, and prints what they
-// print. `make bench` with names as arguments of this file runs only those. Figures are for reading: nothing fails by them.
+// `make bench-parts`: runs the benchmarks of this folder one after the other, each in a process of its own, and prints what they
+// print. Names as arguments choose some. Figures are for reading: nothing fails by them. compare/ is `make bench`.
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

@@ -31,9 +31,10 @@ function describeMachine(directory: string): string {
   return `${cores}, ${Math.round(totalmem() / 2 ** 30)} GB, Linux ${release()}, ${disk}`
 }
 
+const git = (...args: string[]) =>
+  execFileSync('git', args, { cwd: REPOSITORY, encoding: 'utf8', timeout: 30_000 }).trim()
+
 function describeCommit(): string {
-  const git = (...args: string[]) =>
-    execFileSync('git', args, { cwd: REPOSITORY, encoding: 'utf8', timeout: 30_000 }).trim()
   const changes = git('status', '--porcelain', '--', 'member', 'lib', 'test/bench')
   return git('rev-parse', '--short', 'HEAD') + (changes === '' ? '' : ' with changes')
 }
@@ -83,6 +84,7 @@ async function run(plan: Plan): Promise<boolean> {
   }
   printEstimate(plan)
   const endMs = performance.now() + plan.minutes * 60_000
+  await stage.prepare()
   const failed: string[] = []
   const leftOut: string[] = []
   for (const step of plan.steps) {

@@ -1,5 +1,8 @@
 // One checked run: a load on a cluster, with what it cost each member and the disk. Costs count until the members are quiet again.
 
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { text } from 'node:stream/consumers'
 import type { Channel } from '../generator/channel.ts'
 import { GrpcConnection } from '../generator/grpc-connection.ts'
 import { type ClosedLoop, type LoadResult, type OpenLoop, runLoad } from '../generator/load.ts'
@@ -118,8 +121,10 @@ const EVENT_LOOP_DELAY = /^raftbase_process_event_loop_delay_seconds\{quantile="
 function scrape(cluster: Cluster) {
   const pages = cluster.members.map(async ({ ports }) => {
     const url = `http://127.0.0.1:${cluster.system.metricsPort(ports)}/metrics`
-    const headers = { connection: 'close' }
-    const page = await (await fetch(url, { headers, signal: AbortSignal.timeout(30_000) })).text()
+    // Not `fetch`: its first call compiles a parser in the background, during the load.
+    const request = get(url, { agent: false, signal: AbortSignal.timeout(30_000) })
+    const [answer] = (await once(request, 'response')) as [IncomingMessage]
+    const page = await text(answer)
     const flushes = LOG_FLUSHES.exec(page)?.[1]
     if (flushes === undefined) throw new Error(`${url} does not count the flushes of the log`)
     const delay = EVENT_LOOP_DELAY.exec(page)?.[1]

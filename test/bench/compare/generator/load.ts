@@ -184,18 +184,24 @@ class Load implements Receiver {
     const { workload, onSend } = this.#options
     const index = this.#free[this.#sent % this.#free.length]!
     const slot = this.#slots[index]!
-    slot.tag = workload.next()
+    try {
+      slot.tag = workload.next()
+      onSend?.(slot.tag, plannedMs)
+    } catch (error) {
+      this.#abort(error as Error)
+      return
+    }
     slot.plannedMs = plannedMs
     slot.isAnswered = false
     this.#sent++
     this.#lateness.add(nowMs - plannedMs)
-    onSend?.(slot.tag, plannedMs)
     slot.channel.call(workload.path, workload.request, this, index)
   }
 
   /** A late timer would be most of a short latency. With one call at a time no answer can come meanwhile, so the thread sleeps. */
   #wake(plannedMs: number, nowMs: number): void {
-    const isExact = this.#options.inFlight === 1
+    const { inFlight, dropsWhenFull = false } = this.#options as OpenLoop
+    const isExact = inFlight === 1 && !dropsWhenFull
     if (this.#hasTimer || (isExact && this.#sent > this.#ended)) return
     this.#hasTimer = true
     const onTime = () => {

@@ -1,6 +1,6 @@
 // What a load sends, and how each answer is checked. A workload has one request, which it patches for each call.
 
-import { WrongResult } from '../errors.ts'
+import { SpoiledRun, WrongResult } from '../errors.ts'
 import { PUT, RANGE, TXN } from './client.ts'
 import { KEY_BYTES, type Keys } from './keys.ts'
 import { bytesField, Fields, numberField, revisionOf } from './protobuf.ts'
@@ -94,7 +94,8 @@ export function updates(keys: Keys): Workload {
     request,
     next() {
       for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
-        if (++skipped > keys.count) throw new Error('updates need more keys than calls in flight')
+        if (++skipped > keys.count)
+          throw new SpoiledRun('each key has an update under way or failed')
       }
       const stamp = keys.nextStamp++
       const index = keys.indexOf(stamp)

@@ -1,7 +1,8 @@
 // The files of the report. New results replace those of the same measures and leave all others; page and charts follow from them.
 
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { readTextFile } from '../../../../lib/text-file.ts'
 import { messageOf } from '../errors.ts'
 import { MEASURES } from '../measures.ts'
 import type { Results } from '../results.ts'
@@ -11,6 +12,7 @@ import { targetsChart } from './targets-chart.ts'
 
 const PAGE = 'benchmarks.md'
 const RESULTS = 'benchmarks/results.json'
+const FILE_BYTES_MAX = 64 * 1024 * 1024
 
 /** None where there is no file yet. Throws for one from which no page can be made. */
 export function readResults(folder: string): Results {
@@ -57,7 +59,5 @@ function shorten(_key: string, value: unknown): unknown {
 }
 
 function readText(path: string): string {
-  return readFileSync(path, 'utf8')
-    .replace(/^\uFEFF/, '')
-    .replaceAll('\r\n', '\n')
+  return readTextFile(path, FILE_BYTES_MAX).replaceAll('\r\n', '\n')
 }

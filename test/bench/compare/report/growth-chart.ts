@@ -85,7 +85,7 @@ function panel(series: Series, results: Results): readonly string[] {
       class: 'grid',
     }),
     ...series.points.map((point, i) =>
-      text(short(point), { x: xOf(series, i), y: PLOT.bottom + 18, ...below }),
+      text(point.toLocaleString('en-US'), { x: xOf(series, i), y: PLOT.bottom + 18, ...below }),
     ),
     ...lines(series, results),
   ]

@@ -14,10 +14,6 @@ import { isWithin, LEVELS, type Result, type Results, type Sample, summarize } f
 import { spread, sum } from '../statistics.ts'
 import * as words from './words.ts'
 
-/** What the method asks for at least, and what else the machine may do meanwhile. */
-const PAIRS_MIN = 5
-const OTHER_LOAD_CORES_MAX = 0.25
-
 type Row = readonly string[]
 
 function table(head: Row, rows: readonly Row[]): string {
@@ -33,17 +29,6 @@ function measured(measures: readonly Measure[], results: Results): [Measure, Res
   })
 }
 
-/** Why a result says less than one by the method. */
-function caveats({ pairs, otherLoadCores, scale }: Result): readonly string[] {
-  return [
-    ...(pairs.length < PAIRS_MIN
-      ? [`only ${pairs.length} ${pairs.length === 1 ? 'pair' : 'pairs'}`]
-      : []),
-    ...(otherLoadCores > OTHER_LOAD_CORES_MAX ? ['busy machine'] : []),
-    ...(scale < 1 ? ['a trial with small stores'] : []),
-  ]
-}
-
 function figures(measure: Measure, result: Result | undefined): Row {
   if (result === undefined) return ['', '', '', words.NOT_MEASURED]
   const summary = summarize(measure, result)
@@ -52,7 +37,7 @@ function figures(measure: Measure, result: Result | undefined): Row {
     words.formatMeasured(measure, summary),
     words.withUnit(summary.raftbase.median, measure.unit),
     summary.other === undefined ? '' : words.withUnit(summary.other.median, measure.unit),
-    [verdict, ...caveats(result)].filter((part) => part !== '').join('; '),
+    [verdict, ...words.caveats(result)].filter((part) => part !== '').join('; '),
   ]
 }
 
@@ -120,7 +105,7 @@ export function growthTable(results: Results): string {
             .join(' / ')
         : ''
     const notes = new Set(
-      measured(pointsOf(series), results).flatMap(([, result]) => caveats(result)),
+      measured(pointsOf(series), results).flatMap(([, result]) => words.caveats(result)),
     )
     return [
       series.name,

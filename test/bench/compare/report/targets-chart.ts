@@ -3,9 +3,9 @@
 import { type Measure, TARGETS } from '../measures.ts'
 import { type Results, type Summary, summarize } from '../results.ts'
 import { document, element, text } from './svg.ts'
-import { formatVerdict, NOT_MEASURED } from './words.ts'
+import { caveats, formatVerdict, NOT_MEASURED } from './words.ts'
 
-const WIDTH = 1000
+const WIDTH = 1010
 const TOP = 96
 const ROW = 25
 const PLOT_LEFT = 370
@@ -68,7 +68,10 @@ function row(measure: Measure, results: Results, y: number): readonly string[] {
   const at = (bound: number) => xOf(timesBetter(measure, bound))
   return [
     text(measure.key.split('-')[0]!, { x: 16, y: y + 4, class: 'faint' }),
-    text(measure.title, { x: 52, y: y + 4 }),
+    text(result && caveats(result).length > 0 ? `${measure.title} *` : measure.title, {
+      x: 52,
+      y: y + 4,
+    }),
     ...bar(measure, result && summarize(measure, result), y),
     ...(measure.goal === undefined ? [] : [goalMark(at(measure.goal), y)]),
     ...(measure.ship === undefined ? [] : [shipMark(at(measure.ship), y)]),
@@ -87,10 +90,13 @@ function axis(bottom: number): readonly string[] {
   })
 }
 
-function legend(): readonly string[] {
-  const note = (content: string, x: number) => text(content, { x, y: 52, class: 'faint' })
+const note = (content: string, x: number) => text(content, { x, y: 52, class: 'faint' })
+
+function legend(results: Results): readonly string[] {
+  const hasCaveat = TARGETS.some(({ key }) => key in results && caveats(results[key]!).length > 0)
   return [
     note('Right of the line raftbase is better, left of it etcd.', 16),
+    ...(hasCaveat ? [note('* few pairs, or a busy machine', PLOT_RIGHT + 20)] : []),
     shipMark(PLOT_LEFT + 4, 48),
     note('ship', PLOT_LEFT + 14),
     goalMark(PLOT_LEFT + 68, 48),
@@ -109,5 +115,5 @@ export function targetsChart(results: Results): string {
   })
   const rows = measures.flatMap((measure, i) => row(measure, results, TOP + (i + 0.5) * ROW))
   const frame = { title: 'How many times better than etcd', width: WIDTH, height: bottom + 12 }
-  return document(frame, [...legend(), ...bands, ...axis(bottom), ...rows])
+  return document(frame, [...legend(results), ...bands, ...axis(bottom), ...rows])
 }

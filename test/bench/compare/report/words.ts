@@ -7,6 +7,10 @@ import type { Spread } from '../statistics.ts'
 export const NOT_MEASURED = 'not measured'
 export const NOTHING_TO_COMPARE = 'no etcd to compare with'
 
+/** What the method asks for at least, and what else the machine may do meanwhile. */
+const PAIRS_MIN = 5
+const OTHER_LOAD_CORES_MAX = 0.25
+
 /** Three digits that count. */
 export function formatNumber(value: number): string {
   return value.toLocaleString('en-US', { maximumSignificantDigits: 3 })
@@ -44,6 +48,17 @@ export function formatVerdict({ measured, reached, missed }: Summary): string {
   if (measured === undefined) return NOTHING_TO_COMPARE
   if (reached === undefined) return missed === undefined ? '' : `${missed} missed`
   return missed === 'goal' ? `${reached} reached, goal missed` : `${reached} reached`
+}
+
+/** Why a result says less than one by the method. */
+export function caveats({ pairs, otherLoadCores, scale }: Result): readonly string[] {
+  return [
+    ...(pairs.length < PAIRS_MIN
+      ? [`only ${pairs.length} ${pairs.length === 1 ? 'pair' : 'pairs'}`]
+      : []),
+    ...(otherLoadCores > OTHER_LOAD_CORES_MAX ? ['busy machine'] : []),
+    ...(scale < 1 ? ['a trial with small stores'] : []),
+  ]
 }
 
 /** One line. */

@@ -135,20 +135,16 @@ function onFreshPairs(
 
 const firstStarts: Scene = {
   keys: ['P14', 'P16', 'idle-member'],
-  estimateSeconds: ({ pairs, scale }) =>
-    START_SECONDS + pairs * (START_SECONDS + REST_SECONDS * scale),
-  async run(stage) {
-    // So that both programs come from the page cache.
-    await stage.onFresh(stage.systems, {}, startAll)
-    return onFreshPairs(stage, async (clusters) => {
+  estimateSeconds: ({ pairs, scale }) => pairs * (START_SECONDS + REST_SECONDS * scale),
+  run: (stage) =>
+    onFreshPairs(stage, async (clusters) => {
       const times: number[] = []
       const weights = await weighAfterRest(stage, clusters, async (cluster) => {
         times.push(await firstPutMs(cluster))
         await cluster.quiet()
       })
       return weights.map((P16, i) => ({ P14: { value: times[i]! }, P16, 'idle-member': P16 }))
-    })
-  },
+    }),
 }
 
 function filledStores(count: number, keys: { memory: string; restart?: string }): Scene {

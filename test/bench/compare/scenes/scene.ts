@@ -50,6 +50,13 @@ export class Stage {
     this.systems = parts.systems
   }
 
+  /** One start and orderly end of each program: then both are in the page cache, and Node.js has kept what it compiled. */
+  async prepare(): Promise<void> {
+    const clusters = await Cluster.plan(this.workspace, this.systems, { size: 1 })
+    await startAll(clusters)
+    await Promise.all(clusters.map((cluster) => cluster.remove('SIGTERM')))
+  }
+
   /** Keys that no other scene has written. */
   newKeys(count = 10_000, valueBytes = 256): Keys {
     const scaled = Math.max(Math.min(count, KEY_COUNT_MIN), Math.round(count * this.settings.scale))
