@@ -192,7 +192,12 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
 .PHONY: bench
-bench: $(INSTALLED) $(COMPILED) ## measure speed and memory
+bench: $(INSTALLED) $(COMPILED) ## compare with etcd and write docs/benchmarks.md; ONLY=P1,P12, PAIRS, SECONDS, MINUTES, ETCD
+	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)' \
+	  --minutes='$(MINUTES)'
+
+.PHONY: bench-parts
+bench-parts: $(INSTALLED) $(COMPILED) ## measure speed and memory of raftbase's parts and of the operator
 	@$(LOCKED_NODE) test/bench/run.ts
 
 .PHONY: sim
