@@ -1,0 +1,113 @@
+// Finds the RaftCluster that a command is about, with its pods and its backups.
+
+import { newestFirst, type RaftBackup, readRaftBackup } from '../src/api/backup.ts'
+import type { KubeObject, ResourceType } from '../src/api/kube-object.ts'
+import { selectorText } from '../src/api/labels.ts'
+import { ordinalOf } from '../src/api/names.ts'
+import type { RaftCluster } from '../src/api/raft-cluster.ts'
+import { PODS, RAFT_BACKUPS, RAFT_CLUSTERS } from '../src/api/resource-types.ts'
+import { readRaftCluster } from '../src/api/validate.ts'
+import { Failure, isFailure, orFailure } from './failure.ts'
+import type { KubeApi } from './kube/api.ts'
+
+export const MEMBER_CONTAINER = 'member'
+
+export interface MemberPod {
+  readonly name: string
+  /** Another one whenever its container starts anew. */
+  readonly life: string
+  readonly node: string | undefined
+  readonly restarts: number
+  readonly isRunning: boolean
+  /** `Running`, `Pending`, `CrashLoopBackOff`, … */
+  readonly state: string
+  /** As the pod was started: during a rollout the spec says something else. */
+  readonly tls: 'none' | 'server' | 'mutual'
+}
+
+interface Pod {
+  readonly metadata: KubeObject['metadata']
+  readonly spec: {
+    readonly nodeName?: string
+    readonly containers: readonly { readonly name: string; readonly args?: readonly string[] }[]
+  }
+  readonly status?: {
+    readonly phase?: string
+    readonly containerStatuses?: readonly {
+      readonly name: string
+      readonly restartCount: number
+      readonly state?: Readonly<Record<string, { readonly reason?: string }>>
+    }[]
+  }
+}
+
+/** Without a name: the only one of the namespace. */
+export async function findCluster(api: KubeApi, given: string | undefined): Promise<RaftCluster> {
+  const name = given?.replace(/^(raftclusters?(\.raftbase\.io)?|rbc)\//, '')
+  const named = name === undefined ? undefined : await orFailure(api.get(RAFT_CLUSTERS, name))
+  if (named !== undefined && !isFailure(named)) return clusterOf(named)
+  if (named !== undefined && named.kind !== 'notFound') throw named
+  const all = await api.list(RAFT_CLUSTERS)
+  if (name === undefined && all.length === 1) return clusterOf(all[0]!)
+  const names = all.map(({ metadata }) => metadata.name).join(', ')
+  const where = `namespace ${api.namespace}`
+  if (all.length === 0) {
+    const cure = '"kubectl get raftclusters -A" lists all, and -n chooses the namespace'
+    throw new Failure('notFound', `${where} has no RaftCluster${name ? ` ${name}` : ''}: ${cure}`)
+  }
+  if (name === undefined)
+    throw new Failure('usage', `${where} has several RaftClusters: name one of ${names}`)
+  throw new Failure('notFound', `${where} has no RaftCluster ${name}, only ${names}`)
+}
+
+export function clusterOf(object: KubeObject): RaftCluster {
+  const cluster = readRaftCluster(object)
+  if (cluster !== undefined) return cluster
+  throw new Failure('refused', `RaftCluster ${object.metadata.name} has no spec.version: set it`)
+}
+
+/** In the order of their ordinals. */
+export async function podsOf(api: KubeApi, cluster: string): Promise<readonly MemberPod[]> {
+  const pods = await api.list<Pod>(PODS, { labelSelector: selectorText(cluster) })
+  const ordinal = ({ metadata }: Pod) => ordinalOf(cluster, metadata.name) ?? -1
+  return pods
+    .filter((pod) => ordinal(pod) >= 0)
+    .toSorted((left, right) => ordinal(left) - ordinal(right))
+    .map(memberPodOf)
+}
+
+export function podNamed(pods: readonly MemberPod[], name: string, flag: string): MemberPod {
+  const pod = pods.find((one) => one.name === name || one.name.endsWith(`-${name}`))
+  if (pod !== undefined) return pod
+  const names = pods.map((one) => one.name).join(', ') || 'none'
+  throw new Failure('usage', `--${flag} is "${name}", and the members with a pod are: ${names}`)
+}
+
+/** Newest first. The RaftCluster need not exist any more. */
+export async function backupsOf(api: KubeApi, cluster: string): Promise<readonly RaftBackup[]> {
+  return newestFirst((await referringTo(api, RAFT_BACKUPS, cluster)).map(readRaftBackup))
+}
+
+/** RaftBackups or their schedules. */
+export async function referringTo(api: KubeApi, type: ResourceType, cluster: string) {
+  type Referring = KubeObject & { readonly spec: RaftBackup['spec'] }
+  return (await api.list<Referring>(type)).filter(({ spec }) => spec.clusterRef.name === cluster)
+}
+
+function memberPodOf({ metadata, spec, status }: Pod): MemberPod {
+  const container = status?.containerStatuses?.find(({ name }) => name === MEMBER_CONTAINER)
+  const args = spec.containers.find(({ name }) => name === MEMBER_CONTAINER)?.args ?? []
+  const has = (flag: string) => args.some((arg) => arg.startsWith(flag))
+  const [detail] = Object.values(container?.state ?? {})
+  const restarts = container?.restartCount ?? 0
+  const isEnding = metadata.deletionTimestamp !== undefined
+  return {
+    name: metadata.name,
+    life: `${metadata.uid}/${restarts}`,
+    node: spec.nodeName,
+    restarts,
+    isRunning: container?.state?.['running'] !== undefined,
+    state: isEnding ? 'Terminating' : (detail?.reason ?? status?.phase ?? 'Pending'),
+    tls: has('-trusted-ca-file=') ? 'mutual' : has('-cert-file=') ? 'server' : 'none',
+  }
+}

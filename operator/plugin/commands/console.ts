@@ -1,0 +1,160 @@
+// `console`: serves the members' page on loopback. The port acts with the user's certificate and password, so it answers only
+// below a secret path, under its own name, and to its own pages. The secret is in no cookie: those go to every port of a host.
+
+import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { findCluster } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { Failure, isFailure, messageOf } from '../failure.ts'
+import { readAll } from '../kube/streams.ts'
+import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
+import { Members } from '../members/members.ts'
+
+export const CONSOLE: Command = {
+  name: 'console',
+  argument: '[NAME]',
+  summary: "Serve the members' console to a browser on this machine",
+  description:
+    "Serves the members' console on 127.0.0.1 and prints its link, until Ctrl-C. The link has a secret in it: " +
+    'anybody on this machine who has it can read and change keys as you can.',
+  examples: ['demo', 'demo --read-only --port 8080'],
+  flags: [
+    { name: 'port', value: 'PORT', help: 'on 127.0.0.1; else any that is free' },
+    { name: 'read-only', help: 'refuse to change keys' },
+    { name: 'member', value: 'MEMBER', help: 'ask this member alone' },
+    ...LOGIN_FLAGS,
+  ],
+  rights: MEMBER_RIGHTS,
+  run,
+}
+
+const LOOPBACK = '127.0.0.1'
+const CONNECTIONS_MAX = 256
+/** What the page asks for. Membership and snapshots stay out of reach. */
+const SERVED = /^\/(console\/([\w-][\w.-]*)?(\?|$)|v1\/kv([/?]|$))/
+const PASSED_ON = [
+  'accept',
+  'authorization',
+  'content-type',
+  'if-match',
+  'if-none-match',
+  'x-requested-with',
+]
+const OF_CONNECTION = ['connection', 'keep-alive', 'transfer-encoding', 'content-length']
+/** The address of the page is the secret: no other site may be told it, or frame the page. */
+const PRIVATE = {
+  'referrer-policy': 'same-origin',
+  'x-frame-options': 'DENY',
+  'x-content-type-options': 'nosniff',
+}
+
+interface Door {
+  readonly members: Members
+  /** `/SECRET`. */
+  readonly prefix: string
+  readonly isReadOnly: boolean
+}
+
+async function run({ api, name, flags, output }: Invocation): Promise<number> {
+  const wanted = flags.count('port', 65_535) ?? 0
+  const cluster = await findCluster(api, name)
+  const members = new Members({ api, cluster, flags, purpose: 'keys' })
+  if ((await members.askAny({ path: '/console/' })).status === 404) {
+    throw new Failure(
+      'refused',
+      'these members have no console: raise spec.version to 0.2.0 or later',
+    )
+  }
+  const prefix = `/${randomBytes(24).toString('base64url')}`
+  const door = { members, prefix, isReadOnly: flags.isSet('read-only') }
+  const server = createServer((request, response) => {
+    serve(request, response, door).catch((error: unknown) => {
+      if (!isFailure(error)) output.remark(`warning: ${messageOf(error)}`)
+      if (response.headersSent) response.destroy()
+      else refuse(response, 502, messageOf(error))
+    })
+  })
+  server.maxConnections = CONNECTIONS_MAX
+  await once(server.listen(wanted, LOOPBACK), 'listening').catch((error: unknown) => {
+    const { code } = error as NodeJS.ErrnoException
+    throw new Failure('refused', `--port ${wanted} cannot be used (${code}): give another, or none`)
+  })
+  const { port } = server.address() as AddressInfo
+  output.remark(`The console of ${cluster.metadata.name}, until Ctrl-C. Keep the link to yourself:`)
+  await output.lines([`http://${LOOPBACK}:${port}${prefix}/console/`])
+  await once(server, 'close')
+  return EXIT_CLEAN
+}
+
+async function serve(
+  request: IncomingMessage,
+  response: ServerResponse,
+  door: Door,
+): Promise<void> {
+  const { method = 'GET', url = '' } = request
+  const why = whyForeign(request, door.prefix)
+  if (why !== undefined) return refuse(response, 403, why)
+  const path = url.slice(door.prefix.length)
+  if (['', '/', '/console'].includes(path)) {
+    response.writeHead(302, { ...PRIVATE, location: `${door.prefix}/console/` }).end()
+    return
+  }
+  if (!SERVED.test(path)) return refuse(response, 404, 'only the console and keys are served here')
+  const isRead = method === 'GET' || method === 'HEAD'
+  if (!isRead && door.isReadOnly) {
+    return refuse(response, 403, 'kubectl raftbase console was started with --read-only')
+  }
+  const headers = Object.entries(request.headers).filter(([name]) => PASSED_ON.includes(name))
+  const body = await readAll(request)
+  const answer = await door.members.askAny({
+    method,
+    path,
+    headers: Object.fromEntries(headers),
+    ...(isRead ? {} : { body }),
+  })
+  const kept = Object.entries(answer.headers).filter(([name]) => !OF_CONNECTION.includes(name))
+  response.writeHead(answer.status, { ...Object.fromEntries(kept), ...PRIVATE }).end(answer.body)
+}
+
+function whyForeign(
+  { headers, socket, url = '' }: IncomingMessage,
+  prefix: string,
+): string | undefined {
+  const { host, origin } = headers
+  // Any other name may have been made to lead here (DNS rebinding).
+  const hosts = [LOOPBACK, 'localhost'].map(
+    (name) => new URL(`http://${name}:${socket.localPort}`).host,
+  )
+  if (!hosts.includes(host ?? '')) return `this port answers only as ${hosts.join(' or ')}`
+  const site = headers['sec-fetch-site'] ?? 'none'
+  if (
+    (origin ?? `http://${host}`) !== `http://${host}` ||
+    !['none', 'same-origin'].includes(site)
+  ) {
+    return 'the request comes from another page: paste the link into the address bar'
+  }
+  const [given, secret] = [Buffer.from(url.slice(0, prefix.length)), Buffer.from(prefix)]
+  if (given.length === secret.length && timingSafeEqual(given, secret)) return undefined
+  return 'use the whole link that kubectl raftbase console has printed'
+}
+
+/** As a member refuses, so that the page shows why. What has not reached a member looks different. */
+function refuse(response: ServerResponse, status: number, detail: string): void {
+  if (status === 403) {
+    const problem = {
+      title: 'Permission denied',
+      status,
+      detail,
+      code: 'PERMISSION_DENIED',
+      outcome: 'notApplied',
+    }
+    response.writeHead(status, { ...PRIVATE, 'content-type': 'application/problem+json' })
+    response.end(JSON.stringify(problem))
+  } else {
+    response.writeHead(status, { ...PRIVATE, 'content-type': 'text/plain; charset=utf-8' })
+    response.end(`${detail}\n`)
+  }
+}

@@ -1,0 +1,129 @@
+// `logs`: the logs of all members as one, in the order of their times.
+
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { findCluster, type MemberPod, podNamed, podsOf } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { Failure, isFailure, orFailure } from '../failure.ts'
+import type { Flags } from '../flags.ts'
+import { objectIn } from '../kube/streams.ts'
+import { Follower } from '../logs/follow.ts'
+import { type LogLine, type LogQuery, merged, openLog } from '../logs/lines.ts'
+import { type Output, plainText, type Style } from '../output.ts'
+
+const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
+const MEMBER_STYLES: readonly Style[] = ['cyan', 'magenta', 'blue', 'green', 'yellow']
+/** Every line of a member has them, and the beginning of the line says the same. */
+const UNSHOWN_FIELDS = ['level', 'ts', 'msg', 'memberId', 'cluster']
+
+export const LOGS: Command = {
+  name: 'logs',
+  argument: '[NAME]',
+  summary: 'Print the logs of all members, merged in order',
+  description:
+    "Prints the logs of all members as one, in the order of their times (UTC, by each node's clock). " +
+    'With --follow it goes on through restarts, and takes in new members.',
+  examples: ['demo --since 10m', 'demo -f --level warn', 'demo --previous --member demo-1'],
+  flags: [
+    { name: 'follow', short: 'f', help: 'go on until Ctrl-C' },
+    { name: 'since', value: 'TIME', help: 'only newer lines: 30s, 10m, 2h' },
+    { name: 'tail', value: 'LINES', help: 'only the last lines of each member' },
+    { name: 'previous', short: 'p', help: 'of the containers before their last restart' },
+    { name: 'level', value: 'LEVEL', choices: LEVELS, help: 'only this level and worse ones' },
+    { name: 'member', value: 'MEMBER', help: 'only this member; may be repeated' },
+    {
+      name: 'output',
+      short: 'o',
+      value: 'FORMAT',
+      choices: ['json'],
+      help: 'json: one object a line',
+    },
+  ],
+  rights: 'list pods; get pods/log',
+  run,
+}
+
+async function run(invocation: Invocation): Promise<number> {
+  const { api, name, flags, output } = invocation
+  const query = queryOf(flags)
+  const cluster = (await findCluster(api, name)).metadata.name
+  const all = await podsOf(api, cluster)
+  const only = flags.all('member').map((member) => podNamed(all, member, 'member').name)
+  const isWanted = (pod: MemberPod) => only.length === 0 || only.includes(pod.name)
+  const first = all.filter(isWanted)
+  const print = async (line: LogLine) => {
+    const text = render(line, flags, output)
+    if (text !== undefined) await output.write(`${text}\n`)
+  }
+  const follower = new Follower({
+    first,
+    query,
+    pods: async () => (await podsOf(api, cluster)).filter(isWanted),
+    open: (member, asked) => openLog(api, member, asked),
+    print,
+    warn: (message) => output.remark(`warning: ${message}`),
+  })
+  for await (const line of merged(await openAll(first, query, invocation))) {
+    follower.note(line)
+    await print(line)
+  }
+  return flags.isSet('follow') ? follower.run() : EXIT_CLEAN
+}
+
+function queryOf(flags: Flags): LogQuery {
+  if (flags.isSet('follow') && flags.isSet('previous')) {
+    throw new Failure('usage', '--previous cannot be followed: leave out one of the two')
+  }
+  const sinceMs = flags.durationMs('since')
+  return {
+    sinceSeconds: sinceMs === undefined ? undefined : Math.ceil(sinceMs / 1000),
+    tailLines: flags.text('tail') === '-1' ? undefined : flags.count('tail', 1e9),
+    previous: flags.isSet('previous') || undefined,
+  }
+}
+
+/** A member without a log is named, and does not keep the others from being read. */
+async function openAll(
+  pods: readonly MemberPod[],
+  query: LogQuery,
+  { api, flags, output }: Invocation,
+) {
+  const opened = await Promise.all(pods.map(({ name }) => orFailure(openLog(api, name, query))))
+  const forbidden = opened.find((log) => isFailure(log, 'forbidden'))
+  if (forbidden !== undefined) throw forbidden
+  const logs = opened.flatMap((log) => (isFailure(log) ? [] : [log]))
+  const missing = opened.flatMap((log, at) =>
+    isFailure(log) ? [`${pods[at]!.name}: ${log.message}`] : [],
+  )
+  if (logs.length === 0 && !flags.isSet('follow')) {
+    throw new Failure(
+      'notFound',
+      `there is no log (${missing.join('; ') || 'no member has a pod'})`,
+    )
+  }
+  for (const message of missing) output.remark(`warning: ${message}`)
+  return logs
+}
+
+/** Undefined below `--level`. A line that is no JSON comes from a crash, and counts as an error. */
+function render({ member, time, text }: LogLine, flags: Flags, output: Output): string | undefined {
+  const fields = objectIn(text) ?? { ts: time, msg: text }
+  const level = typeof fields['level'] === 'string' ? fields['level'] : 'error'
+  const rank = LEVELS.indexOf(level)
+  if (rank !== -1 && rank < LEVELS.indexOf(flags.text('level') ?? 'trace')) return undefined
+  if (flags.text('output') === 'json') return JSON.stringify({ pod: member, level, ...fields })
+  const details = Object.entries(fields)
+    .filter(([field]) => !UNSHOWN_FIELDS.includes(field))
+    .map(([field, value]) => {
+      const isWord = typeof value === 'string' && /^[^\s"=]+$/.test(value)
+      return ` ${field}=${isWord ? value : JSON.stringify(value)}`
+    })
+  const ordinal = Number(member.slice(member.lastIndexOf('-') + 1))
+  const levelStyle = level === 'warn' ? 'yellow' : rank > LEVELS.indexOf('warn') ? 'red' : 'dim'
+  const message = typeof fields['msg'] === 'string' ? fields['msg'] : ''
+  return [
+    output.paint('dim', `${time.slice(0, 23)}Z`),
+    output.paint(MEMBER_STYLES[ordinal % MEMBER_STYLES.length]!, member),
+    output.paint(levelStyle, plainText(level).toUpperCase().padEnd(5)),
+    plainText(message) + output.paint('dim', plainText(details.join(''))),
+  ].join(' ')
+}

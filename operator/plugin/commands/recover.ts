@@ -1,0 +1,127 @@
+// `recover`: tells what is left of a cluster without a majority, and what a recovery would cost. It asks for one only with
+// --accept-data-loss, and only while the survivors are those that it has shown.
+
+import { randomUUID } from 'node:crypto'
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import type { RecoverySpec } from '../../src/api/day-two.ts'
+import type { KubeObject } from '../../src/api/kube-object.ts'
+import { plain } from '../../src/api/pointers.ts'
+import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import { RAFT_CLUSTERS } from '../../src/api/resource-types.ts'
+import { clusterOf, findCluster } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { Failure, isFailure, orFailure } from '../failure.ts'
+import { OUTPUT_FLAG } from '../flags.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { describeRecovery, planRecovery } from '../status/recovery.ts'
+import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
+
+export const RECOVER: Command = {
+  name: 'recover',
+  argument: '[NAME]',
+  summary: 'Show what is left after a lost majority, and go on from a survivor',
+  description:
+    'Shows the survivors of a cluster that has lost its majority, and what a recovery would lose. It changes nothing ' +
+    'without --accept-data-loss. With it, one survivor becomes the cluster and all others are replaced.',
+  examples: ['demo', 'demo --accept-data-loss', 'demo --survivor demo-2 --accept-data-loss'],
+  flags: [
+    { name: 'accept-data-loss', help: 'carry it out; this cannot be taken back' },
+    { name: 'survivor', value: 'MEMBER', help: 'instead of the one with most of the log' },
+    ...WAIT_FLAGS,
+    OUTPUT_FLAG,
+  ],
+  rights: 'to carry it out, patch raftclusters',
+  run,
+}
+
+const ATTEMPTS_MAX = 5
+const ENDS: readonly string[] = ['Completed', 'Refused', 'Cancelled']
+
+async function run(invocation: Invocation): Promise<number> {
+  const { api, name, flags, output } = invocation
+  const timeoutMs = waitMsOf(flags)
+  const cluster = await findCluster(api, name)
+  const survivor = flags.text('survivor')
+  const plan = planRecovery(cluster, { survivor, nowMs: api.nowMs() })
+  const format = flags.text('output')
+  if (format === undefined)
+    await output.lines(describeRecovery(plan, { nowMs: api.nowMs(), width: output.width }))
+  if (!flags.isSet('accept-data-loss')) {
+    const choice = survivor === undefined ? '' : ` --survivor ${survivor}`
+    const command = `kubectl raftbase recover ${plan.name} ${api.where}${choice} --accept-data-loss`
+    if (format === undefined)
+      await output.lines(['', 'Nothing was changed. To recover:', `  ${command}`])
+    else await output.data(plan, format)
+    return EXIT_CLEAN
+  }
+  const requestId = randomUUID()
+  const object = await ask(api, cluster, {
+    requestId,
+    acceptDataLoss: true,
+    survivor: survivor ?? 'auto',
+  })
+  output.remark(`\nRecovery ${requestId} is asked for.`)
+  if (timeoutMs === undefined) {
+    if (format !== undefined) await output.data({ ...plan, recovery: { requestId } }, format)
+    return EXIT_CLEAN
+  }
+  const { status } = await waitFor(invocation, {
+    type: RAFT_CLUSTERS,
+    object,
+    timeoutMs,
+    read: clusterOf,
+    stepOf: ({ spec, status: { recovery } }) => {
+      if (recovery?.requestId === requestId) {
+        return ENDS.includes(recovery.phase)
+          ? undefined
+          : `${recovery.phase}: ${plain(recovery.message)}`
+      }
+      if (spec.recovery?.requestId === requestId) return 'waiting for the operator'
+      throw new Failure(
+        'refused',
+        'somebody has changed spec.recovery meanwhile: see "kubectl raftbase status"',
+      )
+    },
+  })
+  const recovery = status.recovery!
+  if (format !== undefined) await output.data({ ...plan, recovery }, format)
+  if (recovery.phase !== 'Completed') {
+    throw new Failure(
+      'refused',
+      `the recovery is ${recovery.phase.toLowerCase()}: ${recovery.message}`,
+    )
+  }
+  if (format === undefined)
+    await output.lines([`${plan.name} is recovered from ${recovery.survivor}. Take a backup now.`])
+  return EXIT_CLEAN
+}
+
+/** The operator writes the status at any time. Only what the decision rests on has to stay the same. */
+async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Promise<KubeObject> {
+  let seen = shown
+  for (
+    let attempt = 0;
+    attempt < ATTEMPTS_MAX && groundsOf(seen) === groundsOf(shown);
+    attempt += 1
+  ) {
+    const { name, resourceVersion } = seen.metadata
+    const patch = { metadata: { resourceVersion }, spec: { recovery } }
+    const object = await orFailure(api.patch<KubeObject>(RAFT_CLUSTERS, name, patch))
+    if (!isFailure(object)) return object
+    if (object.kind === 'broken') {
+      const doubt = 'the recovery may have been asked for: see "kubectl raftbase status"'
+      throw new Failure('broken', `${object.message}; ${doubt}`)
+    }
+    if (object.kind !== 'conflict') throw object
+    seen = await findCluster(api, name)
+  }
+  throw new Failure(
+    'conflict',
+    'the cluster has changed meanwhile, and nothing was asked for: look again',
+  )
+}
+
+function groundsOf({ metadata, status }: RaftCluster): string {
+  const survivors = status.survivors?.map(({ name, term, index }) => [name, term, index])
+  return JSON.stringify([metadata.uid, metadata.generation, survivors])
+}

@@ -1,0 +1,237 @@
+// `restore`: makes a new RaftCluster that begins from a backup. It never changes one that exists.
+
+import { defined } from '../../../lib/defined.ts'
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts'
+import { conditionOf } from '../../src/api/conditions.ts'
+import type { RestoreSpec } from '../../src/api/day-two.ts'
+import type { KubeObject } from '../../src/api/kube-object.ts'
+import { plain } from '../../src/api/pointers.ts'
+import type { RaftCluster, RaftClusterSpec } from '../../src/api/raft-cluster.ts'
+import { apiVersionOf, RAFT_BACKUPS, RAFT_CLUSTERS } from '../../src/api/resource-types.ts'
+import { VERSION } from '../../src/version.ts'
+import { backupsOf, clusterOf } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { Failure, isFailure, orFailure } from '../failure.ts'
+import { type Flags, OUTPUT_FLAG } from '../flags.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { placeOf, refuseStrayS3Flags, S3_FLAGS } from '../location.ts'
+import { spanOf } from '../output.ts'
+import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
+
+export const RESTORE: Command = {
+  name: 'restore',
+  argument: 'NEW_NAME',
+  summary: 'Make a new cluster from a backup',
+  description:
+    'Makes a new RaftCluster that begins with the data of a backup, and waits until it is ready. ' +
+    'It gets the spec of the cluster that was backed up, if that exists. No cluster that exists is changed.',
+  examples: [
+    'copy --latest demo',
+    'copy --backup demo-20260101-030000 --dry-run > copy.yaml',
+    'demo --from s3://bucket/prod/demo.snap --s3-secret s3-keys',
+  ],
+  flags: [
+    { name: 'backup', value: 'NAME', help: 'from this RaftBackup' },
+    { name: 'latest', value: 'CLUSTER', help: 'from the newest good RaftBackup of this cluster' },
+    { name: 'from', value: 'FILE', help: 'from s3://BUCKET/KEY, pvc://CLAIM/PATH or a URL' },
+    { name: 'sha256', value: 'HEX', help: 'refuse a file with another checksum' },
+    ...S3_FLAGS,
+    { name: 'like', value: 'CLUSTER', help: 'take the spec of this RaftCluster' },
+    { name: 'replicas', value: 'COUNT', choices: ['1', '3', '5', '7', '9'], help: 'spec.replicas' },
+    { name: 'version', value: 'VERSION', help: 'spec.version' },
+    { name: 'storage-size', value: 'SIZE', help: 'spec.storage.size' },
+    {
+      name: 'dry-run',
+      choices: ['true', 'false', 'server', 'client', 'none'],
+      help: 'have the API server check the RaftCluster, print it, and make nothing',
+    },
+    ...WAIT_FLAGS,
+    OUTPUT_FLAG,
+  ],
+  rights: 'create raftclusters; get and list raftbackups',
+  run,
+}
+
+/** They are about the old cluster alone. The annotations of its Service could lead its clients to the new one. */
+const NOT_COPIED = ['bootstrap', 'recovery', 'paused', 'services']
+
+async function run(invocation: Invocation): Promise<number> {
+  const { api, name, flags, output } = invocation
+  if (name === undefined) throw new Failure('usage', 'restore needs a name for the new RaftCluster')
+  const timeoutMs = waitMsOf(flags)
+  const { restore, backup } = await sourceOf(api, flags)
+  if ((await existing(api, name)) !== undefined) {
+    throw new Failure(
+      'refused',
+      `RaftCluster ${name} exists, and a restore makes a new one: give another name`,
+    )
+  }
+  const model = await modelOf(api, flags, backup)
+  const manifest = {
+    apiVersion: apiVersionOf(RAFT_CLUSTERS),
+    kind: RAFT_CLUSTERS.kind,
+    metadata: { name, namespace: api.namespace },
+    spec: { ...specOf(flags, model, backup), bootstrap: { restore } },
+  }
+  const dryRun = flags.text('dry-run') ?? 'none'
+  const isDryRun = dryRun !== 'none' && dryRun !== 'false'
+  const object =
+    dryRun === 'client'
+      ? manifest
+      : await api.create<KubeObject>(RAFT_CLUSTERS, manifest, { isDryRun })
+  for (const remark of remarksOn(backup, model, api.nowMs())) output.remark(remark)
+  const format = flags.text('output')
+  if (isDryRun) {
+    output.remark('Dry run: nothing was made, and the file was not read.')
+    await output.data(manifest, format ?? 'yaml')
+    return EXIT_CLEAN
+  }
+  if (format === undefined) await output.lines([`raftcluster.raftbase.io/${name} created`])
+  const awaited = { type: RAFT_CLUSTERS, object, read: clusterOf, stepOf }
+  const cluster =
+    timeoutMs === undefined ? undefined : await waitFor(invocation, { ...awaited, timeoutMs })
+  if (format !== undefined) await output.data(cluster ?? object, format)
+  if (cluster === undefined) return EXIT_CLEAN
+  const { restore: outcome, ready } = cluster.status
+  if (outcome?.phase !== 'Completed' || cluster.status.phase === 'Failed') {
+    const why = outcome?.phase === 'Failed' ? outcome.message : whyNotReady(cluster)
+    throw new Failure(
+      'refused',
+      `the restore has failed: ${why}\nSee "kubectl raftbase status ${name} ${api.where}".`,
+    )
+  }
+  if (format === undefined)
+    await output.lines([
+      `${name} is restored from revision ${outcome.revision}: ${ready} members are ready`,
+    ])
+  return EXIT_CLEAN
+}
+
+async function sourceOf(
+  api: KubeApi,
+  flags: Flags,
+): Promise<{ restore: RestoreSpec; backup?: RaftBackup }> {
+  const [named, latest, from] = ['backup', 'latest', 'from'].map((flag) => flags.text(flag))
+  if ([named, latest, from].filter((one) => one !== undefined).length !== 1) {
+    throw new Failure('usage', 'give one of --backup NAME, --latest CLUSTER and --from FILE')
+  }
+  refuseStrayS3Flags(flags, 'from')
+  const checksum = defined({ sha256: flags.text('sha256')?.toLowerCase() })
+  if (from !== undefined) return { restore: { ...fileOf(from, flags), ...checksum } }
+  const backup =
+    named === undefined
+      ? (await backupsOf(api, latest!)).find(isGood)
+      : readRaftBackup(await api.get(RAFT_BACKUPS, named))
+  const list = `"kubectl get raftbackups ${api.where}" lists all`
+  if (backup === undefined)
+    throw new Failure('notFound', `${latest} has no completed RaftBackup: ${list}`)
+  if (!isGood(backup)) {
+    const { phase = 'Pending' } = backup.status
+    const state = phase === 'Completed' ? 'being discarded' : phase
+    throw new Failure(
+      'refused',
+      `RaftBackup ${named} is ${state}: give one that is Completed; ${list}`,
+    )
+  }
+  return { restore: { backupRef: { name: backup.metadata.name }, ...checksum }, backup }
+}
+
+function fileOf(from: string, flags: Flags): RestoreSpec {
+  if (/^https?:\/\//.test(from)) return { url: from }
+  const place = placeOf(from, flags)
+  if (place !== undefined && /[^/]$/.test(place.path))
+    return { location: place.root, object: place.path }
+  const accepted = 's3://BUCKET/KEY, pvc://CLAIM/PATH or an https:// URL'
+  throw new Failure('usage', `--from is "${from}": give a file that pods can reach, as ${accepted}`)
+}
+
+async function existing(api: KubeApi, name: string): Promise<KubeObject | undefined> {
+  const found = await orFailure(api.get(RAFT_CLUSTERS, name))
+  if (!isFailure(found)) return found
+  if (found.kind === 'notFound') return undefined
+  throw found
+}
+
+function modelOf(
+  api: KubeApi,
+  flags: Flags,
+  backup: RaftBackup | undefined,
+): Promise<KubeObject | undefined> {
+  const like = flags.text('like')
+  if (like !== undefined) return api.get(RAFT_CLUSTERS, like)
+  return backup === undefined
+    ? Promise.resolve(undefined)
+    : existing(api, backup.spec.clusterRef.name)
+}
+
+function specOf(
+  flags: Flags,
+  model: KubeObject | undefined,
+  backup: RaftBackup | undefined,
+): object {
+  const fields = Object.entries(model?.['spec'] ?? {}).filter(
+    ([field]) => !NOT_COPIED.includes(field),
+  )
+  const copied: Partial<RaftClusterSpec> = Object.fromEntries(fields)
+  const status = model === undefined ? undefined : clusterOf(model).status
+  const size = flags.text('storage-size')
+  return {
+    ...copied,
+    replicas: flags.count('replicas', 9) ?? (copied.replicas || status?.hibernatedReplicas) ?? 3,
+    // A version that is asked for and was taken back does not start.
+    version:
+      flags.text('version') ??
+      (status?.failedVersion === undefined ? copied.version : status.version) ??
+      backup?.status.serverVersion ??
+      VERSION,
+    ...(size === undefined ? {} : { storage: { ...copied.storage, size } }),
+  }
+}
+
+function remarksOn(
+  backup: RaftBackup | undefined,
+  model: KubeObject | undefined,
+  nowMs: number,
+): string[] {
+  const remarks: string[] = []
+  if (backup !== undefined) {
+    const { revision, completionTime = '', verified } = backup.status
+    const age = spanOf(nowMs - Date.parse(completionTime))
+    const verdict = verified === true ? 'verified' : 'not verified'
+    remarks.push(
+      `From RaftBackup ${backup.metadata.name}: revision ${revision}, ${age} old, ${verdict}.`,
+    )
+  }
+  if (model === undefined) {
+    const cure = 'use --like, or edit what --dry-run prints'
+    return [
+      ...remarks,
+      `warning: the new cluster has the default spec, without TLS and spec.auth; for another ${cure}`,
+    ]
+  }
+  remarks.push(`With the spec of ${model.metadata.name}, but for its Services.`)
+  const { tls } = clusterOf(model).spec
+  if ((tls?.client ?? tls?.peer)?.source === 'Secret') {
+    remarks.push(
+      'warning: unless the Secrets of spec.tls hold an authority, their certificates need the new names',
+    )
+  }
+  return remarks
+}
+
+function stepOf(cluster: RaftCluster): string | undefined {
+  const { restore, phase, conditions } = cluster.status
+  if (restore?.phase === 'Failed' || phase === 'Failed') return undefined
+  if (restore !== undefined && restore.phase !== 'Completed')
+    return `${restore.phase}: ${plain(restore.message)}`
+  const isReady = conditionOf(conditions, 'Ready')?.status === 'True'
+  return isReady ? undefined : whyNotReady(cluster)
+}
+
+function whyNotReady({ status }: RaftCluster): string {
+  const ready = conditionOf(status.conditions, 'Ready')
+  if (ready === undefined) return 'waiting for the operator'
+  if (ready.status !== 'True') return `${ready.reason}: ${plain(ready.message)}`
+  return 'the operator has made an EMPTY cluster, because it is too old for restores: upgrade it, and delete this cluster'
+}

@@ -1,0 +1,40 @@
+// `status`: whether a cluster is well, and if not, what to do.
+
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { findCluster } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { EXIT_NOT_WELL } from '../failure.ts'
+import { OUTPUT_FLAG } from '../flags.ts'
+import { MEMBER_RIGHTS } from '../members/login.ts'
+import { Members } from '../members/members.ts'
+import { pictureOf } from '../status/picture.ts'
+import { screenOf } from '../status/screen.ts'
+
+export const STATUS: Command = {
+  name: 'status',
+  argument: '[NAME]',
+  summary: 'Show whether a cluster is well, and if not, what to do',
+  description:
+    'Shows whether a cluster is well, and if not, what to do. It ends with 0 when the cluster is well, busy or ' +
+    'hibernated, and with 3 when it needs attention.',
+  examples: ['demo', 'demo -n prod --verbose', 'demo -o json'],
+  flags: [
+    { name: 'verbose', short: 'v', help: 'every problem whole, and every condition' },
+    OUTPUT_FLAG,
+  ],
+  rights: `for figures of the members themselves also: ${MEMBER_RIGHTS}`,
+  run,
+}
+
+async function run({ api, name, flags, output, advice }: Invocation): Promise<number> {
+  const cluster = await findCluster(api, name)
+  const members = new Members({ api, cluster, flags, purpose: 'status' })
+  const nowMs = api.nowMs()
+  const picture = await pictureOf({ cluster, members, advice, nowMs })
+  const format = flags.text('output')
+  const isVerbose = flags.isSet('verbose')
+  if (format !== undefined) await output.data(picture, format)
+  else
+    await output.lines(screenOf(picture, { cluster, nowMs, where: api.where, isVerbose, output }))
+  return ['Well', 'Busy', 'Hibernated'].includes(picture.verdict) ? EXIT_CLEAN : EXIT_NOT_WELL
+}

@@ -1,0 +1,66 @@
+// `transfer-leader`: asks the leader, as the members know it now, to hand over.
+
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import type { Status, TransferResult } from '../../../member/src/rest/contract.ts'
+import { findCluster, podNamed } from '../cluster.ts'
+import type { Command, Invocation } from '../command.ts'
+import { Failure, isFailure } from '../failure.ts'
+import { OUTPUT_FLAG } from '../flags.ts'
+import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
+import { Members, noneAnswers } from '../members/members.ts'
+import { plainText } from '../output.ts'
+
+export const TRANSFER_LEADER: Command = {
+  name: 'transfer-leader',
+  argument: '[NAME]',
+  summary: 'Make another member the leader',
+  description:
+    'Makes another member the leader, and ends once that is confirmed. Writes wait for a moment; none is lost.',
+  examples: ['demo', 'demo --to demo-2'],
+  flags: [
+    { name: 'to', value: 'MEMBER', help: 'name or ordinal; else the most caught-up voter' },
+    OUTPUT_FLAG,
+    ...LOGIN_FLAGS,
+  ],
+  rights: MEMBER_RIGHTS,
+  run,
+}
+
+async function run({ api, name, flags, output }: Invocation): Promise<number> {
+  const cluster = await findCluster(api, name)
+  const members = new Members({ api, cluster, flags, purpose: 'cluster' })
+  const pods = await members.pods()
+  const to = flags.text('to')
+  const target = to === undefined ? undefined : podNamed(pods, to, 'to').name
+  const leader = leaderAmong([...(await members.statuses(pods)).values()])
+  const result = { previousLeader: leader.name, leader: leader.name }
+  if (target !== leader.name) {
+    const answer = await members.ask(podNamed(pods, leader.name, 'to'), {
+      method: 'POST',
+      path: '/cluster/leader',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ target }),
+    })
+    const done = await members.json<TransferResult>(answer)
+    result.leader = done.leaderName ?? done.leader
+  }
+  const format = flags.text('output')
+  const how = result.leader === leader.name ? 'already' : `now, after ${leader.name}`
+  if (format === undefined) await output.lines([plainText(`${result.leader} leads ${how}`)])
+  else await output.data(result, format)
+  return EXIT_CLEAN
+}
+
+/** A leader that is cut off does not know yet that it is none: the highest term counts. */
+function leaderAmong(answers: readonly (Status | Failure)[]): Status {
+  const statuses = answers.flatMap((one) => (isFailure(one) ? [] : [one]))
+  if (statuses.length === 0) throw noneAnswers(answers.filter((one) => isFailure(one)))
+  const [leader] = statuses
+    .filter(({ role }) => role === 'leader')
+    .toSorted((left, right) => (right.term ?? 0) - (left.term ?? 0))
+  if (leader !== undefined) return leader
+  throw new Failure(
+    'refused',
+    'no member that answers is the leader: see "kubectl raftbase status"',
+  )
+}

@@ -1,0 +1,47 @@
+// What ends a command with one line for its user, and the exit codes of the plugin.
+
+import { EXIT_FAILED, EXIT_USAGE } from '../../lib/exit-codes.ts'
+
+/** Of `status`: the command has worked, and the cluster needs attention. */
+export const EXIT_NOT_WELL = 3
+
+/** `unreachable`: the request was not sent. `broken`: it may have arrived. */
+type FailureKind =
+  | 'usage'
+  | 'forbidden'
+  | 'notFound'
+  | 'unreachable'
+  | 'broken'
+  | 'conflict'
+  | 'refused'
+
+export class Failure extends Error {
+  readonly kind: FailureKind
+
+  constructor(kind: FailureKind, message: string) {
+    super(message)
+    this.kind = kind
+  }
+
+  get exitCode(): number {
+    return this.kind === 'usage' ? EXIT_USAGE : EXIT_FAILED
+  }
+}
+
+export function isFailure(error: unknown, ...kinds: readonly FailureKind[]): error is Failure {
+  return error instanceof Failure && (kinds.length === 0 || kinds.includes(error.kind))
+}
+
+/** For parts that a command can do without. Bugs still reject. */
+export async function orFailure<T>(work: Promise<T>): Promise<T | Failure> {
+  try {
+    return await work
+  } catch (error) {
+    if (error instanceof Failure) return error
+    throw error
+  }
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}

@@ -1,0 +1,62 @@
+// The help of the plugin and of each command, from their table, laid out as kubectl's. Pure.
+
+import type { Command } from './command.ts'
+import type { Flag } from './flags.ts'
+import { tableOf, wrap } from './output.ts'
+
+const WIDTH = 100
+
+export function overviewOf(commands: readonly Command[], shared: readonly Flag[]): string[] {
+  const rows = commands.map(({ name, summary }) => [name, summary])
+  return [
+    'Looks after the RaftClusters of a Kubernetes cluster, through its API server alone.',
+    '',
+    'Usage:',
+    '  kubectl raftbase COMMAND [NAME] [flags]',
+    '',
+    'Commands:',
+    ...indented(tableOf([...rows, ['version', 'Print the version of this plugin']])),
+    '',
+    "Flags of every command, which are kubectl's:",
+    ...flagLines(shared),
+    '',
+    'NAME may be left out where the namespace has one RaftCluster.',
+    'Use "kubectl raftbase COMMAND --help" for more about a command.',
+  ]
+}
+
+export function helpOf(command: Command): string[] {
+  return [
+    ...wrap(command.description, WIDTH),
+    '',
+    'Usage:',
+    `  kubectl raftbase ${command.name} ${command.argument} [flags]`,
+    '',
+    'Examples:',
+    ...indented(command.examples.map((example) => `kubectl raftbase ${command.name} ${example}`)),
+    '',
+    'Flags:',
+    ...flagLines(command.flags),
+    '',
+    'Rights:',
+    ...wrap(rightsOf(command), WIDTH, '  '),
+    '',
+    'Use "kubectl raftbase --help" for -n, --context, --kubeconfig and the other flags of kubectl.',
+  ]
+}
+
+export function rightsOf({ rights }: Command): string {
+  return `get and list raftclusters; ${rights}`
+}
+
+function flagLines(flags: readonly Flag[]): string[] {
+  const rows = flags.map(({ name, short, value, help }) => [
+    `${short === undefined ? '    ' : `-${short}, `}--${name}${value === undefined ? '' : ` ${value}`}`,
+    help,
+  ])
+  return indented(tableOf(rows))
+}
+
+function indented(lines: readonly string[]): string[] {
+  return lines.map((line) => `  ${line}`)
+}

@@ -1,0 +1,147 @@
+// Requests to the API server, through the proxy. Each has a deadline, and each refusal becomes a Failure in the server's words.
+
+import { type IncomingMessage, request } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { KubeObject, ResourceType } from '../../src/api/kube-object.ts'
+import { Failure } from '../failure.ts'
+import { spanOf } from '../output.ts'
+import type { Proxy } from './proxy.ts'
+import { refusalOf } from './refusal.ts'
+import { objectIn, readAll } from './streams.ts'
+import { openTunnel } from './tunnel.ts'
+
+type Query = Readonly<Record<string, string | number | boolean | undefined>>
+
+interface Call {
+  readonly method?: 'GET' | 'POST' | 'PATCH'
+  readonly query?: Query
+  readonly body?: object
+  readonly signal?: AbortSignal
+}
+
+const FIELD_MANAGER = 'kubectl-raftbase'
+const PAGE_SIZE = 500
+const PAGES_MAX = 40
+
+export class KubeApi {
+  readonly namespace: string
+  /** Flags for a kubectl command that is printed for the user. */
+  readonly where: string
+  readonly #socketPath: string
+  readonly #timeoutMs: number
+  #clockOffsetMs = 0
+
+  constructor({ socketPath, namespace, where }: Proxy, timeoutMs: number) {
+    this.namespace = namespace
+    this.where = where
+    this.#socketPath = socketPath
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** By the clock of the API server: that of a laptop may be wrong. */
+  nowMs(): number {
+    return Date.now() + this.#clockOffsetMs
+  }
+
+  /** The empty namespace means all of them. */
+  pathOf(type: ResourceType, name?: string, namespace = this.namespace): string {
+    const parts = [
+      ...(type.group === '' ? ['api'] : ['apis', type.group]),
+      type.version,
+      ...(type.namespaced && namespace !== '' ? ['namespaces', namespace] : []),
+      type.resource,
+      ...(name === undefined ? [] : [name]),
+    ]
+    const odd = parts.find((part) => !/^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$/.test(part))
+    if (odd === undefined) return `/${parts.join('/')}`
+    const accepted = 'lower-case letters, digits, "-" and "."'
+    throw new Failure('usage', `"${odd}" is no name in Kubernetes: names have ${accepted}`)
+  }
+
+  get<T = KubeObject>(type: ResourceType, name: string): Promise<T> {
+    return this.json<T>(this.pathOf(type, name))
+  }
+
+  async list<T = KubeObject>(type: ResourceType, query: Query = {}, namespace?: string) {
+    type Page = { readonly items: readonly T[]; readonly metadata: { readonly continue?: string } }
+    const path = this.pathOf(type, undefined, namespace)
+    const items: T[] = []
+    let next: string | undefined
+    for (let count = 0; count < PAGES_MAX; count += 1) {
+      const paged = { ...query, limit: PAGE_SIZE, continue: next }
+      const page = await this.json<Page>(path, { query: paged })
+      items.push(...page.items)
+      next = page.metadata.continue || undefined
+      if (next === undefined) return items
+    }
+    throw new Failure('refused', `there are more than ${items.length} ${type.resource}`)
+  }
+
+  /** A field that the definition does not know is refused: dropping it could make an empty cluster of a restore. */
+  create<T>(type: ResourceType, body: object, { isDryRun = false } = {}): Promise<T> {
+    const dryRun = isDryRun ? 'All' : undefined
+    const query = { fieldManager: FIELD_MANAGER, fieldValidation: 'Strict', dryRun }
+    return this.json<T>(this.pathOf(type), { method: 'POST', query, body })
+  }
+
+  patch<T>(type: ResourceType, name: string, body: object): Promise<T> {
+    const query = { fieldManager: FIELD_MANAGER, fieldValidation: 'Strict' }
+    return this.json<T>(this.pathOf(type, name), { method: 'PATCH', query, body })
+  }
+
+  async json<T>(path: string, call: Call = {}): Promise<T> {
+    const found = objectIn((await this.bytes(path, call)).toString())
+    if (found !== undefined) return found as T
+    throw new Failure('refused', `the answer to ${path} is no JSON: is this an API server?`)
+  }
+
+  async bytes(path: string, call: Call = {}): Promise<Buffer> {
+    const signal = AbortSignal.timeout(this.#timeoutMs)
+    try {
+      return await readAll(await this.stream(path, { ...call, signal }))
+    } catch (error) {
+      throw signal.aborted ? this.#late() : error
+    }
+  }
+
+  /** The deadline is for the beginning of the answer. */
+  async stream(path: string, call: Call): Promise<IncomingMessage> {
+    const { method = 'GET', query = {}, body, signal } = call
+    const given = Object.entries(query).filter(([, value]) => value !== undefined)
+    const search = new URLSearchParams(
+      given.map(([name, value]): [string, string] => [name, String(value)]),
+    )
+    const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+    const sent = request({
+      socketPath: this.#socketPath,
+      path: `${path}?${search.toString()}`,
+      method,
+      headers: body === undefined ? {} : { 'content-type': type },
+      agent: false,
+      signal,
+    })
+    const timer = setTimeout(() => sent.destroy(this.#late()), this.#timeoutMs)
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      sent.on('response', resolve).on('error', (error) => {
+        const why = `the connection to the API server broke (${error.message})`
+        reject(error instanceof Failure ? error : new Failure('broken', why))
+      })
+      sent.end(body === undefined ? undefined : JSON.stringify(body))
+    }).finally(() => clearTimeout(timer))
+    const offsetMs = Date.parse(answer.headers.date ?? '') - Date.now()
+    if (!Number.isNaN(offsetMs)) this.#clockOffsetMs = offsetMs
+    if (answer.statusCode! < 300) return answer
+    throw await refusalOf(answer, path)
+  }
+
+  /** A connection to a port of a pod. */
+  tunnel(podPath: string, port: number): Promise<Duplex> {
+    return openTunnel({ socketPath: this.#socketPath, podPath, port })
+  }
+
+  #late(): Failure {
+    const cure = 'look at the network, or raise --request-timeout'
+    const span = spanOf(this.#timeoutMs)
+    return new Failure('broken', `the API server has not answered within ${span}: ${cure}`)
+  }
+}

@@ -1,0 +1,39 @@
+// What an answer of the API server means that is no success.
+
+import type { IncomingMessage } from 'node:http'
+import { Failure } from '../failure.ts'
+import { objectIn, readAll } from './streams.ts'
+
+const TEXT_LENGTH_MAX = 2000
+
+export async function refusalOf(answer: IncomingMessage, path: string): Promise<Failure> {
+  const text = (await readAll(answer)).toString().trim()
+  const said = objectIn(text)?.['message']
+  const code = answer.statusCode!
+  const message = (typeof said === 'string' ? said : text || `status ${code}`).slice(
+    0,
+    TEXT_LENGTH_MAX,
+  )
+  if (code === 401) {
+    return new Failure('refused', 'the API server does not accept your login: log in again')
+  }
+  // Admission policies and quotas answer 403 as well, and no right helps against them.
+  if (code === 403 && /cannot \w+ (resource|path)/.test(message)) {
+    return new Failure('forbidden', message)
+  }
+  if (code === 404) {
+    const kind = /^\/apis\/raftbase\.io\/\w+\/namespaces\/[^/]+\/(\w+)/.exec(path)?.[1]
+    if (kind === undefined || message.endsWith('" not found'))
+      return new Failure('notFound', message)
+    const cure = 'install or upgrade the operator with its CRDs, or choose another --context'
+    return new Failure('notFound', `this Kubernetes cluster knows no ${kind}: ${cure}`)
+  }
+  if (code === 409) return new Failure('conflict', message)
+  if (message.includes('unknown field')) {
+    return new Failure('refused', `${message}: upgrade the operator with its CRDs`)
+  }
+  if (code < 500) return new Failure('refused', message)
+  // The proxy says in plain text why it has got no answer.
+  const prefix = said === undefined ? 'no answer through the API server: ' : ''
+  return new Failure('broken', prefix + message)
+}

@@ -1,0 +1,111 @@
+// `kubectl raftbase`: finds the command, runs it, and turns what went wrong into one error and an exit code. build.ts makes
+// one file of this, and gives it the manual's advice.
+
+import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/exit-codes.ts'
+import { suggest } from '../../lib/suggest.ts'
+import { VERSION } from '../src/version.ts'
+import type { Advice, Command } from './command.ts'
+import { BACKUP } from './commands/backup.ts'
+import { CONSOLE } from './commands/console.ts'
+import { LOGS } from './commands/logs.ts'
+import { RECOVER } from './commands/recover.ts'
+import { REPORT } from './commands/report.ts'
+import { RESTORE } from './commands/restore.ts'
+import { SHELL } from './commands/shell.ts'
+import { STATUS } from './commands/status.ts'
+import { TRANSFER_LEADER } from './commands/transfer-leader.ts'
+import { Failure, isFailure } from './failure.ts'
+import { type Flag, parseArguments } from './flags.ts'
+import { helpOf, overviewOf, rightsOf } from './help.ts'
+import { KubeApi } from './kube/api.ts'
+import { KUBECTL_FLAGS, startProxy } from './kube/proxy.ts'
+import { Output } from './output.ts'
+
+export const COMMANDS: readonly Command[] = [
+  STATUS,
+  LOGS,
+  SHELL,
+  CONSOLE,
+  TRANSFER_LEADER,
+  BACKUP,
+  RESTORE,
+  RECOVER,
+  REPORT,
+]
+
+const HELP_FLAG: Flag = { name: 'help', short: 'h', help: 'this text' }
+const REQUEST_TIMEOUT_MS = 60_000
+
+export async function main(advice: Advice): Promise<void> {
+  const output = new Output()
+  // `| head` has what it wants.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') output.remark(`error: cannot write the output: ${error.message}`)
+    process.exit(error.code === 'EPIPE' ? EXIT_CLEAN : EXIT_FAILED)
+  })
+  let code: number
+  try {
+    code = await dispatch(process.argv.slice(2), { output, advice })
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error
+    output.remark(`error: ${error.message}`)
+    code = error.exitCode
+  }
+  // Open tunnels would keep the process alive; a pipe may not have taken everything yet.
+  process.stderr.write('', () => process.stdout.write('', () => process.exit(code)))
+}
+
+async function dispatch(
+  args: readonly string[],
+  { output, advice }: { readonly output: Output; readonly advice: Advice },
+): Promise<number> {
+  const [first = '--help', ...rest] = args
+  const print = (lines: readonly string[]) => output.lines(lines).then(() => EXIT_CLEAN)
+  if (first === 'version' || first === '--version') return print([`kubectl-raftbase ${VERSION}`])
+  if (['help', '--help', '-h'].includes(first)) {
+    const [about] = rest
+    return print(about === undefined ? overviewOf(COMMANDS, KUBECTL_FLAGS) : helpOf(named(about)))
+  }
+  const { command, others } = findCommand(args)
+  try {
+    const known = [...command.flags, ...KUBECTL_FLAGS, HELP_FLAG]
+    const { words, flags } = parseArguments(others, known)
+    if (flags.isSet('help')) return await print(helpOf(command))
+    if (words.length > 1) {
+      throw new Failure('usage', `${command.name} takes one name, and has got ${words.join(', ')}`)
+    }
+    const timeoutMs = flags.durationMs('request-timeout') ?? REQUEST_TIMEOUT_MS
+    const api = new KubeApi(await startProxy(flags), timeoutMs)
+    return await command.run({ name: words[0], flags, api, output, advice })
+  } catch (error) {
+    if (!isFailure(error, 'usage', 'forbidden')) throw error
+    const hint =
+      error.kind === 'usage'
+        ? `See "kubectl raftbase ${command.name} --help".`
+        : `Ask an administrator for what ${command.name} needs: ${rightsOf(command)}.`
+    throw new Failure(error.kind, `${error.message}\n${hint}`)
+  }
+}
+
+/** Flags of kubectl may stand before the command. */
+function findCommand(args: readonly string[]) {
+  let at = 0
+  while (args[at]?.startsWith('-') === true) at += takesNext(args[at]!) ? 2 : 1
+  return { command: named(args[at] ?? ''), others: args.toSpliced(at, 1) }
+}
+
+function named(name: string): Command {
+  const command = COMMANDS.find((one) => one.name === name)
+  if (command !== undefined) return command
+  const names = COMMANDS.map((one) => one.name)
+  const meant = suggest(name, names)
+  const what = name === '' ? 'a command is missing' : `unknown command "${name}"`
+  const hint = meant === undefined ? `give one of ${names.join(', ')}` : `did you mean ${meant}?`
+  throw new Failure('usage', `${what}: ${hint}`)
+}
+
+function takesNext(arg: string): boolean {
+  return KUBECTL_FLAGS.some(({ name, short, value }) => {
+    return value !== undefined && (arg === `--${name}` || arg === `-${short}`)
+  })
+}

@@ -1,0 +1,224 @@
+// Requests to the REST API of a cluster's members, through the API server. A read that fails is tried once more at a member
+// that serves; a change only if it was certainly not sent.
+
+import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { Problem, Status } from '../../../member/src/rest/contract.ts'
+import { memberHost, PORTS } from '../../src/api/names.ts'
+import { PODS } from '../../src/api/resource-types.ts'
+import { type MemberPod, podNamed, podsOf } from '../cluster.ts'
+import { Failure, isFailure, orFailure } from '../failure.ts'
+import { objectIn, readAll } from '../kube/streams.ts'
+import { secured, TunnelAgent } from './agent.ts'
+import {
+  type Asker,
+  type Certificates,
+  type Login,
+  ownLogin,
+  readCertificates,
+  rootLogin,
+} from './login.ts'
+
+export interface MemberRequest {
+  readonly method?: string
+  readonly path: string
+  readonly headers?: IncomingHttpHeaders
+  readonly body?: Buffer | string
+  readonly signal?: AbortSignal
+  readonly timeoutMs?: number
+}
+
+export interface MemberAnswer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+const REQUEST_TIMEOUT_MS = 30_000
+const STATUS_TIMEOUT_MS = 10_000
+
+export class Members {
+  readonly #asker: Asker
+  readonly #ownLogin: Login | undefined
+  readonly #agents = new Map<string, TunnelAgent>()
+  #certificates: Promise<Certificates> | undefined
+  #login: Promise<Login> | undefined
+  #serving: Promise<MemberPod> | undefined
+
+  constructor(asker: Asker) {
+    this.#asker = asker
+    this.#ownLogin = ownLogin(asker.flags)
+  }
+
+  pods(): Promise<readonly MemberPod[]> {
+    return podsOf(this.#asker.api, this.#asker.cluster.metadata.name)
+  }
+
+  login(): Promise<Login> {
+    if (this.#ownLogin !== undefined) return Promise.resolve(this.#ownLogin)
+    return (this.#login ??= rootLogin(this.#asker))
+  }
+
+  async statusOf(pod: MemberPod): Promise<Status> {
+    if (!pod.isRunning) throw new Failure('unreachable', `${pod.name}: its pod is ${pod.state}`)
+    return this.json<Status>(
+      await this.ask(pod, { path: '/v1/status', timeoutMs: STATUS_TIMEOUT_MS }),
+    )
+  }
+
+  /** Of all at once, by name. */
+  async statuses(pods: readonly MemberPod[]): Promise<ReadonlyMap<string, Status | Failure>> {
+    const ask = async (pod: MemberPod) => [pod.name, await orFailure(this.statusOf(pod))] as const
+    return new Map(await Promise.all(pods.map(ask)))
+  }
+
+  /** That of `--member`; else the first that is ready, or any that runs. It stays the same until it fails. */
+  serving(): Promise<MemberPod> {
+    this.#serving ??= this.#choose().catch((error: unknown) => {
+      this.forget()
+      throw error
+    })
+    return this.#serving
+  }
+
+  /** Pods, certificates and the password may have changed: they are read anew. */
+  forget(): void {
+    this.#serving = this.#certificates = this.#login = undefined
+  }
+
+  async askAny(asked: MemberRequest): Promise<MemberAnswer> {
+    const isRead = (asked.method ?? 'GET') === 'GET'
+    const first = await orFailure(this.ask(await this.serving(), asked))
+    if (!isFailure(first)) {
+      // Another member may be ready, and the Secret may have another password.
+      if (first.status === 401 || first.status >= 500) this.forget()
+      return first
+    }
+    this.forget()
+    if (asked.signal?.aborted === true) throw first
+    if (!isRead && first.kind === 'broken') throw first
+    return this.ask(await this.serving(), asked)
+  }
+
+  async ask(pod: MemberPod, asked: MemberRequest): Promise<MemberAnswer> {
+    const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = asked
+    const late = AbortSignal.timeout(timeoutMs)
+    const signal = AbortSignal.any([late, ...(asked.signal === undefined ? [] : [asked.signal])])
+    try {
+      const answer = await this.send(pod, { ...asked, signal })
+      return { status: answer.statusCode!, headers: answer.headers, body: await readAll(answer) }
+    } catch (error) {
+      if (!isFailure(error, 'unreachable', 'broken')) throw error
+      const why = late.aborted ? `no answer within ${timeoutMs / 1000}s` : error.message
+      const isInDoubt = method !== 'GET' && error.kind === 'broken'
+      const doubt = isInDoubt ? '; the change may or may not have been made' : ''
+      throw new Failure(error.kind, `${pod.name}: ${why}${doubt}`)
+    }
+  }
+
+  /** Resolves with the head of the answer. The caller sets the deadline, by `signal`. */
+  async send(pod: MemberPod, asked: MemberRequest): Promise<IncomingMessage> {
+    const { method = 'GET', path, headers, body, signal } = asked
+    const { user, password } = await this.login()
+    const sent = request({
+      agent: this.#agentOf(pod),
+      host: memberHost(this.#asker.cluster, pod.name),
+      port: PORTS.api,
+      method,
+      path,
+      headers,
+      signal,
+      ...(password === undefined ? {} : { auth: `${user}:${password}` }),
+    })
+    return new Promise((resolve, reject) => {
+      const fail = (error: Error) => {
+        const why = `the connection broke (${error.message.trim()})`
+        reject(isFailure(error) ? error : new Failure('broken', why))
+      }
+      // A request that still waits for its tunnel tells of its end only once that is there.
+      const giveUp = () => fail(new Error('given up'))
+      signal?.addEventListener('abort', giveUp, { once: true })
+      sent.once('close', () => signal?.removeEventListener('abort', giveUp))
+      sent.on('response', resolve).on('error', fail).end(body)
+    })
+  }
+
+  async json<T>(answer: MemberAnswer): Promise<T> {
+    if (answer.status >= 300) throw await this.refusalOf(answer)
+    const found = objectIn(answer.body.toString())
+    if (found === undefined) throw new Failure('refused', 'the answer of the member is no JSON')
+    return found as T
+  }
+
+  async refusalOf({ status, body }: Pick<MemberAnswer, 'status' | 'body'>): Promise<Failure> {
+    const problem = objectIn(body.toString()) as Partial<Problem> | undefined
+    const {
+      detail = `the member answers with status ${status}`,
+      code,
+      field,
+      accepted,
+    } = problem ?? {}
+    const { user, lack } = status === 401 || status === 403 ? await this.login() : {}
+    if (lack !== undefined) {
+      const other = 'or use --login USER with --password-file FILE'
+      return new Failure(lack.kind, `the members need a user: ${lack.message}; ${other}`)
+    }
+    const parts = [
+      `${detail}${code === undefined ? '' : ` (${code})`}`,
+      ...(accepted === undefined ? [] : [`${field ?? 'it'} takes ${accepted}`]),
+      ...(problem?.outcome === 'unknown' ? ['the change may or may not have been made'] : []),
+      ...(status !== 401
+        ? []
+        : [`asked ${user ? `as ${user}` : 'without a password'}; --login names a user`]),
+    ]
+    return new Failure(status === 404 ? 'notFound' : 'refused', parts.join('; '))
+  }
+
+  async #choose(): Promise<MemberPod> {
+    const wanted = this.#asker.flags.text('member')
+    const all = await this.pods()
+    const pods = wanted === undefined ? all : [podNamed(all, wanted, 'member')]
+    const asked = pods.map(async (pod) => ({ pod, status: await orFailure(this.statusOf(pod)) }))
+    // A member that is silent must not hold up the others.
+    const ready = Promise.withResolvers<MemberPod>()
+    const heard = asked.map(async (one) => {
+      const { pod, status } = await one
+      if (!isFailure(status) && status.ready) ready.resolve(pod)
+      return { pod, status }
+    })
+    const found = await Promise.race([ready.promise, Promise.all(heard)])
+    if (!Array.isArray(found)) return found
+    const answered = found.flatMap(({ pod, status }) =>
+      isFailure(status) ? [] : [{ pod, status }],
+    )
+    const best = answered.toSorted(
+      (a, b) => (b.status.revision ?? -1) - (a.status.revision ?? -1),
+    )[0]
+    if (best !== undefined) return best.pod
+    throw noneAnswers(found.map(({ status }) => status).filter((one) => isFailure(one)))
+  }
+
+  #agentOf(pod: MemberPod): TunnelAgent {
+    const key = `${pod.name} ${pod.tls}`
+    const agent = this.#agents.get(key) ?? new TunnelAgent(() => this.#connect(pod))
+    this.#agents.set(key, agent)
+    return agent
+  }
+
+  async #connect(pod: MemberPod): Promise<Duplex> {
+    const { api, cluster } = this.#asker
+    const open = () => api.tunnel(api.pathOf(PODS, pod.name), PORTS.api)
+    if (pod.tls === 'none') return open()
+    const { ca, ...own } = await (this.#certificates ??= readCertificates(this.#asker))
+    const servername = memberHost(cluster, pod.name)
+    return secured(await open(), { ca, servername, ...(pod.tls === 'mutual' ? own : {}) })
+  }
+}
+
+/** One error for all members: a missing right is the same for each. */
+export function noneAnswers(failures: readonly Failure[]): Failure {
+  const shared = failures.find(({ kind }) => kind !== 'unreachable' && kind !== 'broken')
+  if (shared !== undefined) return shared
+  const why = failures.map(({ message }) => message).join('; ') || 'there are no pods'
+  return new Failure('unreachable', `no member answers (${why}): see "kubectl raftbase status"`)
+}

@@ -1,0 +1,111 @@
+// Takes out of objects and logs what must not get into a bug report. Where people put free text (annotations, variables,
+// arguments of other containers, URLs), only what is known to be harmless stays. Pure.
+
+import { objectIn } from '../kube/streams.ts'
+
+export const REDACTED = '[redacted]'
+
+type Fields = Readonly<Record<string, unknown>>
+
+const SECRET_WORD =
+  'passw(?:or)?d|passphrase|secret|token|authorization|credentials?|(?:private|access|api)[-_]?key(?:_id)?'
+const SECRET_FIELD = new RegExp(`(?:${SECRET_WORD})$`, 'i')
+/** In a log these are what users store. In objects they are parts of selectors and tolerations. */
+const STORED_FIELD = /^(?:keys?|values?|prefix|rangeEnd)(?:Base64)?$/
+const KEPT_ANNOTATION =
+  /^(?:raftbase\.io|(?:pv|volume|volume\.beta|deployment|batch)\.kubernetes\.io)\//
+const KEPT_VARIABLES: readonly unknown[] = ['NODE_OPTIONS']
+const OWN_CONTAINERS: readonly unknown[] = ['member', 'operator']
+const KEPT_URL_PATH =
+  /^\/?$|\.md(?:#[\w-]+)?$|^\/(?:apis?|cluster|readyz|livez|startupz|v1\/status)\b/
+const VALUE = String.raw`(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s,;&]+)`
+
+const TEXT_RULES: readonly (readonly [RegExp, string])[] = [
+  [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/g, REDACTED],
+  [/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, `$1 ${REDACTED}`],
+  [/\beyJ[\w-]+\.[\w-]+\.[\w-]*/g, REDACTED],
+  [/\b(?:AKIA|ASIA)[A-Z0-9]{16}\b/g, REDACTED],
+  [new RegExp(`((?:${SECRET_WORD})(?:=|["']: ?|: (?=["'])))${VALUE}`, 'gi'), `$1${REDACTED}`],
+]
+
+/** Of an object of Kubernetes, a status, or a list of them. */
+export function redacted(value: unknown): unknown {
+  return walk(value, SECRET_FIELD)
+}
+
+export function redactedText(text: string): string {
+  const plain = text.replaceAll(
+    /\b(https?:\/\/)([^\s/?#"]*@)?([^\s/?#")]*)([^\s?")]*)(\?[^\s")]*)?/g,
+    shortUrl,
+  )
+  return TEXT_RULES.reduce((rest, [pattern, instead]) => rest.replaceAll(pattern, instead), plain)
+}
+
+/** Of a line that is no JSON, as the runtime prints it in a crash, only messages and frames of the stack stay whole. */
+export function redactedLogLine(line: string): string {
+  const fields = objectIn(line)
+  if (fields !== undefined) {
+    return JSON.stringify(
+      walk(fields, new RegExp(`${SECRET_FIELD.source}|${STORED_FIELD.source}`, 'i')),
+    )
+  }
+  if (/^[A-Za-z0-9+/=]{40,}$/.test(line.trim())) return REDACTED
+  return redactedText(line).replaceAll(
+    /"(?:[^"\\]|\\.)*"?|'[^']*'?|<Buffer [^>]*>?|\b(?:keys?|values?)=\S+/g,
+    REDACTED,
+  )
+}
+
+function walk(value: unknown, hidden: RegExp): unknown {
+  if (typeof value === 'string') {
+    // ConfigMaps and annotations have JSON in them.
+    const inner = objectIn(value)
+    return inner === undefined ? redactedText(value) : JSON.stringify(walk(inner, hidden))
+  }
+  if (Array.isArray(value)) return value.map((item) => walk(item, hidden))
+  if (typeof value !== 'object' || value === null) return value
+  const fields = value as Fields
+  const kept = Object.entries(fields).filter(([name]) => name !== 'managedFields')
+  return Object.fromEntries(
+    kept.map(([name, inner]) => [name, fieldOf(name, inner, { fields, hidden })]),
+  )
+}
+
+function fieldOf(
+  name: string,
+  value: unknown,
+  { fields, hidden }: { readonly fields: Fields; readonly hidden: RegExp },
+): unknown {
+  const isObject = typeof value === 'object' && value !== null
+  // A volume's `secret` names one.
+  const isReference = isObject && ('secretName' in value || 'name' in value) && name === 'secret'
+  if (hidden.test(name) && typeof value !== 'boolean' && !isReference) return REDACTED
+  if (name === 'annotations' && isObject) {
+    const entries = Object.entries(value).map(([key, text]) => [
+      key,
+      KEPT_ANNOTATION.test(key) ? walk(text, hidden) : REDACTED,
+    ])
+    return Object.fromEntries(entries)
+  }
+  if ((name === 'env' || name === 'httpHeaders') && Array.isArray(value)) {
+    return value.map((one: Fields) =>
+      'value' in one && !KEPT_VARIABLES.includes(one['name']) ? { ...one, value: REDACTED } : one,
+    )
+  }
+  if (
+    (name === 'args' || name === 'command') &&
+    Array.isArray(value) &&
+    !OWN_CONTAINERS.includes(fields['name'])
+  )
+    return [REDACTED]
+  return walk(value, hidden)
+}
+
+/** A presigned or secret link is a password, wherever in it the secret stands. */
+function shortUrl(
+  _url: string,
+  ...[scheme, login, host, path = '', query]: (string | undefined)[]
+): string {
+  const rest = KEPT_URL_PATH.test(path) ? path : `/${REDACTED}`
+  return `${scheme}${login === undefined ? '' : `${REDACTED}@`}${host}${rest}${query === undefined ? '' : `?${REDACTED}`}`
+}

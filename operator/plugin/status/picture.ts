@@ -1,0 +1,60 @@
+// Gathers what `status` shows. The RaftCluster alone is enough for a verdict; pods and members add to it where the user's
+// rights and the network allow, and a note says what is missing.
+
+import type { Status } from '../../../member/src/rest/contract.ts'
+import type { MemberStatus, RaftCluster } from '../../src/api/raft-cluster.ts'
+import type { MemberPod } from '../cluster.ts'
+import type { Advice } from '../command.ts'
+import { isFailure, orFailure } from '../failure.ts'
+import type { Members } from '../members/members.ts'
+import { type Judgement, judge } from './verdict.ts'
+
+export interface MemberPicture {
+  readonly name: string
+  /** As the operator has seen it. */
+  readonly observed: MemberStatus | undefined
+  readonly pod: MemberPod | undefined
+  /** Its own answer to GET /v1/status. */
+  readonly answer: Status | undefined
+}
+
+export interface Picture extends Judgement {
+  readonly name: string
+  readonly namespace: string
+  readonly members: readonly MemberPicture[]
+  readonly notes: readonly string[]
+  readonly status: RaftCluster['status']
+}
+
+interface Sources {
+  readonly cluster: RaftCluster
+  readonly members: Members
+  readonly advice: Advice
+  readonly nowMs: number
+}
+
+export async function pictureOf({ cluster, members, advice, nowMs }: Sources): Promise<Picture> {
+  const listed = await orFailure(members.pods())
+  const pods = isFailure(listed) ? [] : listed
+  const asked = await members.statuses(pods.filter(({ isRunning }) => isRunning))
+  const failures = [listed, ...asked.values()].filter((one) => isFailure(one))
+  const forbidden = failures.find(({ kind }) => kind === 'forbidden')
+  const notes =
+    forbidden === undefined
+      ? [...new Set(failures.map(({ message }) => `Not asked directly: ${message}`))]
+      : [`The members were not asked directly: ${forbidden.message}`]
+  const observed = cluster.status.members ?? []
+  const pictures = [...new Set([...observed, ...pods].map(({ name }) => name))].map((name) => {
+    const answer = asked.get(name)
+    return {
+      name,
+      observed: observed.find((one) => one.name === name),
+      pod: pods.find((one) => one.name === name),
+      answer: isFailure(answer) ? undefined : answer,
+    }
+  })
+  const answers = pictures.flatMap(({ answer }) => answer ?? [])
+  const { name, namespace } = cluster.metadata
+  const judgement = judge({ cluster, answers, nowMs, advice })
+  return { name, namespace, ...judgement, members: pictures, notes, status: cluster.status }
+}

@@ -1,0 +1,215 @@
+// The screen of `status`: the verdict, what to do, the facts, the members. Pure.
+
+import { plain } from '../../src/api/pointers.ts'
+import { bytesText } from '../../src/api/quantity.ts'
+import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } from '../output.ts'
+import type { MemberPicture, Picture } from './picture.ts'
+import { survivorTable } from './recovery.ts'
+import type { Finding, Verdict } from './verdict.ts'
+
+const HEADLINES: Readonly<Record<Verdict, readonly [string, Style]>> = {
+  Well: ['is well', 'green'],
+  Busy: ['is busy', 'cyan'],
+  Hibernated: ['is hibernated', 'blue'],
+  NeedsAttention: ['needs attention', 'yellow'],
+  NotServing: ['does not serve', 'red'],
+  Unknown: ['is in an unknown state', 'yellow'],
+}
+
+const MESSAGE_LINES_MAX = 3
+
+interface ScreenOptions {
+  readonly cluster: RaftCluster
+  readonly nowMs: number
+  /** Flags for the commands that it suggests. */
+  readonly where: string
+  readonly isVerbose: boolean
+  readonly output: Pick<Output, 'paint' | 'width'>
+}
+
+export function screenOf(picture: Picture, options: ScreenOptions): string[] {
+  const { output, nowMs, isVerbose } = options
+  const { verdict, summary, findings, members, notes, status } = picture
+  const [words, style] = HEADLINES[verdict]
+  const headline = `${picture.name} in namespace ${picture.namespace} ${words}`
+  const conditions = (status.conditions ?? []).map((one) => [
+    one.type,
+    one.status,
+    one.reason,
+    plain(one.message),
+  ])
+  const blocks = [
+    [`${output.paint('bold', output.paint(style, headline))}: ${plainText(summary)}`],
+    ...findingBlocks(findings, style, options),
+    nextSteps(picture, options),
+    tableOf(factsOf(picture, options)),
+    members.length === 0 ? [] : memberTable(members),
+    status.survivors?.length ? survivorTable(status.survivors, nowMs) : [],
+    isVerbose ? tableOf([['CONDITION', 'STATUS', 'REASON', 'MESSAGE'], ...conditions]) : [],
+    notes.flatMap((note) => wrap(note, output.width)).map((line) => output.paint('dim', line)),
+  ]
+  return blocks
+    .filter((block) => block.length > 0)
+    .flatMap((block, at) => (at === 0 ? block : ['', ...block]))
+}
+
+/** To fit a screen, the problem that matters most is told with its advice, and each other one in a line. */
+function findingBlocks(
+  findings: readonly Finding[],
+  style: Style,
+  { output, isVerbose }: ScreenOptions,
+): string[][] {
+  const linesOf = ({ reason, message }: Finding, max: number) => {
+    const lines = wrap(`${reason}: ${message}`, output.width - 2)
+    const cut =
+      isVerbose || lines.length <= max ? lines : [...lines.slice(0, max - 1), `${lines[max - 1]} …`]
+    return cut.map((line) => output.paint(style, line))
+  }
+  const whole = findings.slice(0, isVerbose ? undefined : 1).map((finding) => {
+    const { advice = '', see } = finding
+    const cure = wrap(`${advice}${see === undefined ? '' : ` (${see})`}`, output.width, '  ')
+    return [...linesOf(finding, MESSAGE_LINES_MAX), ...cure]
+  })
+  const others = findings.slice(whole.length).flatMap((finding) => linesOf(finding, 1))
+  return [...whole, others.length === 0 ? [] : ['Also (--verbose says what to do):', ...others]]
+}
+
+function nextSteps(
+  { name, verdict, members, status }: Picture,
+  { where }: ScreenOptions,
+): string[] {
+  const steps: string[] = []
+  if (verdict === 'Hibernated') {
+    steps.push(
+      `kubectl scale raftcluster ${name} ${where} --replicas=${status.hibernatedReplicas ?? 3}`,
+    )
+  }
+  if (verdict === 'NeedsAttention' || verdict === 'NotServing') {
+    const ill = members.find(
+      ({ observed, pod }) => observed?.healthy === false && pod !== undefined,
+    )
+    if (ill?.pod?.isRunning === false) steps.push(`kubectl describe pod ${ill.name} ${where}`)
+    if (ill?.pod?.restarts)
+      steps.push(`kubectl raftbase logs ${name} ${where} --previous --member ${ill.name}`)
+    if (ill !== undefined)
+      steps.push(`kubectl raftbase logs ${name} ${where} --level warn --since 1h`)
+    if (status.survivors?.length)
+      steps.push(`kubectl raftbase recover ${name} ${where}   # only shows`)
+    if (status.conditions?.find(({ type }) => type === 'BackupHealthy')?.status === 'False') {
+      steps.push(`kubectl get raftbackupschedules,raftbackups ${where}`)
+    }
+  }
+  return steps.length === 0 ? [] : ['Next:', ...steps.map((step) => `  ${plainText(step)}`)]
+}
+
+function factsOf(
+  { status, members }: Picture,
+  { cluster: { spec }, nowMs }: ScreenOptions,
+): string[][] {
+  const ago = (time: string) => spanOf(nowMs - Date.parse(time))
+  const { leader, operation, lastBackup, version, rollbackVersion } = status
+  const [newest] = members
+    .flatMap(({ answer }) => answer ?? [])
+    .toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0))
+  const facts = {
+    Phase: status.phase && `${status.phase}, ${status.ready ?? 'none'} ready`,
+    Operation:
+      operation &&
+      `${operation.type}, ${operation.step}${operation.startedAt ? `, for ${ago(operation.startedAt)}` : ''}`,
+    Leader:
+      leader === undefined
+        ? 'none'
+        : `${leader.name}, term ${leader.term}, for ${ago(leader.since)}`,
+    Version: listOf([
+      version ?? spec.version,
+      version !== undefined && version !== spec.version && `${spec.version} is asked for`,
+      rollbackVersion && `can go back to ${rollbackVersion}`,
+    ]),
+    Data:
+      newest?.revision !== undefined &&
+      listOf([
+        counted(newest.keyCount ?? 0, 'key'),
+        `revision ${newest.revision}`,
+        newest.quotaBytes !== undefined &&
+          `${percentOf(newest.quotaUsedBytes ?? 0, newest.quotaBytes)} of a quota of ${bytesText(newest.quotaBytes)}`,
+      ]),
+    Backup:
+      lastBackup === undefined
+        ? 'none'
+        : listOf([
+            `${ago(lastBackup.completionTime)} ago`,
+            `revision ${lastBackup.revision}`,
+            lastBackup.verified ? 'verified' : 'not verified',
+            lastBackup.name,
+          ]),
+    Security: securityOf(spec, status, nowMs),
+    Clients:
+      status.connection && `${status.connection.client} (etcd), ${status.connection.api} (REST)`,
+  }
+  return Object.entries(facts).flatMap(([label, text]) => (text ? [[`${label}:`, text]] : []))
+}
+
+function securityOf(
+  { tls, auth }: RaftCluster['spec'],
+  status: RaftCluster['status'],
+  nowMs: number,
+): string {
+  const endsMs = (status.certificates ?? []).map(({ notAfter }) => Date.parse(notAfter) - nowMs)
+  const leftMs = Math.min(...endsMs)
+  return listOf([
+    tls?.client === undefined
+      ? 'no TLS for clients'
+      : `${tls.client.mode === 'Mutual' ? 'mutual ' : ''}TLS for clients`,
+    tls?.peer !== undefined && 'TLS between members',
+    auth?.enabled === true && 'users',
+    endsMs.length > 0 &&
+      (leftMs > 0 ? `certificates good for ${spanOf(leftMs)}` : 'a certificate has expired'),
+  ])
+}
+
+function memberTable(members: readonly MemberPicture[]): string[] {
+  const rows = members.map(({ name, observed, pod, answer }) => {
+    const { diskBytes, diskFreeBytes = 0, role } = answer ?? {}
+    const health =
+      observed === undefined
+        ? undefined
+        : observed.healthy
+          ? 'Healthy'
+          : (observed.reason ?? 'NotReady')
+    return [
+      name,
+      role === undefined ? observed?.role : role[0]!.toUpperCase() + role.slice(1),
+      answer?.ready === false && health === 'Healthy' ? 'NotReady' : health,
+      answer?.applied,
+      observed?.lagEntries,
+      diskBytes ? percentOf(diskBytes - diskFreeBytes, diskBytes) : undefined,
+      answer?.version ?? observed?.version,
+      pod?.state,
+      pod?.restarts,
+      pod?.node ?? observed?.node,
+    ].map((cell) => String(cell ?? '-'))
+  })
+  const headings = [
+    'MEMBER',
+    'ROLE',
+    'HEALTH',
+    'APPLIED',
+    'LAG',
+    'DISK',
+    'VERSION',
+    'POD',
+    'RESTARTS',
+    'NODE',
+  ]
+  const isKnown = (_: string, column: number) => rows.some((row) => row[column] !== '-')
+  return tableOf([headings, ...rows].map((row) => row.filter(isKnown)))
+}
+
+function listOf(parts: readonly (string | false | undefined)[]): string {
+  return parts.filter(Boolean).join(', ')
+}
+
+function percentOf(part: number, whole: number): string {
+  return `${Math.round((100 * part) / whole)}%`
+}

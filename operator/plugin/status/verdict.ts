@@ -1,0 +1,176 @@
+// Whether a cluster is well, and if not, why and what to do: from its status, and from what its members say now. Pure.
+
+import type { Status } from '../../../member/src/rest/contract.ts'
+import { type Condition, conditionOf } from '../../src/api/conditions.ts'
+import { plain } from '../../src/api/pointers.ts'
+import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import type { Advice } from '../command.ts'
+import { counted, spanOf } from '../output.ts'
+
+/** `Busy`: the operator carries something out, and it advances. `Unknown`: no operator confirms the status. */
+export type Verdict = 'Well' | 'Busy' | 'Hibernated' | 'NeedsAttention' | 'NotServing' | 'Unknown'
+
+export interface Finding {
+  readonly reason: string
+  readonly message: string
+  readonly advice?: string
+  /** Where the manual says more. */
+  readonly see?: string
+}
+
+export interface Judgement {
+  readonly verdict: Verdict
+  readonly summary: string
+  /** What matters most comes first. */
+  readonly findings: readonly Finding[]
+}
+
+interface Seen {
+  readonly cluster: RaftCluster
+  /** Of the members that have answered. */
+  readonly answers: readonly Status[]
+  readonly nowMs: number
+  readonly advice: Advice
+}
+
+/** The operator renews `checkedAt` every minute. */
+const CHECKED_AGE_MS_MAX = 120_000
+const BAD_WHEN_TRUE: readonly string[] = ['Degraded', 'RecoveryRequired', 'Conflict']
+/** These are False for a while in the course of things; `status.problem` tells when that is a problem. */
+const IN_FLUX: readonly string[] = ['Ready', 'Progressing', 'UpToDate', 'Bootstrapped']
+/** They only point to other conditions. */
+const POINTERS: readonly string[] = [
+  'RedundancyReduced',
+  'RecoveryRequired',
+  'NotBootstrapped',
+  'Updating',
+]
+const OF_QUORUM: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
+const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=raftbase-operator'
+
+export function whyUnconfirmed({ status }: RaftCluster, nowMs: number): string | undefined {
+  if (status.phase === undefined) return 'no operator has looked at this RaftCluster yet'
+  const ageMs = nowMs - Date.parse(status.checkedAt ?? '')
+  return ageMs > CHECKED_AGE_MS_MAX
+    ? `no operator has confirmed the status for ${spanOf(ageMs)}`
+    : undefined
+}
+
+export function judge(seen: Seen): Judgement {
+  const { cluster, answers, nowMs, advice } = seen
+  const { conditions = [], problem, phase, operation, observedGeneration } = cluster.status
+  const unconfirmed = whyUnconfirmed(cluster, nowMs)
+  if (unconfirmed !== undefined) {
+    const cure = `Members serve without it, but nothing is healed or backed up. Look at \`${OPERATOR_PODS}\`, and whether it watches this namespace.`
+    const ready = counted(answers.filter((one) => one.ready).length, 'member')
+    const summary =
+      answers.length === 0
+        ? 'the status cannot be trusted'
+        : `the status cannot be trusted; ${ready} ready just now`
+    return {
+      verdict: 'Unknown',
+      summary,
+      findings: [{ reason: 'NoOperator', message: unconfirmed, advice: cure }],
+    }
+  }
+  const isUnderWay =
+    operation !== undefined ||
+    String(phase) === 'Hibernated' ||
+    phase === 'Deleting' ||
+    phase === 'Pending'
+  const isExpected =
+    isUnderWay && problem === undefined && phase !== 'Failed' && phase !== 'NoQuorum'
+  const troubles = conditions
+    .filter((one) => isTrouble(one, problem) && (!isExpected || one.type === 'BackupHealthy'))
+    .toSorted((left, right) => Number(right.reason === problem) - Number(left.reason === problem))
+    .filter((one, at, all) => all.findIndex(({ reason }) => reason === one.reason) === at)
+  // The advice for a quorum that can come back is wrong for one that cannot.
+  const isLost = conditionOf(conditions, 'RecoveryRequired')?.status === 'True'
+  const told = troubles.filter(
+    ({ type, reason }) => !POINTERS.includes(reason) && !(isLost && OF_QUORUM.includes(type)),
+  )
+  const findings = (told.length > 0 ? told : troubles).map((one) => findingOf(one, advice))
+  const isServing = conditionOf(conditions, 'QuorumAvailable')?.status !== 'False'
+  if (findings.length > 0) {
+    const isDown = !isServing && String(phase) !== 'Hibernated'
+    const summary = isDown ? 'it takes no writes' : marginOf(cluster)
+    return { verdict: isDown ? 'NotServing' : 'NeedsAttention', summary, findings }
+  }
+  if (String(phase) === 'Hibernated')
+    return { verdict: 'Hibernated', summary: marginOf(cluster), findings }
+  const ready = conditionOf(conditions, 'Ready')
+  if (ready?.status !== 'True' || cluster.spec.paused) return judgeUnready(seen, isUnderWay)
+  const late = answers.filter((one) => !one.ready || one.alarms.length > 0).map(lateFindingOf)
+  if (late.length > 0)
+    return {
+      verdict: 'NeedsAttention',
+      summary: 'the members know more than the status',
+      findings: late,
+    }
+  if (observedGeneration !== cluster.metadata.generation) {
+    return { verdict: 'Busy', summary: 'the operator has not seen the newest spec yet', findings }
+  }
+  return { verdict: 'Well', summary: marginOf(cluster), findings }
+}
+
+/** Nothing is broken. Either the operator works on it, or it waits for a person. */
+function judgeUnready({ cluster, advice }: Seen, isUnderWay: boolean): Judgement {
+  const { conditions, operation, phase } = cluster.status
+  const [ready, progressing, upToDate] = (['Ready', 'Progressing', 'UpToDate'] as const).map(
+    (type) => conditionOf(conditions, type),
+  )
+  const waitsForUser = ['WaitingForUser', 'RestampPending'].includes(upToDate?.reason ?? '')
+  const cause = cluster.spec.paused
+    ? progressing
+    : waitsForUser
+      ? upToDate
+      : phase === 'Failed'
+        ? ready
+        : undefined
+  if (cause !== undefined) {
+    return {
+      verdict: 'NeedsAttention',
+      summary: 'the operator waits for you',
+      findings: [findingOf(cause, advice)],
+    }
+  }
+  const message = (isUnderWay ? operation?.message : undefined) ?? ready?.message ?? phase ?? ''
+  return { verdict: 'Busy', summary: plain(message), findings: [] }
+}
+
+function isTrouble({ type, status, reason }: Condition, problem: string | undefined): boolean {
+  if (reason === problem) return true
+  if (BAD_WHEN_TRUE.includes(type)) return status === 'True'
+  if (IN_FLUX.includes(type) || status !== 'False') return false
+  // Certificates, users and volumes that are on their way are False too.
+  return problem !== undefined || !/ing$|^(NotInForce|RotationInProgress|Hibernated)$/.test(reason)
+}
+
+function findingOf({ reason, message }: Condition, advice: Advice): Finding {
+  const known = Object.hasOwn(advice, reason) ? advice[reason] : undefined
+  const link = /\(see (\S+)\)$/.exec(message)?.[1]
+  const more = known === undefined ? {} : { advice: known.text, see: link ?? known.page }
+  return { reason, message: plain(message), ...more }
+}
+
+function lateFindingOf({ name, notReadyReason, alarms }: Status): Finding {
+  const what =
+    alarms.length > 0 ? `has the alarm ${alarms.join(', ')}` : `is not ready (${notReadyReason})`
+  const advice = 'The operator has not told this yet. Ask again in a few seconds.'
+  return { reason: 'MemberNotReady', message: `${name} says that it ${what}`, advice }
+}
+
+function marginOf({ status }: RaftCluster): string {
+  if (String(status.phase) === 'Hibernated') return 'no pods run, and the data is kept'
+  if (conditionOf(status.conditions, 'QuorumAvailable')?.status !== 'True')
+    return 'whether it serves is not known'
+  const voters = status.votingMembers ?? 0
+  const healthy = (status.members ?? []).filter(
+    (one) => one.healthy && ['Leader', 'Follower'].includes(one.role),
+  )
+  const margin = healthy.length - (Math.floor(voters / 2) + 1)
+  if (status.problem === 'NoSpace') return 'it serves reads, and may refuse writes'
+  return margin > 0
+    ? `it serves, and survives the loss of ${counted(margin, 'member')}`
+    : 'it serves, and has no member to spare'
+}

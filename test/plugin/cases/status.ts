@@ -1,0 +1,91 @@
+// `status` and `transfer-leader`, with real members.
+
+import { expect, test } from 'vitest'
+import type { Picture } from '../../../operator/plugin/status/picture.ts'
+import { VERSION } from '../../../operator/src/version.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import { type Scene, WAIT } from '../support/scene.ts'
+
+export const READS_CLUSTERS = {
+  apiGroups: ['raftbase.io'],
+  resources: ['raftclusters'],
+  verbs: ['get', 'list'],
+}
+export const READS_PODS = { apiGroups: [''], resources: ['pods'], verbs: ['list'] }
+export const FORWARDS = {
+  apiGroups: [''],
+  resources: ['pods/portforward'],
+  verbs: ['get', 'create'],
+}
+
+/** On a busy machine a member may be unwell for a moment. */
+export function succeeds(scene: Scene, args: string): Promise<string> {
+  let said = ''
+  const probe = async () => {
+    const { code, stdout, stderr } = await scene.plugin.run(args)
+    said = stdout + stderr
+    return code === 0 ? stdout : undefined
+  }
+  return eventually(args, probe, { ...WAIT, explain: () => said })
+}
+
+export function statusCases(scene: Scene): void {
+  test('of a healthy cluster says so first, and fits a screen', async () => {
+    const screen = await succeeds(scene, 'status -n plain')
+    const lines = screen.split('\n')
+    expect(lines[0]).toBe(
+      'demo in namespace plain is well: it serves, and survives the loss of 1 member',
+    )
+    expect(screen).toMatch(/^Data: +\d+ keys?, revision \d+/m)
+    expect(screen.match(/^demo-\d +(Leader|Follower) +Healthy +\d+ /gm)).toHaveLength(3)
+    expect(lines.length).toBeLessThanOrEqual(24)
+  })
+
+  test('as JSON has the answer of a member that demands a certificate', async () => {
+    const picture = JSON.parse(
+      await succeeds(scene, 'status raftcluster/demo -nsecure -ojson'),
+    ) as Picture
+    expect(picture).toMatchObject({
+      verdict: 'Well',
+      notes: [],
+      members: [{ answer: { name: 'demo-0', role: 'leader' } }],
+    })
+  })
+
+  test('gives its verdict to a user who may only read RaftClusters', async () => {
+    await scene.allow('reader', 'plain', [READS_CLUSTERS])
+    const screen = await succeeds(scene, 'status -n plain --as reader')
+    expect(screen).toMatch(/is well.*demo-2 .*not asked directly: pods is forbidden/s)
+  })
+
+  test('does not believe a status that no operator has confirmed', async () => {
+    await scene.namespace('forsaken')
+    const status = {
+      phase: 'Healthy',
+      checkedAt: new Date(Date.now() - 3 * 3_600_000 - 60_000).toISOString(),
+    }
+    await scene.create('forsaken', 'raftclusters', 'demo', { spec: { version: VERSION }, status })
+    const { code, stdout } = await scene.plugin.run('status -n forsaken')
+    expect([code, stdout]).toEqual([
+      3,
+      expect.stringMatching(/unknown state.*confirmed the status for 3h/s),
+    ])
+  })
+}
+
+export function leaderCases(scene: Scene): void {
+  test('makes the member that is named the leader', async () => {
+    const before = await scene.isReady('plain')
+    const { name } = before.members!.find(({ role }) => role === 'Follower')!
+    const result: unknown = JSON.parse(
+      await succeeds(scene, `transfer-leader -n plain --to ${name} -o json`),
+    )
+    expect(result).toMatchObject({ leader: name })
+    await scene.shows('plain', ({ leader }) => (leader?.term ?? 0) > before.leader!.term)
+  })
+
+  test('names the members when it is given another', async () => {
+    const { code, stderr } = await scene.plugin.run('transfer-leader -n plain --to demo-7')
+    expect([code, stderr]).toEqual([2, expect.stringContaining('demo-0, demo-1, demo-2')])
+  })
+}

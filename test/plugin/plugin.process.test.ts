@@ -1,0 +1,58 @@
+// The bundled plugin, called by a real kubectl, against a real API server, the real operator and real members. The cases lie in
+// cases/, and share one scene, because it is dear to make.
+
+import { afterAll, beforeAll, describe } from 'vitest'
+import { missingMemberPort } from '../operator/support/living-cluster.ts'
+import { missingApiServer } from '../support/api-server.ts'
+import { backupCases } from './cases/backups.ts'
+import { consoleCases } from './cases/console.ts'
+import { conventionCases } from './cases/conventions.ts'
+import { logCases } from './cases/logs.ts'
+import { lossCases, recoverCases } from './cases/recover.ts'
+import { reportCases } from './cases/report.ts'
+import { shellCases } from './cases/shell.ts'
+import { leaderCases, statusCases } from './cases/status.ts'
+import { Scene } from './support/scene.ts'
+
+const WHAT = 'kubectl raftbase'
+const SKIPPED = missingApiServer(WHAT) ?? (await missingMemberPort(WHAT))
+
+describe.skipIf(SKIPPED !== undefined)('kubectl raftbase', { timeout: 300_000 }, () => {
+  const scene = new Scene()
+  beforeAll(() => scene.start(), 400_000)
+  afterAll(() => scene.stop())
+
+  describe('beside one another', { concurrent: true }, () => {
+    describe('as a plugin', () => {
+      conventionCases(scene)
+    })
+    describe('status', () => {
+      statusCases(scene)
+    })
+    describe('shell', () => {
+      shellCases(scene)
+    })
+    describe('console', () => {
+      consoleCases(scene)
+    })
+    describe('backup and restore', () => {
+      backupCases(scene)
+    })
+    describe('recover', () => {
+      recoverCases(scene)
+    })
+    describe('report', () => {
+      reportCases(scene)
+    })
+  })
+  // These break connections, or disturb the members.
+  describe('logs', () => {
+    logCases(scene)
+  })
+  describe('transfer-leader', () => {
+    leaderCases(scene)
+  })
+  describe('after a loss of disks', () => {
+    lossCases(scene)
+  })
+})

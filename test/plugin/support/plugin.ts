@@ -1,0 +1,109 @@
+// The bundled plugin in a folder of PATH, called as users call it: by kubectl.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { delimiter, dirname, join } from 'node:path'
+import { buildPlugin } from '../../../operator/plugin/build.ts'
+import { type CommandResult, runCommand } from '../../support/command.ts'
+import { eventually } from '../../support/process-cluster.ts'
+
+const TIMEOUT_MS = 180_000
+
+interface RunOptions {
+  readonly input?: string
+  readonly env?: Readonly<Record<string, string>>
+}
+
+/** Words with spaces in them need the list. */
+type Arguments = string | readonly string[]
+
+export class Plugin {
+  readonly folder: string
+  readonly env: Readonly<Record<string, string>>
+
+  private constructor(folder: string, env: Readonly<Record<string, string>>) {
+    this.folder = folder
+    const path = [folder, dirname(process.execPath), env['PATH'] ?? process.env['PATH']]
+    this.env = { ...env, PATH: path.join(delimiter), TMPDIR: join(folder, 'tmp') }
+  }
+
+  static async build(env: Readonly<Record<string, string>> = {}): Promise<Plugin> {
+    const folder = await mkdtemp(join(tmpdir(), 'raftbase-plugin-'))
+    await buildPlugin(folder, 'https://example.org/releases/')
+    await mkdir(join(folder, 'tmp'))
+    return new Plugin(folder, env)
+  }
+
+  run(args: Arguments, { input = '', env }: RunOptions = {}): Promise<CommandResult> {
+    const options = { timeoutMs: TIMEOUT_MS, cwd: this.folder, input }
+    return runCommand('kubectl', wordsOf(args), { ...options, env: { ...this.env, ...env } })
+  }
+
+  /** What it prints; fails when the command does. */
+  async must(args: Arguments, options: RunOptions = {}): Promise<string> {
+    const { code, stdout, stderr } = await this.run(args, options)
+    if (code !== 0)
+      throw new Error(`${wordsOf(args).join(' ')} ended with ${code}\n${stdout}${stderr}`)
+    return stdout
+  }
+
+  start(args: Arguments, env: RunOptions['env'] = {}): Running {
+    return new Running('kubectl', wordsOf(args), { ...this.env, ...env })
+  }
+
+  /** In a terminal that `script` of util-linux makes. */
+  startInTerminal(args: string, env: RunOptions['env'] = {}): Running {
+    const command = ['--quiet', '--return', '--command', `kubectl raftbase ${args}`, '/dev/null']
+    return new Running('script', command, { ...this.env, TERM: 'xterm', ...env })
+  }
+
+  async remove(): Promise<void> {
+    await rm(this.folder, { recursive: true, force: true })
+  }
+}
+
+export class Running {
+  stdout = ''
+  stderr = ''
+  /** With its exit code, or null after a signal. */
+  readonly ended: Promise<number | null>
+  readonly #child: ChildProcess
+  #hasEnded = false
+
+  constructor(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
+    this.#child = spawn(program, args, { env })
+    this.#child.stdout!.setEncoding('utf8').on('data', (text: string) => (this.stdout += text))
+    this.#child.stderr!.setEncoding('utf8').on('data', (text: string) => (this.stderr += text))
+    this.ended = once(this.#child, 'close').then(([code]) => {
+      this.#hasEnded = true
+      return code as number | null
+    })
+  }
+
+  type(text: string): void {
+    this.#child.stdin!.write(text)
+  }
+
+  prints(pattern: RegExp): Promise<RegExpExecArray> {
+    const probe = () => {
+      const found = pattern.exec(this.stdout) ?? undefined
+      if (found !== undefined || !this.#hasEnded) return found
+      throw new Error(`it has ended without printing ${pattern}\n${this.stdout}${this.stderr}`)
+    }
+    return eventually(`it prints ${pattern}`, probe, {
+      timeoutMs: TIMEOUT_MS / 2,
+      explain: () => this.stdout + this.stderr,
+    })
+  }
+
+  async kill(): Promise<void> {
+    this.#child.kill('SIGKILL')
+    await this.ended
+  }
+}
+
+function wordsOf(args: Arguments): string[] {
+  return ['raftbase', ...(typeof args === 'string' ? args.split(' ') : args)]
+}
