@@ -1,7 +1,8 @@
 // A member whose membership file says Recovering, on the disk that knows what is flushed: what it tells, which orders it
 // refuses, and that the survivor has its old data or the whole new cluster wherever it is interrupted.
 
-import { describe, expect, test } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { describe, expect, test, vi } from 'vitest'
 import { hasCode } from '../../../lib/errors.ts'
 import { recoveredClusterIdOf } from '../../../lib/identity.ts'
 import { createLogger } from '../../../lib/logger.ts'
@@ -80,21 +81,30 @@ function membersOf(incarnation: number) {
   })
 }
 
-/** Starts b with this document, which must park it, and stops it again. Returns what it said. */
-async function parkWith(fs: MemoryFileSystem, changed: object) {
+/** Starts b with this document, which must park it, and stops it again. Returns what it said. `later` is what the file says once b begins to write its new state. */
+async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
   const { clusterId, initialCluster } = OLD
   const fence = { phase: 'Recovering', epoch: 1, clusterId, members: membersOf(1) }
-  const text = JSON.stringify({
+  let document = {
     schema: 1,
     cluster: 'test/demo',
     token: TOKEN,
     initialCluster,
     ...fence,
     ...changed,
-  })
+  }
   const { clock, timers, prng } = times()
   const host = new MemberHost({ name: 'b', version: '1', electionMs: 1000, clock, timers })
-  const read = () => Promise.resolve(text)
+  const read = () => Promise.resolve(JSON.stringify(document))
+  if (later !== undefined) {
+    fs.delay = async ({ kind, path }) => {
+      if (kind !== 'create' || !path.includes('/recovering.staged/')) return
+      fs.delay = undefined
+      document = { ...document, epoch: 2, ...later }
+      timers.advance(1000)
+      await setImmediate()
+    }
+  }
   const starter = new Starter({
     host,
     configured: {
@@ -150,7 +160,7 @@ async function stateOn(fs: MemoryFileSystem) {
     voters: confState.voters,
     removed: [...removed].toSorted(),
     position: [raftInitial.hardState.term, appliedIndex],
-    staged: fs.names(`${DIRECTORY}/recovery`),
+    staged: fs.names(`${DIRECTORY}/recovering.staged`),
   }
 }
 
@@ -205,6 +215,27 @@ test.each<readonly [string, object, string]>([
   expect(await stateOn(fs)).toEqual(before)
 })
 
+test.each<readonly [string, object]>([
+  ['taken back', { phase: 'Running' }],
+  ['given to another member', { recovery: { ...ORDER, requestId: 'r2', survivor: 'a' } }],
+])('an order that is %s while it is prepared changes nothing', async (_, later) => {
+  const fs = await usedDisk()
+  const before = await stateOn(fs)
+  expect((await parkWith(fs, { recovery: ORDER }, later)).clusterId).toBe(OLD.clusterId)
+  await vi.waitFor(async () => expect(await stateOn(fs)).toEqual(before))
+})
+
+test("somebody else's files in the data directory stay", async () => {
+  const fs = await usedDisk()
+  const folders = ['recovery', 'recovering.staged'].map((name) => `${DIRECTORY}/${name}`)
+  for (const folder of folders) {
+    await fs.makeDirectory(folder)
+    await (await fs.open(`${folder}/backup.snap`, 'create')).close()
+  }
+  expect((await parkWith(fs, { recovery: ORDER })).clusterId).toBe(NEW_ID)
+  expect(folders.map((folder) => fs.names(folder))).toEqual([['backup.snap'], ['backup.snap']])
+})
+
 test('a member with an empty log is no survivor', async () => {
   const fs = await usedDisk({ hasSnapshot: false, isEmpty: true })
   const status = await parkWith(fs, { recovery: { ...ORDER, lastLogTerm: 0, lastIndex: 0 } })
@@ -235,7 +266,7 @@ test('a damaged snapshot is found before anybody chooses its member', async () =
 test('a survivor without room says so, keeps its data, and goes on when there is room', async () => {
   const fs = await usedDisk()
   fs.fault = ({ kind, path }) =>
-    kind === 'write' && path.includes('/recovery/')
+    kind === 'write' && path.includes('/recovering.staged/')
       ? { type: 'error', code: 'NO_SPACE' }
       : undefined
   expect(await parkWith(fs, { recovery: ORDER })).toMatchObject({

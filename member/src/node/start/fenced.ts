@@ -22,7 +22,8 @@ export interface Fenced {
 export async function stayFenced(options: {
   readonly survivor: Survivor
   readonly directory: DataDirectory
-  readonly document: MembershipDocument
+  /** As the file is at the moment: reading takes long, and an order can be withdrawn meanwhile. */
+  readonly document: () => MembershipDocument
   readonly log: Logger
 }): Promise<Fenced> {
   const { survivor, directory, document, log } = options
@@ -31,19 +32,25 @@ export async function stayFenced(options: {
   try {
     const logEnd = await survivor.readLogEnd(directory)
     status = { ...FENCED, logEnd }
-    const verdict = judgeOrder(document, identity, logEnd)
+    const verdict = judgeOrder(document(), identity, logEnd)
     if (verdict.type === 'waits') return { status, identity }
     if (verdict.type === 'refuses') {
       return { status: { ...status, code: 'INVALID_ARGUMENT', detail: verdict.detail }, identity }
     }
     const { clusterId, peerUrl } = verdict
-    const fields = { requestId: document.recovery?.requestId, ...logEnd, newCluster: clusterId }
+    const fields = { requestId: document().recovery?.requestId, ...logEnd, newCluster: clusterId }
     log.warn(fields, 'making a new cluster of this member: what only the others had is lost')
     const founders = new StateMachine(
       foundersOf(identity.token, membersOf(identity.initialCluster)),
     )
-    const made = await survivor.makeCluster({ directory, founders, clusterId, peerUrl })
-    return { status: RECOVERED, identity: made }
+    const isWanted = (): boolean => {
+      const now = judgeOrder(document(), identity, logEnd)
+      return now.type === 'survives' && now.clusterId === clusterId
+    }
+    const made = await survivor.makeCluster({ directory, founders, clusterId, peerUrl, isWanted })
+    if (made !== undefined) return { status: RECOVERED, identity: made }
+    log.warn(fields, 'the order to recover was withdrawn: nothing has changed')
+    return { status, identity }
   } catch (error) {
     if (!hasCode(error, 'NO_SPACE')) throw error
     const { code } = error as RaftbaseError

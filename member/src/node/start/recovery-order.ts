@@ -12,12 +12,13 @@ type OrderVerdict =
   | { readonly type: 'refuses'; readonly detail: string }
   | { readonly type: 'survives'; readonly clusterId: string; readonly peerUrl: string }
 
-/** For a member of the document's cluster. */
 export function judgeOrder(
-  { recovery, members }: MembershipDocument,
+  document: MembershipDocument,
   { name, incarnation, clusterId }: Identity,
   end: LogEnd,
 ): OrderVerdict {
+  const { phase, recovery, members } = document
+  if (phase !== 'Recovering' || document.clusterId !== clusterId) return { type: 'waits' }
   const own = members.find((entry) => entry.name === name)
   if (recovery?.survivor !== name || own === undefined) return { type: 'waits' }
   const refuses = (why: string): OrderVerdict => {

@@ -213,8 +213,9 @@ export class Starter {
     return undefined
   }
 
-  async #stayFenced(locked: LockedDirectory, document: MembershipDocument): Promise<void> {
-    const { survivor, log } = this.#options
+  async #stayFenced(locked: LockedDirectory, fencedBy: MembershipDocument): Promise<void> {
+    const { survivor, membership, log } = this.#options
+    const document = (): MembershipDocument => membership?.found.document ?? fencedBy
     const identity = locked.found.identity!
     // Reading takes long. What a parked member has said stays until it knows better.
     if (this.#parkedFor === undefined || survivor === undefined) this.#park(FENCED, identity)

@@ -28,7 +28,9 @@ export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
 /** The identity that the member has once the exchange is finished. */
 const RECOVERING_FILE = 'recovering.json'
 /** Holds the snapshot of the new cluster until then. */
-const STAGING_DIRECTORY = 'recovery'
+const STAGING_DIRECTORY = 'recovering.staged'
+/** As SnapshotStore names its files: nothing else is removed there. */
+const STAGED_NAME = /^([0-9a-f]{16}-[0-9a-f]{16}\.snap|\d+\.tmp)$/
 
 interface SurvivorOptions {
   readonly fs: FileSystem
@@ -64,14 +66,16 @@ export class Survivor {
 
   /**
    * Makes the cluster `clusterId` from everything in the log, committed or not; durable when it resolves. `founders` is the state
-   * before the first entry. Rejects as `readLogEnd`, and with NO_SPACE.
+   * before the first entry. `isWanted` is asked at the last moment; undefined: it said no, and nothing has changed.
+   * Rejects as `readLogEnd`, and with NO_SPACE.
    */
   async makeCluster(options: {
     readonly directory: DataDirectory
     readonly founders: StateMachine
     readonly clusterId: string
     readonly peerUrl: string
-  }): Promise<Identity> {
+    readonly isWanted: () => boolean
+  }): Promise<Identity | undefined> {
     const { directory, founders, clusterId, peerUrl } = options
     const { fs } = this.#options
     // Like a member that joined, it begins with a snapshot and not with founders.
@@ -82,9 +86,10 @@ export class Survivor {
     const { path } = await staging.save({ clusterId, meta: capture.meta }, capture.chunks())
     // The old data is given up only for a file that can be read.
     await verify(staging.read(path), this.#breather())
-    await writeMetadata(fs, directory.path, identity, RECOVERING_FILE)
+    const isWanted = options.isWanted()
+    if (isWanted) await writeMetadata(fs, directory.path, identity, RECOVERING_FILE)
     await this.finish(directory.path)
-    return identity
+    return isWanted ? identity : undefined
   }
 
   /** Finishes an exchange that was decided, and clears away one that was not. To be called before the directory is read. */
@@ -93,10 +98,11 @@ export class Survivor {
     const identity = await readMetadata(fs, path, RECOVERING_FILE)
     if (identity !== undefined) await this.#exchange(path, identity)
     const stagingPath = join(path, STAGING_DIRECTORY)
-    if ((await namesIn(fs, stagingPath)).length === 0) return
+    const staged = (await namesIn(fs, stagingPath)).filter((name) => STAGED_NAME.test(name))
+    if (staged.length === 0) return
     // A loss of power must not bring `recovering.json` back once its snapshot is gone.
     await fs.flushDirectory(path)
-    await SnapshotStore.clear(fs, stagingPath)
+    for (const name of staged) await fs.unlink(join(stagingPath, name))
     await fs.flushDirectory(stagingPath)
   }
 
