@@ -59,17 +59,20 @@ export async function asDocumented(
 }
 
 interface DrillOptions {
+  /** Of docs/; drills.md unless given. */
+  readonly page?: string
   /** Which block of the section; the first is 0. */
   readonly step?: number
   /** As for {@link tryDocumented}. */
   readonly others?: Readonly<Record<string, string>>
 }
 
-/** The script of one block under a heading of docs/drills.md. */
-function drillScript(heading: string, { step = 0, others = {} }: DrillOptions = {}): string {
-  const sections = readFileSync(join(DOCUMENTS, 'drills.md'), 'utf8').split(/^## /m)
+/** The script of one block under a heading. */
+function drillScript(heading: string, options: DrillOptions): string {
+  const { page = 'drills.md', step = 0, others = {} } = options
+  const sections = readFileSync(join(DOCUMENTS, page), 'utf8').split(/^## /m)
   const block = shellBlocks(sections.find((one) => one.startsWith(`${heading}\n`)) ?? '')[step]
-  if (block === undefined) throw new Error(`docs/drills.md has no block ${step} in: ${heading}`)
+  if (block === undefined) throw new Error(`docs/${page} has no block ${step} in: ${heading}`)
   return withOthers(block, others)
 }
 
