@@ -9,8 +9,11 @@ import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/process-metrics.ts'
 import { RAFT_CLUSTERS } from './api/resource-types.ts'
 import type { ObjectKey } from './api/kube-object.ts'
+import { registerBackupFigures } from './backup/figures.ts'
+import { BackupReconciler } from './backup/reconciler.ts'
 import { ClusterCounts } from './cluster-counts.ts'
 import type { OperatorConfig } from './config.ts'
+import type { CacheSet } from './controller/cache.ts'
 import { Controller } from './controller/controller.ts'
 import { LeaderElection } from './controller/leader-election.ts'
 import type { Reconciler } from './controller/reconciler.ts'
@@ -25,6 +28,7 @@ import {
 import { KubeError } from './kube/errors.ts'
 import { EventWriter } from './kube/events.ts'
 import { FencedApi, mustLead } from './kube/fenced-api.ts'
+import type { KubeApi } from './kube/kube-api.ts'
 import { RateLimit } from './kube/rate-limit.ts'
 import { AuthClient } from './member-client/auth-client.ts'
 import { MembershipClient } from './member-client/membership-client.ts'
@@ -36,9 +40,10 @@ import { ClusterReconciler } from './reconcile/reconciler.ts'
 import { RENDERER_REVISION } from './resources/render.ts'
 import { keepSpread } from './spread.ts'
 import { VERSION } from './version.ts'
-import { INDEXED_LABELS, WATCHES } from './watches.ts'
+import { BACKUP_WATCHES, INDEXED_LABELS, WATCHES } from './watches.ts'
 
 const SYNC_POLL_MS = 50
+const BACKUPS_POLL_MS = 1000
 /** Lists take a moment; what takes longer is worth a line. */
 const WAIT_TOLD_AFTER_MS = 5000
 /** The loop of the election comes round every few seconds, a pass ends after a minute: beyond these something hangs. */
@@ -79,7 +84,7 @@ export async function startOperator(
     await startLoop(lifecycle, {
       name: 'caches',
       failed,
-      run: (signal) => parts.controller.runCaches(signal),
+      run: (signal) => runCaches(parts, signal),
     })
     await startLoop(lifecycle, { name: 'leadership', failed, run: (signal) => lead(parts, signal) })
     log.info(
@@ -103,20 +108,8 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
   const metrics = new OperatorMetrics(registry, { clock, version: VERSION })
   const leadership = buildLeadership(config, { access, log, metrics })
   const { api, election } = leadership
-  const controller = new Controller({
-    api,
-    watches: WATCHES,
-    namespaces: config.watchNamespaces,
-    indexedLabels: INDEXED_LABELS,
-    clock,
-    timers,
-    prng,
-    log,
-    observer: metrics,
-    workerCount: config.workers,
-  })
+  const { controller, backupController, caches } = buildControllers(config, { api, log, metrics })
   const enqueue = (key: ObjectKey) => controller.enqueue(key)
-  const { caches } = controller
   const trust = new MemberTrust()
   const members = new StatusClient({ timers, trust })
   const membership = new MembershipClient({ timers, trust, mustLead: () => mustLead(election) })
@@ -141,6 +134,16 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     counts: new ClusterCounts(registry),
     readsNodes: config.readsNodes,
   })
+  const backupOptions = { memberRepository, docsUrl, version: VERSION }
+  const backupReconciler = new BackupReconciler({
+    api,
+    caches,
+    recorder,
+    clock,
+    log,
+    ...backupOptions,
+  })
+  registerBackupFigures(registry, caches)
   registerOperatorFigures(registry, {
     isLeader: () => election.isLeader(),
     queueDepth: () => controller.queue.depth,
@@ -150,6 +153,8 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
   })
   return {
     ...leadership,
+    backupController,
+    backupReconciler,
     controller,
     endSampling,
     log,
@@ -161,6 +166,34 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     streams,
     timers,
   }
+}
+
+/** One for RaftClusters and one for their backups, each with its own queue. Both read the caches of both. */
+function buildControllers(
+  config: OperatorConfig,
+  parts: { readonly api: KubeApi; readonly log: Logger; readonly metrics: OperatorMetrics },
+) {
+  const shared = {
+    api: parts.api,
+    namespaces: config.watchNamespaces,
+    indexedLabels: INDEXED_LABELS,
+    clock: systemClock,
+    timers: systemTimers,
+    prng: systemPrng(),
+    log: parts.log,
+    observer: parts.metrics,
+    workerCount: config.workers,
+  }
+  const controller = new Controller({ ...shared, watches: WATCHES })
+  const onChange = (key: ObjectKey) => controller.enqueue(key)
+  const backupController = new Controller({ ...shared, watches: BACKUP_WATCHES, onChange })
+  const caches: CacheSet = {
+    of: (type) => {
+      const isOfBackups = BACKUP_WATCHES.some((watch) => watch.type === type)
+      return (isOfBackups ? backupController : controller).caches.of(type)
+    },
+  }
+  return { controller, backupController, caches }
 }
 
 /** The client, the election that uses it unfenced, the fence that is made of both, and what keeps the operators apart. */
@@ -266,13 +299,38 @@ async function startLoop(
   })
 }
 
+/** Those of backups follow the others: what keeps both from being listed is told once. */
+async function runCaches(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { controller, backupController, timers } = parts
+  const ofBackups = async () => {
+    while (!controller.isUsable && !signal.aborted) await pause(timers, SYNC_POLL_MS, signal)
+    await backupController.runCaches(signal)
+  }
+  await Promise.all([controller.runCaches(signal), ofBackups()])
+}
+
+/** Begins whenever the definitions of backups and the rights to them are there. */
+async function serveBackups(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { backupController, backupReconciler, log, timers } = parts
+  if (!backupController.isUsable) {
+    const waitingFor = backupController.obstacles
+    log.warn({ waitingFor }, 'backups wait until everything of them can be listed')
+  }
+  while (!backupController.isUsable && !signal.aborted) await pause(timers, BACKUPS_POLL_MS, signal)
+  if (!signal.aborted) await backupController.runWorkers(backupReconciler, signal)
+}
+
 /** Waits for the caches and the Lease, works while it is ours, gives it back. Rejects at once when it is lost. */
 async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
   const { controller, election, log, reconciler, recorder, spread } = parts
   await untilUsable(parts, signal)
   if (!signal.aborted) log.info('caches synced')
   if (!(await election.acquire(signal))) return
-  const workers = Promise.all([controller.runWorkers(reconciler, signal), spread(signal)])
+  const workers = Promise.all([
+    controller.runWorkers(reconciler, signal),
+    serveBackups(parts, signal),
+    spread(signal),
+  ])
   const outcome = await Promise.race([
     election.hold(signal),
     workers.then(() => 'stopped' as const),
@@ -287,10 +345,11 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
 
 /** However long the API server is away, or a kind is not installed: nobody but people can help, and a restart does not. */
 async function untilUsable(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { controller, log, timers } = parts
+  const { controller, backupController, log, timers } = parts
   const startMs = systemClock.monotonicMs()
   let told = ''
-  while (!controller.isUsable && !signal.aborted) {
+  // A pass over a RaftCluster must not take backups that are still being listed for none.
+  while (!(controller.isUsable && backupController.hasTried) && !signal.aborted) {
     const waitingFor = controller.obstacles
     const isLong = systemClock.monotonicMs() - startMs >= WAIT_TOLD_AFTER_MS
     if (isLong && waitingFor.join() !== told) {

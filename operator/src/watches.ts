@@ -1,10 +1,15 @@
 // What the operator watches, and which cluster a change of it is about.
 
+import { readRaftBackup } from './api/backup.ts'
+import type { KubeObject, ObjectKey } from './api/kube-object.ts'
 import { CLUSTER_LABEL } from './api/labels.ts'
 import {
   CONFIG_MAPS,
   DISRUPTION_BUDGETS,
+  JOBS,
   PODS,
+  RAFT_BACKUP_SCHEDULES,
+  RAFT_BACKUPS,
   RAFT_CLUSTERS,
   SERVICE_ACCOUNTS,
   SERVICES,
@@ -30,6 +35,21 @@ export const WATCHES: readonly WatchSpec[] = [
   labelled({ type: PODS, lean: leanPod }),
   labelled({ type: VOLUME_CLAIMS, lean: leanClaim }),
 ]
+
+/**
+ * Of a controller of their own: where their definitions or the rights to them are missing, RaftClusters are served all the same.
+ * Every change counts, since a pass goes on from what the one before has written.
+ */
+export const BACKUP_WATCHES: readonly WatchSpec[] = [
+  { type: RAFT_BACKUPS, clusterOf: clusterOfReference },
+  { type: RAFT_BACKUP_SCHEDULES, clusterOf: clusterOfReference },
+  labelled({ type: JOBS }),
+]
+
+function clusterOfReference(object: KubeObject): ObjectKey {
+  const { metadata, spec } = readRaftBackup(object)
+  return { namespace: metadata.namespace, name: spec.clusterRef.name }
+}
 
 function labelled(watch: Pick<WatchSpec, 'type' | 'lean'>): WatchSpec {
   return { ...watch, labelSelector: CLUSTER_LABEL, clusterOf: clusterOfLabel(CLUSTER_LABEL) }

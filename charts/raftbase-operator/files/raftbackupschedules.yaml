@@ -216,6 +216,7 @@ spec:
                 lastScheduleTime: { type: string, format: date-time, description: The newest run that was begun or missed. }
                 nextScheduleTime: { type: string, format: date-time }
                 owedSince: { type: string, format: date-time, description: Since when a good backup is due. }
+                activeSince: { type: string, format: date-time, description: When it was last changed or resumed. }
                 lastSuccessfulTime: { type: string, format: date-time }
                 lastSuccessfulBackup: { type: string }
                 backups: { type: integer, format: int32 }

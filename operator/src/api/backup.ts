@@ -133,6 +133,8 @@ export interface RaftBackupScheduleStatus {
   readonly nextScheduleTime?: string
   /** The oldest run that no good backup has answered. */
   readonly owedSince?: string
+  /** When it was last changed, resumed, or saw its cluster wake: lateness counts from then at the earliest. */
+  readonly activeSince?: string
   readonly lastSuccessfulTime?: string
   readonly lastSuccessfulBackup?: string
   /** How many good backups it has. */

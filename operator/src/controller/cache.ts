@@ -5,7 +5,7 @@
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 
 export interface ObjectCache {
-  /** Whether the first list is complete. Before that everything seems absent. */
+  /** Whether the first list is complete, in the namespaces that this process may read. Before that everything seems absent. */
   readonly hasSynced: boolean
 
   get(key: ObjectKey): KubeObject | undefined

@@ -55,6 +55,8 @@ interface ControllerOptions {
   readonly workerCount?: number | undefined
   readonly passMsMax?: number | undefined
   readonly informerTimes?: InformerTimes | undefined
+  /** Called for each cluster that a change of a watched object wakes. */
+  readonly onChange?: ((key: ObjectKey) => void) | undefined
 }
 
 export class Controller {
@@ -94,10 +96,12 @@ export class Controller {
    * wait until it may; those of the other namespaces need not.
    */
   get isUsable(): boolean {
-    return this.#informers.every(
-      ({ hasSynced, isForbidden, namespace }) =>
-        hasSynced || (isForbidden && namespace !== undefined),
-    )
+    return this.#informers.every(isAsCompleteAsAllowed)
+  }
+
+  /** Whether every cache is complete or has been refused. */
+  get hasTried(): boolean {
+    return this.#informers.every(({ hasTried }) => hasTried)
   }
 
   /** What the caches that are not complete wait for, in words for people. */
@@ -140,7 +144,7 @@ export class Controller {
     const own: Informer[] = []
     const store = new ObjectStore({
       indexedLabels,
-      hasSynced: () => own.every(({ hasSynced }) => hasSynced),
+      hasSynced: () => own.some(({ hasSynced }) => hasSynced) && own.every(isAsCompleteAsAllowed),
     })
     for (const namespace of namespaces ?? [undefined]) {
       own.push(
@@ -172,11 +176,12 @@ export class Controller {
     ]
     if (delta.kind === 'updated' && isRelevant?.(delta.before, delta.object) === false) return
     // An object that moved from one cluster to another wakes both; usually they are the same.
-    const keys = objects.flatMap((object) => {
-      const key = clusterOf(object)
-      return key === undefined ? [] : [`${key.namespace}/${key.name}`]
-    })
-    for (const key of new Set(keys)) this.queue.add(key)
+    const keys = objects.flatMap((object) => clusterOf(object) ?? [])
+    const distinct = new Map(keys.map((key) => [`${key.namespace}/${key.name}`, key]))
+    for (const key of distinct.values()) {
+      this.enqueue(key)
+      this.#options.onChange?.(key)
+    }
   }
 
   async #work(reconciler: Reconciler, signal: AbortSignal): Promise<void> {
@@ -271,6 +276,10 @@ export class Controller {
     if (isBug) this.#options.log.error(fields, 'reconcile failed')
     else this.#options.log.warn(fields, 'reconcile failed')
   }
+}
+
+function isAsCompleteAsAllowed({ hasSynced, isForbidden, namespace }: Informer): boolean {
+  return hasSynced || (isForbidden && namespace !== undefined)
 }
 
 /** The cluster that an object's label names: everything of a cluster carries it. */

@@ -115,6 +115,11 @@ export class Informer {
     return isKubeError(this.#failure, 'forbidden')
   }
 
+  /** Whether the first list has ended, one way or the other. */
+  get hasTried(): boolean {
+    return this.#hasSynced || this.#failure !== undefined
+  }
+
   /** What the first list waits for, in words for people. */
   get obstacle(): string | undefined {
     if (this.#hasSynced) return undefined

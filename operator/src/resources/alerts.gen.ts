@@ -96,6 +96,32 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "description": "Less than a tenth of its life is left. Connections cannot be opened any more once it is over.",
           "runbook_url": "docs/alerts.md#raftbaseclustercertificateexpiring"
         }
+      },
+      {
+        "alert": "RaftbaseBackupFailed",
+        "expr": "max by (namespace, name, reason) (\n  raftbase_operator_cluster_backup_health_info{reason=~\"BackupFailed|VerifyFailed|InvalidSchedule\"}\n) > 0",
+        "for": "1m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "The newest backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has failed",
+          "description": "The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the cure.",
+          "runbook_url": "docs/alerts.md#raftbasebackupfailed"
+        }
+      },
+      {
+        "alert": "RaftbaseBackupLate",
+        "expr": "max by (namespace, name) (raftbase_operator_cluster_backup_health_info{reason=\"Overdue\"}) > 0 or time() - min by (namespace, name) (raftbase_operator_cluster_next_backup_timestamp_seconds) > 900",
+        "for": "5m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "A scheduled backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late",
+          "description": "A run was missed, or has not completed in its time. kubectl get raftbackups says what it waits for.",
+          "runbook_url": "docs/alerts.md#raftbasebackuplate"
+        }
       }
     ]
   },
@@ -182,7 +208,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
       },
       {
         "alert": "RaftbaseBackupOverdue",
-        "expr": "sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[25h])\n) == 0 and sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[8d])\n) > 0",
+        "expr": "sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[25h])\n) == 0 and sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[8d])\n) > 0 unless on (namespace, raftbase_cluster) label_replace(raftbase_operator_cluster_backup_schedule_info, \"raftbase_cluster\", \"$1\", \"name\", \"(.+)\")",
         "for": "60m",
         "labels": {
           "severity": "warning"

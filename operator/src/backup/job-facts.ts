@@ -1,0 +1,111 @@
+// What a Job of a RaftBackup and its pods say: whether it has ended, with which message, or what it waits for. Pure.
+
+import { type BackupMessage, parseBackupMessage } from '../../../lib/backup-result.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+
+export interface JobFacts {
+  readonly name: string
+  readonly uid: string
+  /** Of the RaftBackup that controls it. */
+  readonly ownerUid: string | undefined
+  readonly state: 'active' | 'complete' | 'failed' | 'deleting'
+  /** It failed because its time was up. */
+  readonly isOverdue: boolean
+  /** Of the newest pod that has ended; a success wins over later failures. */
+  readonly ending?: Ending | undefined
+  /** Why no container of it runs. */
+  readonly waitsFor?: string | undefined
+}
+
+export interface Ending {
+  readonly finishedAt: string | undefined
+  readonly exitCode: number
+  readonly isOutOfMemory: boolean
+  /** Undefined where the command did not get to write one. */
+  readonly message: BackupMessage | undefined
+  /** The termination message as it is; without one of the command, the end of the log. */
+  readonly text: string
+}
+
+interface KubeCondition {
+  readonly type: string
+  readonly status: string
+  readonly reason?: string
+  readonly message?: string
+}
+
+interface PodStatus {
+  readonly conditions?: readonly KubeCondition[]
+  readonly containerStatuses?: readonly {
+    readonly name: string
+    readonly state?: {
+      readonly running?: object
+      readonly waiting?: { readonly reason?: string; readonly message?: string }
+      readonly terminated?: {
+        readonly exitCode: number
+        readonly reason?: string
+        readonly message?: string
+        readonly finishedAt?: string | null
+      }
+    }
+  }[]
+}
+
+export const JOB_CONTAINER = 'backup'
+
+export function jobFactsOf(job: KubeObject, pods: readonly KubeObject[]): JobFacts {
+  const { name, uid = '', ownerReferences, deletionTimestamp } = job.metadata
+  const { conditions = [] } = (job['status'] ?? {}) as { conditions?: readonly KubeCondition[] }
+  const holds = (type: string) =>
+    conditions.find((one) => one.type === type && one.status === 'True')
+  const ended = holds('Complete') ? 'complete' : holds('Failed') ? 'failed' : 'active'
+  const own = pods
+    .filter(({ metadata }) => metadata.ownerReferences?.some((owner) => owner.uid === uid))
+    .toSorted((left, right) => (createdAt(left) < createdAt(right) ? 1 : -1))
+  const endings = own.flatMap((pod) => endingOf(pod) ?? [])
+  return {
+    name,
+    uid,
+    ownerUid: ownerReferences?.find(({ controller }) => controller === true)?.uid,
+    state: deletionTimestamp === undefined ? ended : 'deleting',
+    isOverdue: holds('Failed')?.reason === 'DeadlineExceeded',
+    ending: endings.find(({ exitCode }) => exitCode === 0) ?? endings[0],
+    waitsFor: own[0] === undefined ? `Job ${name} has no pod` : waitOf(own[0]),
+  }
+}
+
+function createdAt({ metadata }: KubeObject): string {
+  return metadata.creationTimestamp ?? ''
+}
+
+function statusOf(pod: KubeObject): PodStatus {
+  return pod['status'] ?? {}
+}
+
+function stateOf(pod: KubeObject) {
+  return statusOf(pod).containerStatuses?.find(({ name }) => name === JOB_CONTAINER)?.state
+}
+
+function endingOf(pod: KubeObject): Ending | undefined {
+  const terminated = stateOf(pod)?.terminated
+  if (terminated === undefined) return undefined
+  const { exitCode, reason, message = '', finishedAt } = terminated
+  return {
+    finishedAt: finishedAt ?? undefined,
+    exitCode,
+    isOutOfMemory: reason === 'OOMKilled',
+    message: parseBackupMessage(message),
+    text: message.trim(),
+  }
+}
+
+function waitOf(pod: KubeObject): string | undefined {
+  const state = stateOf(pod)
+  if (state?.running !== undefined || state?.terminated !== undefined) return undefined
+  const unplaced = statusOf(pod).conditions?.find(
+    ({ type, status }) => type === 'PodScheduled' && status === 'False',
+  )
+  const { reason = 'Pending', message } = unplaced ?? state?.waiting ?? {}
+  const why = message === undefined ? reason : `${reason}: ${message}`
+  return `pod ${pod.metadata.name} has not started (${why})`
+}

@@ -1,0 +1,88 @@
+// Deletes the files of RaftBackups that carry the annotation for it, one at a time, and each RaftBackup after its file. The phase
+// Discarding is written first and is final: a backup whose file may be gone never looks good again. Pure.
+
+import { isDiscarded, newestFirst, type RaftBackup } from '../api/backup.ts'
+import { changing, destinationOf, failureOf } from './backup-status.ts'
+import type { JobFacts } from './job-facts.ts'
+import { buildDiscardJob, discardJobName } from './jobs.ts'
+import {
+  type Action,
+  type BackupEvent,
+  type Observed,
+  type Plan,
+  POLL_MS,
+  refusalKey,
+} from './model.ts'
+
+/** Beyond so many failed Jobs no discard is tried a second time, until some of those have expired. */
+const FAILED_JOBS_MAX = 5
+const REFUSED_RETRY_MS = 60_000
+
+export function planDiscards(observed: Observed): Plan {
+  const all = newestFirst(observed.backups).toReversed()
+  const jobOf = (backup: RaftBackup) =>
+    observed.jobs.find(
+      ({ name, ownerUid }) => name === discardJobName(backup) && ownerUid === backup.metadata.uid,
+    )
+  const actions = all.filter(isDiscarded).flatMap((backup) => latch(backup, observed))
+  const discarding = all.filter(({ status }) => status.phase === 'Discarding')
+  for (const backup of discarding) actions.push(...follow(backup, jobOf(backup), observed))
+  const states = discarding.map((backup) => jobOf(backup)?.state)
+  if (states.includes('active')) return { actions, afterMs: POLL_MS }
+  const waiting = discarding.filter((backup) => jobOf(backup) === undefined)
+  const mayRetry = states.filter((state) => state === 'failed').length < FAILED_JOBS_MAX
+  const next =
+    waiting.find(({ status }) => status.verdict !== 'DiscardFailed') ??
+    (mayRetry ? waiting[0] : undefined)
+  if (next === undefined) return { actions }
+  return { actions: [...actions, ...makeJob(next, observed)], afterMs: REFUSED_RETRY_MS }
+}
+
+function latch(backup: RaftBackup, observed: Observed): readonly Action[] {
+  const { phase, url } = backup.status
+  // One that runs ends first: its Job would write the file again.
+  if (phase === 'Running' || phase === 'Discarding' || isRestoring(backup, observed)) return []
+  if (destinationOf(backup) === undefined) return [{ type: 'deleteBackup', of: backup }]
+  const change = { verdict: 'Discarding', message: `${url} is being deleted` }
+  return changing(backup, { ...change, phase: 'Discarding' }, observed)
+}
+
+export function isRestoring({ metadata, status }: RaftBackup, { restoring }: Observed): boolean {
+  return restoring.has(metadata.name) || restoring.has(status.object ?? '')
+}
+
+function follow(
+  backup: RaftBackup,
+  job: JobFacts | undefined,
+  observed: Observed,
+): readonly Action[] {
+  const { url, sha256, verdict } = backup.status
+  if (job?.state === 'complete') {
+    const message = `${url} is deleted`
+    const events = [{ type: 'Normal', reason: 'BackupDiscarded', message }] as const
+    return [{ type: 'deleteBackup', of: backup, events }]
+  }
+  if (job?.state !== 'failed') return []
+  const message = `${url} could not be deleted: ${failureOf(job).message}`
+  // No file of it was ever reported. Such records would pile up for as long as the storage refuses everything.
+  if (sha256 === undefined) return [{ type: 'deleteBackup', of: backup, events: warning(message) }]
+  const isTold = verdict === 'DiscardFailed' && job.ending === undefined
+  return isTold ? [] : failed(backup, message, observed)
+}
+
+function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {
+  const destination = destinationOf(backup)
+  if (destination === undefined) return [{ type: 'deleteBackup', of: backup }]
+  const refusal = observed.refusals.get(refusalKey('Job', discardJobName(backup)))
+  if (refusal !== undefined) return failed(backup, refusal, observed)
+  return [{ type: 'createJob', of: backup, object: buildDiscardJob(backup, destination) }]
+}
+
+function failed(backup: RaftBackup, message: string, { nowMs }: Observed): readonly Action[] {
+  const change = { phase: 'Discarding', verdict: 'DiscardFailed', message } as const
+  return changing(backup, change, { nowMs, events: warning(message) })
+}
+
+function warning(message: string): readonly BackupEvent[] {
+  return [{ type: 'Warning', reason: 'DiscardFailed', message }]
+}

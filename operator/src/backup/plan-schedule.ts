@@ -1,0 +1,292 @@
+// One schedule: makes the RaftBackup of a run that is due, lets old ones expire, and says whether a good backup is owed. The name of a
+// RaftBackup is made of the time of its run, so that no run happens twice. Of missed runs only the newest is made up for. Pure.
+
+import { defined } from '../../../lib/defined.ts'
+import { type BackupFinding, newestOutcome } from '../api/backup-health.ts'
+import {
+  isGood,
+  newestFirst,
+  type RaftBackup,
+  type RaftBackupSchedule,
+  SCHEDULE_LABEL,
+  SCHEDULED_AT_ANNOTATION,
+} from '../api/backup.ts'
+import { canonicalJson } from '../api/canonical.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+import { CLUSTER_LABEL } from '../api/labels.ts'
+import { RAFT_BACKUPS } from '../api/resource-types.ts'
+import { readTimetable, type Timetable } from './cron.ts'
+import {
+  type Action,
+  type BackupEvent,
+  conditionSince,
+  createdMs,
+  isUnderWay,
+  type Observed,
+  type Plan,
+  refusalKey,
+  timeText,
+} from './model.ts'
+import { isRestoring } from './plan-discard.ts'
+import { expired } from './retention.ts'
+
+/** For what no watch of ours reports: a cluster that wakes, a refusal that ends. */
+const SLOW_POLL_MS = 30_000
+/** In these states no backup is owed. */
+const RESTING: ReadonlySet<string | undefined> = new Set(['SchedulePaused', 'ClusterHibernated'])
+
+type Finding = Omit<BackupFinding, 'reason'> & {
+  readonly reason: BackupFinding['reason'] | 'ClusterHibernated'
+}
+
+/** What a schedule comes to in a pass, before its status is written. */
+interface Course {
+  readonly finding: Finding
+  readonly lastMs: number | undefined
+  readonly nextMs?: number | undefined
+  readonly owedMs?: number | undefined
+  readonly activeMs?: number | undefined
+  readonly actions?: readonly Action[]
+  readonly events?: readonly BackupEvent[]
+  readonly afterMs?: number | undefined
+}
+
+export function planSchedule(schedule: RaftBackupSchedule, observed: Observed): Plan {
+  const { metadata, status: before } = schedule
+  const own = newestFirst(observed.backups).filter((backup) => isMadeBy(backup, schedule))
+  const course = courseOf(schedule, own, observed)
+  const good = own.filter(isGood)
+  const observedGeneration = metadata.generation ?? 0
+  const healthy = { type: 'Healthy', observedGeneration, ...course.finding }
+  const status = defined({
+    observedGeneration,
+    verdict: course.finding.reason,
+    lastScheduleTime: timeOf(course.lastMs),
+    nextScheduleTime: timeOf(course.nextMs),
+    owedSince: timeOf(course.owedMs),
+    activeSince: timeOf(course.activeMs),
+    lastSuccessfulTime: good[0]?.status.completionTime,
+    lastSuccessfulBackup: good[0]?.metadata.name,
+    backups: good.length,
+    conditions: [conditionSince(healthy, before.conditions, observed.nowMs)],
+  })
+  const events = [...(course.events ?? []), ...eventsOf(course.finding, before.verdict)]
+  const actions = [...(course.actions ?? [])]
+  if (canonicalJson(status) !== canonicalJson(before)) {
+    actions.push({ type: 'writeSchedule', of: schedule, status, events })
+  }
+  return { actions, afterMs: course.afterMs }
+}
+
+function courseOf(
+  schedule: RaftBackupSchedule,
+  own: readonly RaftBackup[],
+  observed: Observed,
+): Course {
+  const { spec, status } = schedule
+  const runs = [msOf(status.lastScheduleTime), ...own.map(runMsOf)].filter((ms) => ms !== undefined)
+  const lastMs = runs.length === 0 ? undefined : runs.reduce((left, right) => Math.max(left, right))
+  const timetable = readTimetable(spec, observed.nowMs)
+  if ('problem' in timetable) {
+    const message = timetable.problem
+    return { lastMs, finding: { status: 'False', reason: 'InvalidSchedule', message } }
+  }
+  if (spec.paused) {
+    const message = 'spec.paused is true: no backup is begun and none is deleted'
+    return { lastMs, finding: { status: 'Unknown', reason: 'SchedulePaused', message } }
+  }
+  if (isHibernated(observed)) {
+    const message = `RaftCluster ${spec.clusterRef.name} has no pods: backups go on when it wakes`
+    const finding = { status: 'Unknown', reason: 'ClusterHibernated', message } as const
+    return { lastMs, finding, afterMs: SLOW_POLL_MS }
+  }
+  return activeCourse({ schedule, own, timetable, lastMs }, observed)
+}
+
+interface Active {
+  readonly schedule: RaftBackupSchedule
+  /** Newest first. */
+  readonly own: readonly RaftBackup[]
+  readonly timetable: Timetable
+  readonly lastMs: number | undefined
+}
+
+function activeCourse(active: Active, observed: Observed): Course {
+  const { schedule, own, timetable } = active
+  const { nowMs } = observed
+  const due = dueOf(active, nowMs)
+  const answers = answersTo(active, observed)
+  const activeMs = activeSince(schedule, nowMs)
+  const owedMs = owedSince(active, { due, answers, activeMs })
+  const lateMs = Math.max(owedMs ?? Infinity, activeMs ?? 0) + schedule.spec.timeoutSeconds * 1000
+  const isBusy = own.some(isUnderWay)
+  const toRun = due === undefined || due.isMissed || isBusy ? undefined : due.newestMs
+  const object = toRun === undefined ? undefined : buildBackup(schedule, toRun)
+  const refusal = observed.refusals.get(refusalKey('RaftBackup', object?.metadata.name ?? ''))
+  const isLate = nowMs >= lateMs || (owedMs !== undefined && toRun === undefined && !isBusy)
+  const nextMs = timetable.after(nowMs)
+  const wakes = [nextMs ?? Infinity, lateMs, object === undefined ? 0 : nowMs + SLOW_POLL_MS]
+  const actions = expiries(active, observed)
+  if (object !== undefined && refusal === undefined) {
+    actions.push({ type: 'createBackup', of: schedule, object })
+  }
+  return {
+    finding: findingOf({ answers, refusal, lateSinceMs: isLate ? owedMs : undefined }),
+    lastMs: due?.isMissed === true ? due.newestMs : active.lastMs,
+    nextMs,
+    owedMs,
+    activeMs,
+    actions,
+    events: due?.isMissed === true ? [missedEvent(due.newestMs)] : [],
+    afterMs: Math.min(...wakes.filter((ms) => ms > nowMs)) - nowMs,
+  }
+}
+
+/** The runs whose time has come and that were neither begun nor given up. */
+interface Due {
+  readonly oldestMs: number
+  readonly newestMs: number
+  /** Even the newest is too late to begin. */
+  readonly isMissed: boolean
+}
+
+function dueOf({ schedule, timetable, lastMs }: Active, nowMs: number): Due | undefined {
+  const oldestMs = timetable.after(Math.max(lastMs ?? 0, createdMs(schedule)))
+  if (oldestMs === undefined || oldestMs > nowMs) return undefined
+  const newestMs = Math.max(oldestMs, timetable.upTo(nowMs) ?? oldestMs)
+  const { startingDeadlineSeconds = Infinity } = schedule.spec
+  return { oldestMs, newestMs, isMissed: nowMs - newestMs > startingDeadlineSeconds * 1000 }
+}
+
+/** Its own backups, and good ones that somebody took to the same place: after a repair nobody has to wait for the next run. */
+function answersTo({ schedule, own }: Active, observed: Observed): readonly RaftBackup[] {
+  const { location = observed.cluster?.spec.backup, verify } = schedule.spec
+  const others = observed.backups.filter(
+    (backup) =>
+      !own.includes(backup) &&
+      isGood(backup) &&
+      (!verify || backup.status.verified === true) &&
+      canonicalJson(backup.status.location) === canonicalJson(location),
+  )
+  return [...own, ...others]
+}
+
+/** Nobody was late for the runs of a pause, or of a timetable that did not hold then: lateness counts from this time. */
+function activeSince({ metadata, status }: RaftBackupSchedule, nowMs: number): number | undefined {
+  if (status.observedGeneration === undefined) return undefined
+  const isNew = RESTING.has(status.verdict) || status.observedGeneration !== metadata.generation
+  return isNew ? nowMs - (nowMs % 1000) : msOf(status.activeSince)
+}
+
+/** The time of the oldest run that no good backup has answered. */
+function owedSince(
+  { schedule, own }: Active,
+  seen: {
+    readonly due: Due | undefined
+    readonly answers: readonly RaftBackup[]
+    readonly activeMs: number | undefined
+  },
+): number | undefined {
+  const { due, answers, activeMs = 0 } = seen
+  const isGivenUp = due?.isMissed === true && due.newestMs < activeMs
+  const runs = [
+    msOf(schedule.status.owedSince),
+    ...own.filter(isUnderWay).map(runMsOf),
+    isGivenUp ? undefined : due?.oldestMs,
+    isGivenUp ? undefined : due?.newestMs,
+  ]
+  // The times of runs are by the operator's clock, those of creation by the API server's.
+  const answeredMs = answers
+    .filter(isGood)
+    .reduce((newest, one) => Math.max(newest, createdMs(one), runMsOf(one) ?? 0), 0)
+  return runs.find((ms) => ms !== undefined && ms > answeredMs)
+}
+
+function findingOf(seen: {
+  readonly answers: readonly RaftBackup[]
+  readonly refusal: string | undefined
+  readonly lateSinceMs: number | undefined
+}): BackupFinding {
+  const { answers, refusal, lateSinceMs } = seen
+  if (refusal !== undefined) return { status: 'False', reason: 'BackupFailed', message: refusal }
+  const outcome = newestOutcome(answers)
+  if (outcome?.status === 'False') return outcome
+  if (lateSinceMs !== undefined) {
+    const message = `a backup has been due since ${timeText(lateSinceMs)}, and none has completed`
+    return { status: 'False', reason: 'Overdue', message }
+  }
+  return outcome ?? { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has ended yet' }
+}
+
+/** While the cluster is gone its good backups are all that is left of it. */
+function expiries({ schedule, own }: Active, observed: Observed): Action[] {
+  const retention = observed.cluster === undefined ? undefined : schedule.spec.retention
+  const message = `RaftBackupSchedule ${schedule.metadata.name} keeps it no longer`
+  const events = [{ type: 'Normal', reason: 'BackupExpired', message }] as const
+  return expired(own, retention)
+    .filter((backup) => !isRestoring(backup, observed))
+    .map((backup) => ({ type: 'discardBackup', of: backup, events }))
+}
+
+function isHibernated({ cluster }: Observed): boolean {
+  return cluster?.spec.replicas === 0 || cluster?.status.hibernatedReplicas !== undefined
+}
+
+/** By label, annotation and name together: a copy under another name is not the schedule's. */
+function isMadeBy(backup: RaftBackup, schedule: RaftBackupSchedule): boolean {
+  const runMs = runMsOf(backup)
+  return (
+    backup.metadata.labels?.[SCHEDULE_LABEL] === schedule.metadata.name &&
+    runMs !== undefined &&
+    backup.metadata.name === backupName(schedule, runMs)
+  )
+}
+
+/** `nightly-20270131-0230`, in UTC. */
+function backupName({ metadata }: RaftBackupSchedule, runMs: number): string {
+  const stamp = timeText(runMs).slice(0, 16).replaceAll(/[-:]/g, '').replace('T', '-')
+  return `${metadata.name}-${stamp}`
+}
+
+/** Nobody owns it: it outlives its schedule and its cluster. */
+function buildBackup(schedule: RaftBackupSchedule, runMs: number): KubeObject {
+  const { name, namespace } = schedule.metadata
+  const { clusterRef, location, verify, timeoutSeconds, resources } = schedule.spec
+  return {
+    apiVersion: schedule.apiVersion,
+    kind: RAFT_BACKUPS.kind,
+    metadata: {
+      name: backupName(schedule, runMs),
+      namespace,
+      labels: { [SCHEDULE_LABEL]: name, [CLUSTER_LABEL]: clusterRef.name },
+      annotations: { [SCHEDULED_AT_ANNOTATION]: timeText(runMs) },
+    },
+    spec: defined({ clusterRef, location, verify, timeoutSeconds, resources }),
+  }
+}
+
+function missedEvent(runMs: number): BackupEvent {
+  const message = `the run of ${timeText(runMs)} could not begin within spec.startingDeadlineSeconds`
+  return { type: 'Warning', reason: 'BackupMissed', message }
+}
+
+function eventsOf({ reason, message }: Finding, before: string | undefined): BackupEvent[] {
+  if (reason === before) return []
+  if (reason === 'Overdue') return [{ type: 'Warning', reason: 'BackupOverdue', message }]
+  if (reason === 'InvalidSchedule') return [{ type: 'Warning', reason, message }]
+  const hasFailed = reason === 'BackupFailed' || reason === 'VerifyFailed'
+  return hasFailed ? [{ type: 'Warning', reason: 'BackupFailed', message }] : []
+}
+
+function runMsOf({ metadata }: RaftBackup): number | undefined {
+  return msOf(metadata.annotations?.[SCHEDULED_AT_ANNOTATION])
+}
+
+function msOf(time: string | undefined): number | undefined {
+  const ms = Date.parse(time ?? '')
+  return Number.isNaN(ms) ? undefined : ms
+}
+
+function timeOf(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : timeText(ms)
+}

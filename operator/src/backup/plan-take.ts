@@ -1,0 +1,193 @@
+// Takes the backups of one cluster, one at a time and the oldest first. The status names the file before a Job exists, so that no
+// file is ever written that no RaftBackup knows. A Job that is made twice finds its own file and succeeds with it. Pure.
+
+import { defined } from '../../../lib/defined.ts'
+import {
+  type BackupLocation,
+  isDiscarded,
+  newestFirst,
+  type RaftBackup,
+  urlIn,
+} from '../api/backup.ts'
+import { conditionOf } from '../api/conditions.ts'
+import { ordinalOf } from '../api/names.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import {
+  changing,
+  completing,
+  destinationOf,
+  failing,
+  failureOf,
+  type Verdict,
+} from './backup-status.ts'
+import type { JobFacts } from './job-facts.ts'
+import { buildRunJob, runJobName, runnerOf, sourcesOf } from './jobs.ts'
+import {
+  type Action,
+  createdMs,
+  isUnderWay,
+  type Observed,
+  type Plan,
+  POLL_MS,
+  refusalKey,
+  timeText,
+} from './model.ts'
+
+export function planTakes(observed: Observed): Plan {
+  const open = newestFirst(observed.backups).filter(isUnderWay).toReversed()
+  const running = open.filter(({ status }) => status.phase === 'Running')
+  const actions = running.flatMap((backup) => follow(backup, observed))
+  let ahead = running[0]
+  for (const backup of open) {
+    if (running.includes(backup) || isDiscarded(backup)) continue
+    const start = startOf(backup, observed)
+    if ('verdict' in start) actions.push(...wait(backup, start, observed))
+    else if (ahead !== undefined) {
+      // The wait is bounded by the time that those ahead may take.
+      const message = `waits for RaftBackup ${ahead.metadata.name}`
+      const change = { phase: 'Pending', verdict: 'Queued', message } as const
+      actions.push(...changing(backup, change, observed))
+    } else {
+      actions.push(...begin(backup, start, observed))
+      ahead = backup
+    }
+  }
+  return { actions, afterMs: open.length === 0 ? undefined : POLL_MS }
+}
+
+interface Start {
+  readonly cluster: RaftCluster
+  readonly location: BackupLocation
+}
+
+/** What it begins with, or what keeps it from beginning. */
+function startOf({ spec }: RaftBackup, { cluster }: Observed): Start | Verdict {
+  const { name } = spec.clusterRef
+  if (cluster === undefined) {
+    const message = `there is no RaftCluster ${name} in this namespace: check spec.clusterRef`
+    return { verdict: 'ClusterNotFound', message }
+  }
+  const location = spec.location ?? cluster.spec.backup
+  if (location === undefined) {
+    const message = `it has no spec.location, and RaftCluster ${name} has no spec.backup: set one of them`
+    return { verdict: 'LocationMissing', message }
+  }
+  const claim = location.pvc?.claimName
+  if (claim?.startsWith('data-') === true && ordinalOf(name, claim) !== undefined) {
+    const message = `${claim} is the volume of a member and is lost with it: name another claim`
+    return { verdict: 'LocationInvalid', message }
+  }
+  return unavailable(cluster) ?? { cluster, location }
+}
+
+function unavailable(cluster: RaftCluster): Verdict | undefined {
+  const { conditions, phase = 'Pending' } = cluster.status
+  const isAvailable =
+    conditionOf(conditions, 'QuorumAvailable')?.status === 'True' &&
+    conditionOf(conditions, 'Bootstrapped')?.status === 'True' &&
+    sourcesOf(cluster).length > 0
+  if (isAvailable) return undefined
+  const message = `RaftCluster ${cluster.metadata.name} does not serve: its phase is ${phase}`
+  return { verdict: 'ClusterUnavailable', message }
+}
+
+function wait(backup: RaftBackup, why: Verdict, observed: Observed): readonly Action[] {
+  const { phase = 'Pending', startTime } = backup.status
+  const sinceMs = startTime === undefined ? createdMs(backup) : Date.parse(startTime)
+  const isOver = observed.nowMs >= sinceMs + backup.spec.timeoutSeconds * 1000
+  if (isOver) return failing(backup, why, observed.nowMs)
+  return changing(backup, { phase, ...why }, observed)
+}
+
+function begin(backup: RaftBackup, start: Start, observed: Observed): readonly Action[] {
+  const { cluster, location } = start
+  const { nowMs, options } = observed
+  const { namespace, name, uid } = backup.metadata
+  // With the uid no two backups ever have the same file, whatever their names.
+  const object = `${namespace}/${cluster.metadata.name}/${name}-${uid}.snap`
+  const url = urlIn(location, object)
+  const message = `Job ${runJobName(backup)} writes ${url}`
+  return changing(
+    backup,
+    {
+      phase: 'Running',
+      verdict: 'Running',
+      message,
+      location,
+      object,
+      url,
+      runner: runnerOf(cluster, options),
+      startTime: timeText(nowMs),
+      ...defined({ clusterId: cluster.status.clusterId }),
+    },
+    { nowMs, events: [{ type: 'Normal', reason: 'BackupStarted', message }] },
+  )
+}
+
+function follow(backup: RaftBackup, observed: Observed): readonly Action[] {
+  const { nowMs } = observed
+  const job = observed.jobs.find(
+    ({ name, ownerUid }) => name === runJobName(backup) && ownerUid === backup.metadata.uid,
+  )
+  if (job === undefined) return makeJob(backup, observed)
+  const { ending } = job
+  if (ending?.exitCode === 0 && ending.message?.result === 'taken') {
+    const stored = ending.message
+    if (backup.spec.verify && !stored.verified) {
+      const message = `Job ${job.name} stored the file and did not verify it`
+      return failing(backup, { verdict: 'VerifyFailed', message, stored }, nowMs)
+    }
+    const endMs = ending.finishedAt === undefined ? nowMs : Date.parse(ending.finishedAt)
+    return completing(backup, stored, { nowMs, endMs })
+  }
+  if (job.state === 'deleting') return []
+  if (job.state === 'complete') return askAgain(backup, job, observed)
+  if (job.state === 'failed') {
+    return failing(backup, job.isOverdue ? overdue(backup) : failureOf(job), nowMs)
+  }
+  // A Job whose time is up deletes its pods before it says that it has failed: what they last said stays.
+  const isTimeUp = nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
+  return isTimeUp ? [] : changing(backup, { phase: 'Running', ...progress(backup, job) }, observed)
+}
+
+function progress({ status }: RaftBackup, job: JobFacts): Verdict {
+  if (job.ending !== undefined) return { verdict: 'Retrying', message: failureOf(job).message }
+  if (job.waitsFor !== undefined) return { verdict: 'Starting', message: job.waitsFor }
+  return { verdict: 'Running', message: `Job ${job.name} writes ${status.url}` }
+}
+
+function overdue({ spec, status }: RaftBackup): Verdict {
+  const last = status.verdict === 'Running' ? 'raise it for a cluster of this size' : status.message
+  const message = `it did not end within spec.timeoutSeconds (${spec.timeoutSeconds}): ${last}`
+  return { verdict: 'TimedOut', message }
+}
+
+/** Its pod is gone, or was ended before it began. Another Job takes the backup, or finds the file and tells the result again. */
+function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
+  const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
+  if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
+  const message = `Job ${job.name} has ended and left no result: take another backup`
+  return failing(backup, { verdict: 'ResultLost', message }, nowMs)
+}
+
+function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {
+  const { cluster, nowMs, refusals } = observed
+  const destination = destinationOf(backup)
+  if (destination === undefined) {
+    const message = 'its status no longer names its file: take another backup'
+    return failing(backup, { verdict: 'ResultLost', message }, nowMs)
+  }
+  if (cluster === undefined || cluster.status.clusterId !== backup.status.clusterId) {
+    const message = `the RaftCluster ${backup.spec.clusterRef.name} that it began with is gone`
+    return failing(backup, { verdict: 'ClusterNotFound', message }, nowMs)
+  }
+  const refusal = refusals.get(refusalKey('Job', runJobName(backup)))
+  const why =
+    refusal === undefined ? unavailable(cluster) : { verdict: 'JobRefused', message: refusal }
+  if (why !== undefined) return wait(backup, why, observed)
+  return [{ type: 'createJob', of: backup, object: buildRunJob(backup, destination, cluster) }]
+}
+
+function startMs({ status }: RaftBackup): number {
+  return Date.parse(status.startTime ?? '')
+}

@@ -1,0 +1,234 @@
+// One pass over the backups and schedules of one cluster: observe, plan, act. The caches only tell whether there is something to do;
+// what is done is decided on what the API server says now, and each write holds only for the version that was read.
+
+import { unreachable } from '../../../lib/assert.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import {
+  BACKUP_LABEL,
+  DISCARD_ANNOTATION,
+  type RaftBackup,
+  readRaftBackup,
+  readRaftBackupSchedule,
+} from '../api/backup.ts'
+import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
+import { CLUSTER_LABEL, FIELD_MANAGER, STATUS_FIELD_MANAGER } from '../api/labels.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import {
+  JOBS,
+  PODS,
+  RAFT_BACKUP_SCHEDULES,
+  RAFT_BACKUPS,
+  RAFT_CLUSTERS,
+} from '../api/resource-types.ts'
+import { readRaftCluster } from '../api/validate.ts'
+import type { CacheSet } from '../controller/cache.ts'
+import type { ReconcileContext, Reconciler, ReconcileResult } from '../controller/reconciler.ts'
+import { isKubeError, saidBy } from '../kube/errors.ts'
+import type { EventRecorder } from '../kube/event-recorder.ts'
+import type { KubeApi } from '../kube/kube-api.ts'
+import { jobFactsOf } from './job-facts.ts'
+import { type Action, type BackupOptions, type Observed, refusalKey } from './model.ts'
+import { planBackups } from './plan.ts'
+
+const PAGE_LIMIT = 500
+/** The controller waits up to a tenth longer than it is asked to: a run is approached in steps. */
+const WAIT_SHARE = 0.9
+const WAIT_MS_MIN = 100
+/** Timers stand still while a machine sleeps, and know nothing of a clock that is set. */
+const WAIT_MS_MAX = 5 * 60_000
+
+interface BackupReconcilerOptions extends BackupOptions {
+  readonly api: KubeApi
+  /** Of RaftClusters, RaftBackups, schedules and Jobs. */
+  readonly caches: CacheSet
+  readonly recorder: EventRecorder
+  readonly clock: Clock
+  readonly log: Logger
+  readonly docsUrl: string | undefined
+}
+
+type List = (type: ResourceType, labelSelector?: string) => Promise<readonly KubeObject[]>
+
+export class BackupReconciler implements Reconciler {
+  readonly #options: BackupReconcilerOptions
+
+  constructor(options: BackupReconcilerOptions) {
+    this.#options = options
+  }
+
+  /** `key` names the RaftCluster, which may not exist. */
+  async reconcile(key: ObjectKey, { signal }: ReconcileContext): Promise<ReconcileResult> {
+    const fresh: List = (type, labelSelector) =>
+      this.#list(type, { namespace: key.namespace, labelSelector, signal })
+    const cached: List = (type, labelSelector) =>
+      type === PODS
+        ? fresh(type, labelSelector)
+        : Promise.resolve(this.#options.caches.of(type).list(key.namespace))
+    const guess = planBackups(await this.#observe(key, cached))
+    if (guess.actions.length === 0) return resultOf(guess.afterMs)
+    const observed = await this.#observe(key, fresh)
+    const plan = planBackups(observed)
+    const creations = plan.actions.filter((action) => 'object' in action)
+    const { refusals, failures } = await this.#act(creations, observed, signal)
+    // Statuses are written last, so that they can say what was refused.
+    const { actions } = refusals.size === 0 ? plan : planBackups({ ...observed, refusals })
+    const others = actions.filter((action) => !('object' in action))
+    failures.push(...(await this.#act(others, observed, signal)).failures)
+    if (failures.length === 0) return resultOf(plan.afterMs)
+    return { kind: 'retry', reason: 'BackupWriteFailed', cause: failures[0] }
+  }
+
+  async #observe(key: ObjectKey, list: List): Promise<Observed> {
+    const { clock, memberRepository, version } = this.#options
+    const isOurs = ({ metadata, spec }: Pick<RaftBackup, 'metadata' | 'spec'>) =>
+      spec.clusterRef.name === key.name && metadata.deletionTimestamp === undefined
+    const schedules = (await list(RAFT_BACKUP_SCHEDULES)).map(readRaftBackupSchedule).filter(isOurs)
+    const backups = (await list(RAFT_BACKUPS)).map(readRaftBackup).filter(isOurs)
+    const clusters = (await list(RAFT_CLUSTERS)).flatMap((object) => readRaftCluster(object) ?? [])
+    const busy = backups.filter(({ status }) =>
+      ['Running', 'Discarding'].includes(status.phase ?? ''),
+    )
+    const jobs = busy.length === 0 ? [] : await list(JOBS, `${CLUSTER_LABEL}=${key.name}`)
+    const facts = []
+    for (const { metadata } of busy) {
+      const own = jobs.filter((job) => job.metadata.ownerReferences?.[0]?.uid === metadata.uid)
+      // After the Jobs: the pods of one that has ended have ended too.
+      const pods = own.length === 0 ? [] : await list(PODS, `${BACKUP_LABEL}=${metadata.name}`)
+      facts.push(...own.map((job) => jobFactsOf(job, pods)))
+    }
+    return {
+      nowMs: clock.wallMs(),
+      options: { memberRepository, version },
+      cluster: clusters.find(({ metadata }) => metadata.name === key.name),
+      backups,
+      schedules,
+      jobs: facts,
+      restoring: new Set(clusters.flatMap(sourcesOfRestore)),
+      refusals: new Map(),
+    }
+  }
+
+  async #list(
+    type: ResourceType,
+    query: { namespace: string; labelSelector: string | undefined; signal: AbortSignal },
+  ): Promise<readonly KubeObject[]> {
+    const objects: KubeObject[] = []
+    let continueToken: string | undefined
+    do {
+      const page = await this.#options.api.list(type, {
+        ...query,
+        limit: PAGE_LIMIT,
+        continueToken,
+      })
+      objects.push(...page.items)
+      continueToken = page.continueToken
+    } while (continueToken !== undefined)
+    return objects
+  }
+
+  /** One that fails does not hold up the others. */
+  async #act(actions: readonly Action[], observed: Observed, signal: AbortSignal) {
+    const refusals = new Map<string, string>()
+    const failures: unknown[] = []
+    for (const action of actions) {
+      try {
+        if (await this.#carryOut(action, signal)) this.#tell(action, observed.cluster)
+      } catch (error) {
+        if (!isKubeError(error) || isKubeError(error, 'aborted', 'notLeading')) throw error
+        if ('object' in action && isKubeError(error, 'forbidden', 'invalid', 'alreadyExists')) {
+          const kind = action.type === 'createJob' ? 'Job' : 'RaftBackup'
+          const { name } = action.object.metadata
+          refusals.set(refusalKey(kind, name), `${kind} ${name} cannot be made: ${saidBy(error)}`)
+        } else if ('object' in action || !isKubeError(error, 'conflict', 'notFound')) {
+          failures.push(error)
+        }
+        // Else somebody has changed or deleted the object, and its watch wakes the next pass.
+      }
+    }
+    return { refusals, failures }
+  }
+
+  /** False where the object was no longer the one that was read. */
+  async #carryOut(action: Action, signal: AbortSignal): Promise<boolean> {
+    const { api } = this.#options
+    const { apiVersion, kind } = action.of
+    const { name, namespace, uid, resourceVersion = '' } = action.of.metadata
+    const asRead = { signal, preconditions: { uid, resourceVersion } }
+    const propagation = 'Background'
+    switch (action.type) {
+      case 'writeBackup':
+      case 'writeSchedule': {
+        const type = action.type === 'writeBackup' ? RAFT_BACKUPS : RAFT_BACKUP_SCHEDULES
+        const metadata = { name, namespace, uid, resourceVersion }
+        const object = { apiVersion, kind, metadata, status: action.status }
+        await api.applyStatus(type, object, {
+          fieldManager: STATUS_FIELD_MANAGER,
+          force: true,
+          signal,
+        })
+        return true
+      }
+      case 'createJob':
+      case 'createBackup':
+        await api.create(action.type === 'createJob' ? JOBS : RAFT_BACKUPS, action.object, {
+          signal,
+        })
+        return true
+      case 'discardBackup': {
+        const patch = { metadata: { annotations: { [DISCARD_ANNOTATION]: uid } } }
+        await api.patch(RAFT_BACKUPS, { namespace, name }, patch, {
+          ...asRead,
+          fieldManager: FIELD_MANAGER,
+        })
+        return true
+      }
+      case 'deleteBackup':
+        return (
+          (await api.delete(RAFT_BACKUPS, { namespace, name }, { ...asRead, propagation })) ===
+          'deleted'
+        )
+      case 'deleteJob': {
+        const options = { signal, propagation, preconditions: { uid: action.job.uid } } as const
+        return (await api.delete(JOBS, { namespace, name: action.job.name }, options)) === 'deleted'
+      }
+      default:
+        return unreachable(action)
+    }
+  }
+
+  /** Warnings are told of the RaftCluster too, where people look first. */
+  #tell({ of, events = [] }: Action, cluster: RaftCluster | undefined): void {
+    const { recorder, log, docsUrl } = this.#options
+    const { namespace, name } = of.metadata
+    for (const event of events) {
+      const isWarning = event.type === 'Warning'
+      const fields = { namespace, name, kind: of.kind, reason: event.reason, note: event.message }
+      log[isWarning ? 'warn' : 'info'](fields, 'backup event')
+      const pointer =
+        isWarning && docsUrl !== undefined ? `${docsUrl}/backups.md#verdicts` : undefined
+      const told = { ...event, action: 'Backup', pointer }
+      recorder.record({ ...told, regarding: { ...of } })
+      // A schedule that repeats the failure of its backup would tell the cluster twice.
+      const isRepeated = of.kind !== RAFT_BACKUPS.kind && event.reason === 'BackupFailed'
+      if (cluster === undefined || !isWarning || isRepeated) continue
+      const message = `${of.kind} ${name}: ${event.message}`
+      recorder.record({ ...told, message, regarding: { ...cluster }, member: name })
+    }
+  }
+}
+
+/** The RaftBackup or the file that a cluster still has to read. */
+function sourcesOfRestore({ spec, status }: RaftCluster): readonly string[] {
+  const { backupRef, object } = spec.bootstrap?.restore ?? {}
+  if (status.bootstrap?.completedAt !== undefined) return []
+  return [backupRef?.name, object].filter((source) => source !== undefined)
+}
+
+function resultOf(afterMs: number | undefined): ReconcileResult {
+  if (afterMs === undefined) return { kind: 'done' }
+  return {
+    kind: 'wait',
+    afterMs: Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, afterMs * WAIT_SHARE)),
+  }
+}

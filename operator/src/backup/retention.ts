@@ -1,0 +1,42 @@
+// Which backups of a schedule are no longer wanted. Age is counted from the newest good backup, not from now: while backups fail,
+// or after a clock has jumped, nothing grows old. Pure.
+
+import { isDiscarded, isGood, newestFirst, type RaftBackup, type Retention } from '../api/backup.ts'
+import { createdMs } from './model.ts'
+
+/** Enough to see what goes wrong. */
+const FAILED_KEPT = 3
+const DAY_MS = 24 * 3_600_000
+
+/** Of the backups that one schedule has made. */
+export function expired(
+  backups: readonly RaftBackup[],
+  retention: Retention | undefined,
+): readonly RaftBackup[] {
+  const all = newestFirst(backups).filter((backup) => !isDiscarded(backup))
+  const failed = all.filter(({ status }) => status.phase === 'Failed').slice(FAILED_KEPT)
+  const good = all.filter(isGood)
+  const [newest] = good
+  if (retention === undefined || newest === undefined) return failed
+  const { keepLast = 0, keepDays } = retention
+  const kept = lastGoodOnes(good)
+  const old = good.filter((backup, position) => {
+    const ageMs = createdMs(newest) - createdMs(backup)
+    const isYoung = keepDays !== undefined && ageMs < keepDays * DAY_MS
+    return position >= keepLast && !isYoung && !kept.has(backup)
+  })
+  return [...old, ...failed]
+}
+
+/**
+ * The newest, and the newest that was verified, of each cluster id. A cluster that was made anew under its name, or recovered, has
+ * another id: its backups do not replace the last one of the data before.
+ */
+function lastGoodOnes(good: readonly RaftBackup[]): ReadonlySet<RaftBackup> {
+  const kept = new Set<RaftBackup>()
+  for (const ofOne of Map.groupBy(good, ({ status }) => status.clusterId).values()) {
+    const verified = ofOne.find(({ status }) => status.verified === true)
+    for (const backup of [ofOne[0], verified]) if (backup !== undefined) kept.add(backup)
+  }
+  return kept
+}

@@ -1,0 +1,24 @@
+// Every story of backups again, with an operator that dies before or after each of its changes, or never hears the answer, and whose
+// caches lag. Each must end as it does without a fault, and break no promise on the way.
+
+import { expect, test } from 'vitest'
+import { SeededPrng } from '../../../lib/prng.ts'
+import { STORIES } from './stories.ts'
+import { World } from './world.ts'
+
+const KINDS = ['dies before', 'dies after', 'loses the answer'] as const
+
+test.each(STORIES)('$title', { timeout: 120_000 }, async ({ play }) => {
+  const calm = new World()
+  await play(calm)
+  expect(calm.effectCount).toBeGreaterThan(2)
+  for (let at = 1; at <= calm.effectCount; at++) {
+    for (const kind of KINDS) {
+      const prng = new SeededPrng(at)
+      const world = new World({ fault: { at, kind }, lag: () => prng.next(3) })
+      await play(world)
+      const outcome = { at, kind, table: world.table(), breaches: world.breaches }
+      expect(outcome).toEqual({ at, kind, table: calm.table(), breaches: [] })
+    }
+  }
+})

@@ -1,0 +1,127 @@
+// Every decision about backups as a golden file: testdata/STORY.txt says what the operator does and tells, and what is left in the
+// end. RAFTBASE_REWRITE=1 writes the files anew.
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { stringify } from 'yaml'
+import { Registry } from '../../../lib/metrics.ts'
+import { JOBS, RAFT_CLUSTERS } from '../../../operator/src/api/resource-types.ts'
+import { readTimetable } from '../../../operator/src/backup/cron.ts'
+import { registerBackupFigures } from '../../../operator/src/backup/figures.ts'
+import { BACKUP_EVENT_REASONS } from '../../../operator/src/backup/model.ts'
+import { SimCaches } from '../crash/sim-caches.ts'
+import { STORIES } from './stories.ts'
+import { World } from './world.ts'
+
+function golden(name: string, text: string): string {
+  const path = new URL(`testdata/${name}`, import.meta.url)
+  if (process.env['RAFTBASE_REWRITE'] === '1') writeFileSync(path, text)
+  return readFileSync(path, 'utf8')
+}
+
+test.each(STORIES)('$title', async ({ name, title, play, leaves }) => {
+  const world = new World()
+  await play(world)
+  const text = `# ${title}\n${world.lines.join('\n')}\n\n# left\n${world.table()}\n`
+  expect(text).toBe(golden(`${name}.txt`, text))
+  expect(world.backups.map((one) => `${one.metadata.name} ${one.status.verdict}`)).toEqual(leaves)
+  expect(world.breaches).toEqual([])
+})
+
+test('the Jobs of a cluster of 0.1.0 with TLS and users run the newer image with all that they need', async () => {
+  const world = new World()
+  const spec = {
+    tls: { client: { source: 'SelfManaged' } },
+    auth: { enabled: true },
+    resources: { limits: { memory: '1Gi' } },
+    image: { pullSecrets: [{ name: 'registry' }] },
+    scheduling: { nodeSelector: { pool: 'stores' } },
+  }
+  world.patch(RAFT_CLUSTERS, 'demo', { spec })
+  world.patch(RAFT_CLUSTERS, 'demo', { status: { version: '0.1.0' } })
+  const s3 = {
+    bucket: 'backups',
+    prefix: 'team/',
+    endpoint: 'https://s3.example.org',
+    region: 'eu-1',
+    forcePathStyle: false,
+    encryption: 'KMS',
+    kmsKeyId: 'alias/stores',
+    credentialsSecretRef: { name: 's3' },
+    caSecretRef: { name: 's3-ca', key: 'root.pem' },
+  }
+  world.backup('a', { location: { s3 } })
+  await world.run()
+  world.delete(RAFT_CLUSTERS, 'demo')
+  world.discard('a')
+  await world.settle()
+  const text = world
+    .all(JOBS)
+    .map((job) => stringify(job['spec']))
+    .join('---\n')
+  expect(text).toBe(golden('jobs.yaml', text))
+})
+
+test('the operator looks again before a run is due, and not later', async () => {
+  const world = new World()
+  world.schedule()
+  world.at('2027-01-02T02:29:00Z')
+  // The controller adds up to a tenth.
+  expect((await world.settle())! * 1.1).toBeLessThan(60_000)
+})
+
+test('the metrics tell of the last good backup, and of a failure after it', async () => {
+  const world = new World()
+  world.schedule()
+  world.at('2027-01-02T02:30:00Z')
+  await world.run()
+  world.at('2027-01-03T02:30:00Z')
+  await world.run({ take: 'damaged' })
+  const registry = new Registry()
+  registerBackupFigures(registry, new SimCaches(world.store))
+  const lines = registry
+    .render()
+    .split('\n')
+    .filter((line) => line.startsWith('raftbase_'))
+  const short = lines.map((line) =>
+    line.replaceAll(/raftbase_operator_cluster_|namespace="prod",name="demo",?/g, ''),
+  )
+  expect(short.toSorted()).toEqual([
+    'backup_health_info{status="False",reason="VerifyFailed"} 1',
+    'backup_records{phase="Completed"} 1',
+    'backup_records{phase="Failed"} 1',
+    'backup_schedule_info{schedule="nightly"} 1',
+    'last_backup_size_bytes{} 5000000',
+    `last_backup_timestamp_seconds{verified="true"} ${Date.parse('2027-01-02T02:31:12Z') / 1000}`,
+    `next_backup_timestamp_seconds{schedule="nightly"} ${Date.parse('2027-01-04T02:30:00Z') / 1000}`,
+  ])
+})
+
+test('docs/backups.md names every event', () => {
+  const text = readFileSync(new URL('../../../docs/backups.md', import.meta.url), 'utf8')
+  expect(BACKUP_EVENT_REASONS.filter((reason) => !text.includes(`\`${reason}\``))).toEqual([])
+})
+
+describe('a timetable', () => {
+  test.each([
+    ['30 2 * * *', 'Europe/Berlin', '2027-03-27T01:30', '2027-03-28T01:00', '2027-03-29T00:30'],
+    ['30 2 * * *', 'Europe/Berlin', '2027-10-30T00:30', '2027-10-31T00:30', '2027-11-01T01:30'],
+    ['30 2,14 * * *', 'Europe/Berlin', '2027-10-30T12:30', '2027-10-31T00:30', '2027-10-31T13:30'],
+    ['0 * * * *', 'Europe/Berlin', '2027-10-31T00:00', '2027-10-31T01:00', '2027-10-31T02:00'],
+    ['0/20 * * * *', 'Asia/Kathmandu', '2027-01-01T00:15', '2027-01-01T00:35', '2027-01-01T00:55'],
+    ['0 0 29 2 *', 'UTC', '2024-02-29T00:00', '2028-02-29T00:00', '2032-02-29T00:00'],
+  ])(
+    '%s in %s runs at %s, %s and %s UTC, and at no time between',
+    (schedule, timeZone, ...times) => {
+      const runs = times.map((time) => Date.parse(`${time}:00Z`))
+      const timetable = readTimetable({ schedule, timeZone }, runs[0]!)
+      if ('problem' in timetable) throw new Error(timetable.problem)
+      for (const [position, runMs] of runs.slice(0, -1).entries()) {
+        const nextMs = runs[position + 1]!
+        for (const ms of [runMs, runMs + 999, (runMs + nextMs) / 2, nextMs - 1]) {
+          expect([timetable.upTo(ms), timetable.after(ms)]).toEqual([runMs, nextMs])
+        }
+      }
+    },
+  )
+})
