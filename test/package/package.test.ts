@@ -138,6 +138,8 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
         { timeoutMs: START_MS, everyMs: 100 },
       )
       expect(await (await fetch(address(2))).text()).toBe('hello')
+      // No import leads to the console's page, so the compiler has to be told of it.
+      expect((await fetch(new URL('/console/main.js', address(0)))).status).toBe(200)
     } finally {
       await end(dev)
     }
