@@ -94,9 +94,9 @@ export interface BackupRestored {
 
 export interface RestoreSkipped {
   readonly result: 'skipped'
-  readonly reason: 'HasData' | 'ClusterFormed' | 'NotAFounder'
-  /** With HasData. */
-  readonly clusterId?: string
+  readonly reason: 'HasData'
+  /** Of the data that is there. */
+  readonly clusterId: string
 }
 
 export interface BackupFailed {

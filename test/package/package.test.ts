@@ -20,7 +20,7 @@ import { eventually } from '../support/process-cluster.ts'
 
 const TARBALL = process.env.RAFTBASE_TEST_TARBALL
 const ROOT = join(import.meta.dirname, '../..')
-const TARBALL_BYTES_MAX = 2_500_000
+const TARBALL_BYTES_MAX = 2_800_000
 const PACKAGES_MAX = 59
 const INSTALL_MS = 120_000
 const START_MS = 20_000

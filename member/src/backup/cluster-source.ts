@@ -1,5 +1,6 @@
 // Gets a snapshot out of a running cluster: from a follower where one answers, with everything that was acknowledged before.
-// When a member fails, also in the middle of the transfer, the next one is asked.
+// When a member fails, also in the middle of the transfer, the next one is asked. Only the endpoints that were given
+// are asked: behind a tunnel, an address that a member advertises may be that of another cluster.
 
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { ClientFlags } from '../cli/client-settings.ts'
@@ -60,33 +61,28 @@ export async function withSnapshot<T>(
   throw unreachable([...reasons].map(([apiUrl, reason]) => `${apiUrl}: ${reason}`).join('; '))
 }
 
-/** The members that answer, followers first: they have less to do. Among equals, the order of the endpoints holds. */
+/** The members that take part, followers first: they have less to do. Among equals, the order of the endpoints holds. */
 async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Candidate[]> {
-  const ask = async (urls: readonly string[]): Promise<Candidate[]> => {
-    const answers = await Promise.all(
-      urls.map((apiUrl) =>
-        cluster.members.status(apiUrl).then(
-          (status) => [{ apiUrl, status }],
-          (error: unknown) => {
-            reasons.set(apiUrl, reasonOrDenial(error))
-            return []
-          },
-        ),
-      ),
-    )
-    return answers.flat()
+  const answers = await Promise.all(
+    cluster.endpoints.map(async (apiUrl) => {
+      try {
+        const status = await cluster.members.status(apiUrl)
+        if (status.role !== undefined) return [{ apiUrl, status }]
+        reasons.set(apiUrl, 'does not take part in a cluster now')
+      } catch (error) {
+        reasons.set(apiUrl, reasonOrDenial(error))
+      }
+      return []
+    }),
+  )
+  const found = answers.flat()
+  if (new Set(found.map(({ status }) => status.clusterId)).size > 1) {
+    const each = found.map(({ apiUrl, status }) => `${apiUrl} is of ${status.clusterId}`).join(', ')
+    throw new BackupFailure('CONFIG_INVALID', `-endpoints names several clusters: ${each}`, {
+      cure: 'name the members of one cluster only',
+    })
   }
   const isFollower = ({ status }: Candidate): boolean => status.role === 'follower'
-  const found = await ask(cluster.endpoints)
-  if (found.length > 0 && !found.some(isFollower)) {
-    const { apiUrl } = found[0]!
-    const nodes = await cluster.members.nodes(apiUrl).catch((error: unknown) => {
-      reasons.set(apiUrl, reasonOrDenial(error))
-      return []
-    })
-    const followers = nodes.filter(({ status }) => status === 'follower')
-    found.push(...(await ask(followers.flatMap(({ apiUrls }) => apiUrls))))
-  }
   return [...found.filter(isFollower), ...found.filter((one) => !isFollower(one))]
 }
 
@@ -108,6 +104,9 @@ async function attempt<T>(
       throw unreachable(reasonOrDenial(error))
     })
   try {
+    if (download.headers['raftbase-cluster-id'] !== status.clusterId) {
+      throw unreachable(`its snapshot is not of cluster ${status.clusterId}`)
+    }
     return await store({
       member: status.name,
       serverVersion: status.version,

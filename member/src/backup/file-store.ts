@@ -75,6 +75,14 @@ export class FileStore implements BackupStore {
     }
   }
 
+  async makeDurable(): Promise<void> {
+    try {
+      await this.#fs.flushDirectory(dirname(this.location))
+    } catch (error) {
+      throw this.#failure(error, whyUnwritable)
+    }
+  }
+
   async remove(): Promise<void> {
     try {
       await rm(this.location, { force: true })

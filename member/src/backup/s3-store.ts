@@ -164,6 +164,9 @@ export class S3Store implements BackupStore {
     }
   }
 
+  /** An object that can be seen is durable. */
+  async makeDurable(): Promise<void> {}
+
   async remove({ etag }: Stored): Promise<void> {
     const remove = (IfMatch: string | undefined) =>
       this.#ask((options) => this.#s3.deleteObject({ ...this.#object, IfMatch }, options))

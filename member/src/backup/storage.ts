@@ -51,6 +51,8 @@ export interface BackupStore extends BackupSource {
    * What `chunks` throws is passed on. A failure removes what was written so far.
    */
   write(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<void>
+  /** Of a backup that has its name: a `write` that failed or was killed may not have flushed that. */
+  makeDurable(): Promise<void>
   remove(stored: Stored): Promise<void>
   /** Removes what a killed `write` with this id has left. */
   removeLeftovers(id: string): Promise<void>

@@ -91,6 +91,7 @@ async function reuse({ store, id, progress }: TakeOptions, stored: Stored): Prom
     progress,
     phase: 'verifying',
   })
+  await store.makeDurable()
   await store.removeLeftovers(id)
   return { ...facts, revision: mark.revision, encryption, reused: true }
 }

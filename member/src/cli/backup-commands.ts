@@ -88,12 +88,6 @@ const TAKE: readonly CommandSetting[] = [
   }),
 ]
 
-const MEMBERSHIP_FILE = setting('membership-file', {
-  help: 'take token and initial cluster from this file, and restore only a founder of a cluster that has not formed; implies -if-blank',
-  fallback: 'none',
-  accepted: 'a path',
-})
-
 /** The result is always JSON. */
 function withoutOutput(settings: readonly CommandSetting[]): readonly CommandSetting[] {
   return settings.filter((one) => one !== OUTPUT_SETTING)
@@ -109,7 +103,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     arguments: [{ name: 'LOCATION' }],
     settings: [...TAKE, ...withoutOutput(CLIENT_SETTINGS), ...COMMON],
     example: 'raftbase backup take s3://backups/2027-01-31.snap --id 2027-01-31 --verify-dir /tmp',
-    about: `LOCATION is s3://BUCKET/KEY or a file. Reads from a follower while writes go on. The backup gets its
+    about: `LOCATION is s3://BUCKET/KEY or a file. Reads from a follower among -endpoints while writes go on. The backup gets its
 name once it is whole, and nothing is ever overwritten. With the same id again, the command finds its
 backup and reports it. Prints one line of JSON, also when it fails.`,
     exitCodes: EXIT_CODES,
@@ -129,7 +123,7 @@ backup and reports it. Prints one line of JSON, also when it fails.`,
     name: 'backup restore',
     summary: "make one member's data directory of a new cluster from a backup",
     arguments: [{ name: 'LOCATION', isOptional: true }],
-    settings: [...withoutOutput(RESTORE_SETTINGS), MEMBERSHIP_FILE, SHA256, ...COMMON],
+    settings: [...withoutOutput(RESTORE_SETTINGS), SHA256, ...COMMON],
     example: 'raftbase backup restore s3://backups/2027-01-31.snap -initial-cluster-token restored',
     about: `${READ_FROM} Works as "raftbase snapshot restore" does: nothing is written before the last byte is
 verified.`,

@@ -63,17 +63,8 @@ export function runVerify(command: Command, argv: readonly string[]): Promise<nu
 export function runRestore(command: Command, argv: readonly string[]): Promise<number> {
   return run(command, argv, (flags) => {
     const open = readSource(flags)
-    const membershipFile = readOptionalPath(flags, 'membership-file')
-    for (const name of [
-      'initial-cluster',
-      'initial-cluster-token',
-      'initial-advertise-peer-urls',
-    ]) {
-      if (membershipFile === undefined || !flags.isGiven(name)) continue
-      flags.refuse({ field: `-${name}`, reason: 'is told by -membership-file: leave it out' })
-    }
     const target = readRestoreTarget(flags)
-    return (context) => restoreBackup({ ...target, membershipFile }, () => open(context))
+    return (context) => restoreBackup(target, () => open(context))
   })
 }
 

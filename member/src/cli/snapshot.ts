@@ -94,8 +94,25 @@ async function sources(cluster: ClusterClient, { consistency }: SaveRequest): Pr
   const { apiUrl, nodes } = await cluster.nodes()
   if (consistency === 'serializable') return [...new Set([apiUrl, ...cluster.endpoints])]
   const followers = nodes.filter(({ status }) => status === 'follower')
-  const urls = followers.flatMap(({ apiUrls }) => apiUrls)
+  const advertised = followers.flatMap(({ apiUrls }) => apiUrls)
+  const urls = await withoutStrangers(cluster, { apiUrl, advertised })
   return [...new Set([...urls, apiUrl, ...cluster.endpoints])]
+}
+
+/** Behind a tunnel, an address that a member advertises may be that of another cluster on this machine. */
+async function withoutStrangers(
+  cluster: ClusterClient,
+  { apiUrl, advertised }: { readonly apiUrl: string; readonly advertised: readonly string[] },
+): Promise<readonly string[]> {
+  if (advertised.every((url) => cluster.endpoints.includes(url))) return advertised
+  // One that does not tell is left out; the endpoints are asked in any case.
+  const [own, ...theirs] = await Promise.allSettled(
+    [apiUrl, ...advertised].map(async (url) => (await cluster.members.status(url)).clusterId),
+  )
+  return advertised.filter((_, position) => {
+    const their = theirs[position]!
+    return own!.status === 'fulfilled' && their.status === 'fulfilled' && their.value === own!.value
+  })
 }
 
 type Attempt =

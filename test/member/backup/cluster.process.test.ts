@@ -32,6 +32,7 @@ test('a follower gives what was acknowledged, and a new cluster begins with it a
   const old = await clusterOf(2)
   old.startAll()
   const leader = await old.agreedLeader(PATIENCE)
+  const follower = old.members.find((one) => one !== leader)!
   const admin = new UserAdmin(`http://127.0.0.1:${leader.clientPort}`)
   await admin.addRoot()
   await put(leader.api, 'last')
@@ -39,7 +40,7 @@ test('a follower gives what was acknowledged, and a new cluster begins with it a
   const folder = temporaryFolder()
   const file = join(folder, 'b.snap')
   const take = (...flags: readonly string[]) =>
-    backup('take', file, ...TAKE, `--endpoints=${leader.api}`, ...flags)
+    backup('take', file, ...TAKE, `--endpoints=${leader.api},${follower.api}`, ...flags)
   expect(await take('--user=root:wrong')).toMatchObject(refused('CLUSTER_DENIED', 'password'))
   // On a busy machine the follower may answer too late once, or the leader may change.
   const taken = await vi.waitFor(async () => {

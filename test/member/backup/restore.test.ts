@@ -10,17 +10,6 @@ import { readDocuments } from '../../support/architecture/repository.ts'
 import { authority, leaf } from '../../support/certificates.ts'
 import { backup, damaged, refused, type Sample, sample, serve, temporaryFolder } from './support.ts'
 
-const PEER_URL = 'http://demo-0.demo-peer:2380'
-const BOOTSTRAPPING = {
-  schema: 1,
-  cluster: 'prod/demo',
-  token: 'new',
-  phase: 'Bootstrapping',
-  epoch: 1,
-  initialCluster: `demo-0=${PEER_URL}`,
-  members: [{ name: 'demo-0', ordinal: 0, incarnation: 1, state: 'Voter', peerUrl: PEER_URL }],
-}
-
 let snapshot: Sample
 let folder: string
 let data: string
@@ -142,30 +131,15 @@ test.each([
   expect(existsSync(data)).toBe(false)
 })
 
-test('with a membership file, a founder is restored once, and needs the backup no more', async () => {
-  const flags = [
-    '--name=demo-0',
-    `--membership-file=${written('m.json', JSON.stringify(BOOTSTRAPPING))}`,
-  ]
-  const { clusterId, result } = await restore(written('b.snap', snapshot.bytes), ...flags)
+test('with --if-blank a member is restored once, and needs the backup no more', async () => {
+  const file = written('b.snap', snapshot.bytes)
+  const { clusterId, result } = await restore(file, '--if-blank')
   expect([result, clusterId]).toEqual(['restored', expect.stringMatching(/^[0-9a-f]{16}$/)])
-  const again = await restore(join(folder, 'gone'), '--storage-cacert=gone', ...flags)
+  const again = await restore(join(folder, 'gone'), '--storage-cacert=gone', '--if-blank')
   expect(again).toMatchObject({ exitCode: 0, result: 'skipped', reason: 'HasData', clusterId })
-})
-
-test.each([
-  ['demo-0', { phase: 'Running', clusterId: '0123456789abcdef' }, 'ClusterFormed'],
-  ['demo-0', { formed: true }, 'ClusterFormed'],
-  ['demo-1', {}, 'NotAFounder'],
-])('the blank disk of %s stays blank under %j', async (name, changed, reason) => {
-  const membership = written('m.json', JSON.stringify({ ...BOOTSTRAPPING, ...changed }))
-  const outcome = await restore(
-    written('b.snap', snapshot.bytes),
-    `--name=${name}`,
-    `--membership-file=${membership}`,
-  )
-  expect(outcome).toMatchObject({ exitCode: 0, result: 'skipped', reason })
-  expect(existsSync(data)).toBe(false)
+  expect(await restore(file)).toMatchObject(refused('DATA_DIR_UNUSABLE'))
+  const other = await restore(file, '--if-blank', '--initial-cluster-token=other')
+  expect(other).toMatchObject(refused('DATA_DIR_UNUSABLE'))
 })
 
 test('a failure fits into a termination message, whatever a server said', () => {

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { parseBackupMessage } from '../../../lib/backup-result.ts'
-import { fileOf, stateOf } from '../../support/snapshot-files.ts'
+import { fileOf, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 import { command, type Result } from '../cli/support.ts'
 
 export const ID = '6f1c2a9e-0b7d-4c55-9a31-5d2e8f4b7c10'
@@ -65,6 +65,10 @@ export async function serve(
 interface MemberOptions {
   readonly name?: string
   readonly role?: string
+  /** In its status. Its snapshot is always of SOURCE_CLUSTER. */
+  readonly clusterId?: string
+  /** What it says that a follower advertises. */
+  readonly apiUrls?: readonly string[]
   /** Sends the body in place of the member. */
   readonly send?: (response: ServerResponse) => unknown
 }
@@ -72,11 +76,16 @@ interface MemberOptions {
 /** The REST API of a member that has this snapshot. */
 export function memberWith(snapshot: Sample, options: MemberOptions = {}): Promise<string> {
   const { name = 'n1', role = 'follower', send = (to) => to.end(snapshot.bytes) } = options
+  const { clusterId = SOURCE_CLUSTER, apiUrls = [] } = options
+  const nodes = [{ status: 'follower', apiUrls }]
   return serve((request, response) => {
+    response.setHeader('raftbase-cluster-id', SOURCE_CLUSTER)
     if (request.url!.startsWith('/v1/snapshot?consistency=linearizable')) {
       send(response.setHeader('raftbase-revision', snapshot.revision))
     } else {
-      response.end(JSON.stringify({ name, role, version: '0.2.0', dataDirectory: {}, nodes: [] }))
+      response.end(
+        JSON.stringify({ name, role, clusterId, version: '0.2.0', dataDirectory: {}, nodes }),
+      )
     }
   })
 }

@@ -2,7 +2,8 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { beforeAll, beforeEach, expect, test } from 'vitest'
+import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
 import { canMountSmallDisks, withSmallDisk } from '../../support/s3-server.ts'
 import { LAUNCHER, run } from '../cli/support.ts'
 import {
@@ -106,6 +107,31 @@ test('followers are asked first, and the next member when one breaks off or send
   expect(beside()).toEqual(['b.snap', 'b.snap.mark'])
 })
 
+test('an address that a member advertises is never asked, and endpoints are of one cluster', async () => {
+  let count = 0
+  const stranger = await serve((_, answer) => answer.end(String(++count)))
+  const leader = await memberWith(snapshot, { name: 'leader', role: 'leader', apiUrls: [stranger] })
+  const other = await memberWith(snapshot, { clusterId: 'f'.repeat(16) })
+  const from = (urls: string, ...flags: readonly string[]) =>
+    backup('take', file, `--id=${ID}`, `--endpoints=${urls}`, ...flags)
+  expect(await from(`${leader},${other}`)).toMatchObject(
+    refused('CONFIG_INVALID', 'several clusters'),
+  )
+  expect(await from(other, '--timeout=200ms')).toMatchObject({ code: 'CLUSTER_UNREACHABLE' })
+  expect([await from(leader), count]).toMatchObject([{ member: 'leader' }, 0])
+})
+
+test('a backup is not reported while its name cannot be flushed', async () => {
+  const failure = Object.assign(new Error('i/o error'), { code: 'EIO', syscall: 'fsync' })
+  const flush = vi.spyOn(DiskFileSystem.prototype, 'flushDirectory')
+  onTestFinished(() => flush.mockRestore())
+  flush.mockImplementation(() => (existsSync(file) ? Promise.reject(failure) : Promise.resolve()))
+  const failed = { exitCode: 1, code: 'STORAGE_FAILED' }
+  expect([await take(), await take()]).toMatchObject([failed, failed])
+  flush.mockRestore()
+  expect(await take()).toMatchObject({ result: 'taken', reused: true })
+})
+
 test('without a member that answers, nothing is made and another try may help', async () => {
   const url = await serve((_, answer) => answer.destroy())
   const outcome = await backup('take', file, `--id=${ID}`, `--endpoints=${url}`, '--timeout=100ms')
@@ -153,7 +179,6 @@ test.each([
   [['verify'], 'RAFTBASE_BACKUP_LOCATION is not set'],
   [['verify', 'FILE', '--sha256=abc'], 'is no SHA-256'],
   [['verify', 'FILE', '--s3-endpoint=ftp://127.0.0.1'], 'is no http or https address'],
-  [['restore', 'FILE', '--membership-file=m', '--initial-cluster-token=t'], 'leave it out'],
 ])('%j is a malformed command line: %s', async (argv, reason) => {
   const outcome = await backup(...argv.map((word) => (word === 'FILE' ? file : word)))
   expect(outcome).toMatchObject({ ...refused('CONFIG_INVALID', reason), exitCode: 2 })

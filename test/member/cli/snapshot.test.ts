@@ -28,13 +28,16 @@ beforeEach(async () => {
   return () => rm(directory, { recursive: true })
 })
 
-/** A follower that answers a request for a snapshot like this, and says that it is alone. */
-async function member(answer: (response: ServerResponse, query: string) => void): Promise<string> {
+/** A follower that answers a request for a snapshot like this, and knows of one follower at `apiUrls`. */
+async function member(
+  answer: (response: ServerResponse, query: string) => void,
+  { clusterId = SOURCE_CLUSTER, apiUrls = [] }: { clusterId?: string; apiUrls?: string[] } = {},
+): Promise<string> {
   const server = createServer((request, response) => {
     const url = new URL(request.url!, 'http://member')
     if (url.pathname === '/v1/snapshot') return answer(response, url.search)
-    const nodes = [{ id: 'a'.repeat(16), name: 'n1', status: 'follower', apiUrls: [] }]
-    response.end(JSON.stringify({ nodes }))
+    const nodes = [{ id: 'a'.repeat(16), name: 'n1', status: 'follower', apiUrls }]
+    response.end(JSON.stringify({ nodes, clusterId, dataDirectory: {} }))
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   onTestFinished(() => {
@@ -115,6 +118,19 @@ test('save asks the next member when one cuts off, sends damage or refuses', asy
   expect(asked[0]).toMatch(/^\?consistency=linearizable&timeout=\d+ms$/)
   expect(await readdir(directory)).toEqual(['a.snap'])
 })
+
+test.each([
+  ['its own cluster', SOURCE_CLUSTER, 'follower'],
+  ['another cluster', 'f'.repeat(16), 'endpoint'],
+] as const)(
+  'where a follower’s address is of %s, save takes the right one',
+  async (_, id, from) => {
+    const follower = await member(good, { clusterId: id })
+    const endpoint = await member(good, { apiUrls: [follower] })
+    const saved = await save('a.snap', [endpoint], '-o', 'json')
+    expect(JSON.parse(saved.stdout)).toMatchObject({ from: { follower, endpoint }[from] })
+  },
+)
 
 test('save leaves nothing behind when nobody hands out a whole one', async () => {
   const endpoints = [await member(cutOff), 'http://127.0.0.1:9']
