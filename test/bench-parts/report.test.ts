@@ -83,9 +83,9 @@ describe('a run', () => {
   })
 
   test('plays a scene once, and keeps only the measures that were asked for', () => {
-    const { steps, settings } = readPlan(['--only=P12,P1,P18', '--pairs=', '--seconds=2'])
+    const { steps, settings } = readPlan(['--only=P12,P1,P18', '--pairs=', '--seconds=4'])
     expect(steps.map(({ keys }) => keys)).toEqual([['P12'], ['P1', 'P18']])
-    expect(settings).toEqual({ pairs: 5, seconds: 2, scale: 1 })
+    expect(settings).toEqual({ pairs: 5, seconds: 4, scale: 1 })
   })
 
   test.each([

@@ -16,7 +16,7 @@ import { WATCH_SCENE } from './scenes/watching.ts'
 export const HELP = `usage: node test/bench/compare/main.ts [flags], or make bench ONLY=… PAIRS=… SECONDS=… MINUTES=…
   --only=P1,P12    these measures, in this order; also targets, growth, or one series
   --pairs=5        pairs of runs of each measure
-  --seconds=3      length of each timed load
+  --seconds=2      length of each timed load
   --minutes=N      leave out what would not end within this time
   --estimate       say how long it would take, and run nothing
   --page           write page and charts from the results that are there, and run nothing
@@ -68,7 +68,7 @@ export function readPlan(args: readonly string[]): Plan {
   }
   const settings = {
     pairs: number('pairs', 5, [1, 100]),
-    seconds: number('seconds', 3, [0.05, 30]),
+    seconds: number('seconds', 2, [0.05, 30]),
     scale: number('scale', 1, [0.001, 1]),
   }
   const out = values.out === '' ? DOCS : resolve(values.out)

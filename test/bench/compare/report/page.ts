@@ -17,7 +17,7 @@ export const NOTES_HEADING = '## What stands in the way'
 const COMMANDS = `\`\`\`sh
 make bench                          # everything; it first says how long that takes
 make bench ONLY=P1,P12              # these, in this order; the other results stay
-make bench ONLY=growth PAIRS=3 SECONDS=2 MINUTES=10
+make bench ONLY=growth PAIRS=3 SECONDS=1 MINUTES=10
 npx node test/bench/compare/quick.ts put read --etcd     # one load, for tuning; writes nothing
 \`\`\`
 
@@ -28,7 +28,8 @@ not end in time. \`npx node test/bench/compare/main.ts --help\` has the rest.`
 const METHOD = `* **Clusters.** Three members of each system and the generator share one machine, over loopback, without TLS. Both systems run with
   their defaults, raftbase with the flags for Node.js that its image has, from the working copy with Node.js' compile cache. Keys
   have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
-* **Turns.** After a warm-up of each side the runs go A B, B A, A B. The other cluster is idle meanwhile.
+* **Turns.** After a warm-up of each side the runs go A B, B A, A B. The other cluster is idle meanwhile, but not
+  frozen: it sends heartbeats, and after five idle seconds raftbase collects its garbage once, which can fall into a long run of etcd.
 * **Loads.** Unless a measure says otherwise, 4 connections to the leader carry 64 calls each, spread over 10,000 keys. History is
   compacted between measures. Throughput comes from a closed loop. Latency comes from an open loop and counts from the planned
   time of a call; with several calls in flight that includes up to a millisecond by which the generator's timer is late.
