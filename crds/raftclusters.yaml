@@ -78,6 +78,11 @@ spec:
           priority: 1
           jsonPath: .status.operation.type
           description: What the operator is carrying out.
+        - name: Last-Backup
+          type: date
+          priority: 1
+          jsonPath: .status.lastBackup.completionTime
+          description: How old the newest good backup is.
         - name: Message
           type: string
           priority: 1
@@ -123,7 +128,7 @@ spec:
                 the last change of version is not final yet: until status.rollbackVersion is gone (UpgradeFinalized),
                 spec.version may only go back there or change within its minor version
             - rule: >-
-                self.spec.replicas == oldSelf.spec.replicas
+                self.spec.replicas == oldSelf.spec.replicas || self.spec.replicas == 0
                 || !has(oldSelf.status) || !has(oldSelf.status.operation) || oldSelf.status.operation.type != 'ScaleUp'
                 || !has(oldSelf.status.operation.toReplicas)
                 || self.spec.replicas >= oldSelf.status.operation.toReplicas
@@ -142,6 +147,24 @@ spec:
               message: >-
                 the cluster is shrinking: until that has ended, only fewer members or, to cancel it, the number it
                 started from can be asked for
+            - rule: >-
+                !isQuantity(string(self.spec.storage.size))
+                || !quantity(string(self.spec.storage.size)).isLessThan(quantity(string(oldSelf.spec.storage.size)))
+                || !has(oldSelf.status) || !has(oldSelf.status.bootstrap)
+                || (has(oldSelf.status.volumeSize)
+                && !quantity(string(self.spec.storage.size)).isLessThan(quantity(oldSelf.status.volumeSize)))
+              message: >-
+                spec.storage.size cannot go below status.volumeSize, because volumes do not shrink: restore a backup into a
+                new RaftCluster instead
+            - rule: >-
+                !has(oldSelf.status) || !has(oldSelf.status.bootstrap)
+                || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap)
+                && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap))
+                || (has(oldSelf.status.clusterId) && !has(self.spec.bootstrap))
+                || (has(self.spec.bootstrap) && has(self.spec.bootstrap.adopt)
+                && (has(oldSelf.status.clusterId) || (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.adopt))))
+              message: >-
+                spec.bootstrap is read once, and this cluster has begun: to begin with other data, make a new RaftCluster
           properties:
             apiVersion:
               type: string
@@ -172,16 +195,19 @@ spec:
                     || quantity(string(self.server.quotaBackendBytes)).isLessThan(quantity(string(self.resources.limits['memory'])))
                   message: >-
                     spec.server.quotaBackendBytes must be less than the memory limit: what members keep is in memory
+                - rule: self.update.backupBefore != 'Required' || has(self.backup)
+                  message: spec.update.backupBefore Required needs spec.backup, which says where the backup goes
               properties:
                 replicas:
                   type: integer
                   format: int32
-                  enum: [1, 3, 5, 7, 9]
+                  enum: [0, 1, 3, 5, 7, 9]
                   default: 3
                   description: >-
                     Voting members. Three survive the loss of one, five the loss of two, a single one survives
                     nothing; more than five make writes slower and are seldom worth it. A change adds or removes
-                    members while the cluster serves; setting it back cancels the change.
+                    members while the cluster serves; setting it back cancels the change. 0 stops every member and
+                    keeps the data, until it is more again.
                 version:
                   type: string
                   maxLength: 32
@@ -258,29 +284,26 @@ spec:
                   default: { size: 8Gi, whenDeleted: Retain, whenScaled: Delete }
                   description: The volume of each member.
                   x-kubernetes-validations:
-                    - rule: >-
-                        has(self.storageClassName) == has(oldSelf.storageClassName)
-                        && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: spec.storage.storageClassName cannot be changed
+                    - rule: has(self.storageClassName) || !has(oldSelf.storageClassName)
+                      message: spec.storage.storageClassName cannot be removed; name the class that the volumes shall have
                   properties:
                     size:
                       x-kubernetes-int-or-string: true
+                      maxLength: 32
                       default: 8Gi
                       description: >-
-                        Requested size, at least 256Mi. Plan for three times the state plus 1Gi. Cannot be changed yet.
+                        Requested size, at least 256Mi. Plan for three times the state plus 1Gi. With more, volumes
+                        grow one by one; where their class cannot, one member after the other moves to a new one.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('256Mi')) >= 0
                           message: spec.storage.size must be a quantity of at least 256Mi
-                        - rule: >-
-                            !isQuantity(string(self)) || quantity(string(self)).compareTo(quantity(string(oldSelf))) == 0
-                          message: >-
-                            spec.storage.size cannot be changed yet: growing volumes is not there in this version of the
-                            operator
                     storageClassName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: StorageClass of the volumes. The default one unless set; cannot be changed.
+                      description: >-
+                        StorageClass of the volumes; the default one unless set. With another, one member after the other
+                        moves to a new volume.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: >-
@@ -773,6 +796,7 @@ spec:
                     minHealthySeconds: 10
                     progressDeadlineSeconds: 600
                     onFailure: Pause
+                    backupBefore: IfConfigured
                   description: How members are disturbed on purpose.
                   properties:
                     strategy:
@@ -790,6 +814,13 @@ spec:
                         What happens when a member does not become ready with another version within
                         progressDeadlineSeconds. Pause leaves it for a look, and no other member is touched; Rollback
                         takes the version back. Other changes of the template always pause.
+                    backupBefore:
+                      type: string
+                      enum: [Never, IfConfigured, Required]
+                      default: IfConfigured
+                      description: >-
+                        Whether another version waits until a backup to spec.backup has completed. IfConfigured does where
+                        spec.backup is set; Required also refuses a spec without it.
                     minHealthySeconds:
                       type: integer
                       format: int32
@@ -877,11 +908,205 @@ spec:
                       description: >-
                         Replacements the operator may begin within an hour; beyond it each one is approved, as with
                         Manual.
+                backup:
+                  type: object
+                  description: Where backups of this cluster go that name no location, and the one before an upgrade.
+                  x-kubernetes-validations: &one-location
+                    - rule: has(self.s3) != has(self.pvc)
+                      message: a location has exactly one of s3 and pvc
+                  properties: &location
+                    s3:
+                      type: object
+                      description: A bucket of Amazon S3, or of a server that speaks its API.
+                      required: [bucket, credentialsSecretRef]
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyId) || (has(self.encryption) && self.encryption == 'KMS')"
+                          message: kmsKeyId goes with encryption KMS; set that, or remove the key
+                        - rule: "!has(self.caSecretRef) || !has(self.endpoint) || self.endpoint.startsWith('https://')"
+                          message: caSecretRef goes with an https endpoint; change the endpoint, or remove it
+                      properties:
+                        bucket:
+                          type: string
+                          maxLength: 255
+                          description: It must exist.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[A-Za-z0-9][-A-Za-z0-9._]*$')
+                              message: bucket is the name alone, without s3:// and without a slash; put folders into prefix
+                        prefix:
+                          type: string
+                          maxLength: 512
+                          description: Folders before the name of every object.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
+                              message: prefix is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                        endpoint:
+                          type: string
+                          maxLength: 512
+                          description: The URL of the server. Without it, Amazon S3.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^https?://[^/@?#$ ]+(/[^@?#$ ]*)?$') && isURL(self)"
+                              message: endpoint is a URL like https://s3.example.org:9000, without user, password or query
+                        region:
+                          type: string
+                          maxLength: 64
+                          pattern: '^[A-Za-z0-9][-A-Za-z0-9_]*$'
+                          description: Without it, us-east-1.
+                        forcePathStyle:
+                          type: boolean
+                          description: Whether the bucket is in the path, not in the host name. Without it, true where an endpoint is given.
+                        credentialsSecretRef:
+                          type: object
+                          description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
+                          required: [name]
+                          properties:
+                            name:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
+                              description: Name of the Secret.
+                        caSecretRef:
+                          type: object
+                          description: A Secret with the authorities that sign the endpoint's certificate, under key or else ca.crt.
+                          required: [name]
+                          properties:
+                            name:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
+                              description: Name of the Secret.
+                            key:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[-._a-zA-Z0-9]+$'
+                              description: Of the authorities in the Secret.
+                        encryption:
+                          type: string
+                          enum: [Auto, AES256, KMS, None]
+                          description: On the server. Without it, Auto; that is the bucket's default, else AES256 where the server offers it.
+                        kmsKeyId:
+                          type: string
+                          maxLength: 2048
+                          pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
+                          description: The key of encryption KMS. Without it, the bucket's.
+                    pvc:
+                      type: object
+                      description: A PersistentVolumeClaim of this namespace that no member uses.
+                      required: [claimName]
+                      properties:
+                        claimName:
+                          type: string
+                          maxLength: 253
+                          pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
+                          description: Name of the claim.
+                        subPath:
+                          type: string
+                          maxLength: 512
+                          description: A folder of the volume.
+                          x-kubernetes-validations:
+                            - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
+                              message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                bootstrap:
+                  type: object
+                  description: >-
+                    What the cluster begins with, instead of nothing. It is read once: it can be corrected until the first start is
+                    decided, and removed when the cluster has formed.
+                  x-kubernetes-validations:
+                    - rule: has(self.restore) != has(self.adopt)
+                      message: spec.bootstrap has exactly one of restore and adopt
+                  properties:
+                    restore:
+                      type: object
+                      description: >-
+                        A backup, or a snapshot of a raftbase cluster, that this one begins with under a new identity. The file is
+                        checked before anything is made. Needs version 0.2.0 or later.
+                      x-kubernetes-validations:
+                        - rule: '[has(self.backupRef), has(self.location), has(self.url)].exists_one(given, given)'
+                          message: spec.bootstrap.restore has exactly one of backupRef, location and url
+                        - rule: has(self.location) == has(self.object)
+                          message: spec.bootstrap.restore.object names the file in location; give both or neither
+                      properties:
+                        backupRef:
+                          type: object
+                          required: [name]
+                          description: A RaftBackup of this namespace.
+                          properties:
+                            name:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
+                              description: Its name.
+                        location:
+                          type: object
+                          description: The bucket or the volume that has the file.
+                          x-kubernetes-validations: *one-location
+                          properties: *location
+                        object:
+                          type: string
+                          maxLength: 1024
+                          description: The file, below the prefix or the subPath of location.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[^/$][^$]*$') && !self.matches('(^|/)[.][.]?(/|$)') && !self.contains('://')
+                              message: >-
+                                spec.bootstrap.restore.object is a path inside the location, such as prod/demo.snap: no URL, no
+                                slash at its beginning, no .. and no $
+                        url:
+                          type: string
+                          maxLength: 4096
+                          description: Where the file can be fetched. Whoever may read this RaftCluster can read the URL.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^https?://[^ ]+$') && isURL(self)
+                              message: spec.bootstrap.restore.url must begin with https:// or http://; for a bucket, use location
+                        sha256:
+                          type: string
+                          maxLength: 128
+                          description: The checksum that the file must have.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[0-9a-fA-F]{64}$')
+                              message: spec.bootstrap.restore.sha256 must be the 64 hex digits that sha256sum prints, without the file name
+                    adopt:
+                      type: object
+                      description: Goes on with the volumes that a deleted RaftCluster of this name has kept. It never begins empty.
+                      properties:
+                        clusterId:
+                          type: string
+                          maxLength: 64
+                          description: The status.clusterId of the deleted one. With it, volumes of any other cluster are not started.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[0-9a-f]{16}$')
+                              message: spec.bootstrap.adopt.clusterId must be 16 lower-case hex digits, as status.clusterId had them
+                recovery:
+                  type: object
+                  required: [requestId, acceptDataLoss]
+                  description: >-
+                    Makes a new cluster of one survivor when the majority is lost for good. The volumes of all other members are
+                    deleted. A request is judged once, when the operator first sees it; status.recovery says what came of it.
+                  x-kubernetes-validations:
+                    - rule: self == oldSelf || self.requestId != oldSelf.requestId
+                      message: a changed spec.recovery needs a new requestId
+                  properties:
+                    requestId:
+                      type: string
+                      minLength: 1
+                      maxLength: 64
+                      description: Any text that no earlier request had.
+                    acceptDataLoss:
+                      type: boolean
+                      description: Must be true. What the survivor does not have is lost, also where it was acknowledged.
+                      x-kubernetes-validations:
+                        - rule: self
+                          message: >-
+                            spec.recovery.acceptDataLoss must be true, since what the survivor does not have is lost; remove
+                            spec.recovery if that is not acceptable
+                    survivor:
+                      type: string
+                      minLength: 1
+                      maxLength: 63
+                      description: The name of a member. Without it, or with auto, the first of status.survivors.
             status:
               type: object
               description: >-
                 What the operator observed. Never an input of what it does, but for bootstrap, clusterId, operation,
-                replacements and the renderer revisions.
+                replacements, hibernatedReplicas, restore, recovery and the renderer revisions.
               properties:
                 observedGeneration:
                   type: integer
@@ -892,12 +1117,15 @@ spec:
                   enum:
                     - Pending
                     - Bootstrapping
+                    - Restoring
                     - Healthy
                     - Scaling
                     - Updating
                     - Healing
                     - Degraded
                     - NoQuorum
+                    - Recovering
+                    - Hibernated
                     - Paused
                     - Deleting
                     - Failed
@@ -964,7 +1192,7 @@ spec:
                 clusterId:
                   type: string
                   maxLength: 64
-                  description: Identity of the cluster, recorded once when it has formed and never changed.
+                  description: Identity of the cluster, recorded when it has formed. Only a recovery changes it.
                 membershipEpoch:
                   type: integer
                   format: int64
@@ -1016,7 +1244,8 @@ spec:
                   properties:
                     type:
                       type: string
-                      enum: [Bootstrap, Delete, ScaleUp, ScaleDown, Replace, Rollout]
+                      enum:
+                        [Bootstrap, Restore, Delete, ScaleUp, ScaleDown, Replace, Rollout, ResizeStorage, Hibernate, Wake, Recover]
                       description: Which.
                     step:
                       type: string
@@ -1046,10 +1275,164 @@ spec:
                       type: string
                       maxLength: 64
                       description: The uid of the volume claim that the lost member had.
+                    version:
+                      type: string
+                      maxLength: 64
+                      description: The version that the StatefulSet names, while that is made anew.
                     message:
                       type: string
                       maxLength: 1024
                       description: What it waits for.
+                hibernatedReplicas:
+                  type: integer
+                  format: int32
+                  description: The members that come back, from the beginning of a hibernation until the cluster has woken.
+                volumeSize:
+                  type: string
+                  maxLength: 32
+                  description: Size of the smallest volume that a member has.
+                restore:
+                  type: object
+                  description: How far spec.bootstrap.restore is.
+                  properties:
+                    phase:
+                      type: string
+                      enum: [Checking, Restoring, Starting, Growing, Completed, Failed]
+                      description: Failed is tried again by itself.
+                    message:
+                      type: string
+                      maxLength: 1024
+                      description: The same in a sentence.
+                    startedAt:
+                      type: string
+                      format: date-time
+                      description: When it began.
+                    completedAt:
+                      type: string
+                      format: date-time
+                      description: When every member had the data.
+                    source:
+                      type: string
+                      maxLength: 1024
+                      description: The file, once it has passed its check.
+                    sha256:
+                      type: string
+                      maxLength: 64
+                      description: Its checksum.
+                    sizeBytes:
+                      type: integer
+                      format: int64
+                      description: Its size.
+                    revision:
+                      type: integer
+                      format: int64
+                      description: The revision that it holds.
+                survivors:
+                  type: array
+                  maxItems: 16
+                  x-kubernetes-list-type: atomic
+                  description: While no majority answers, the members that have data; the one with most of the log first.
+                  items:
+                    type: object
+                    required: [name, term, index]
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                        description: The member.
+                      term:
+                        type: integer
+                        format: int64
+                        description: Term of the last entry of its log.
+                      index:
+                        type: integer
+                        format: int64
+                        description: Index of that entry.
+                      applied:
+                        type: integer
+                        format: int64
+                        description: Index of the last entry that it has applied.
+                      lastServedAt:
+                        type: string
+                        format: date-time
+                        description: When it last knew a leader. It has nothing that was written later.
+                recovery:
+                  type: object
+                  description: What became of the newest spec.recovery.
+                  properties:
+                    requestId:
+                      type: string
+                      maxLength: 64
+                      description: Which request.
+                    phase:
+                      type: string
+                      enum: [Refused, Cancelled, Fencing, Rewriting, Growing, Completed]
+                      description: From Rewriting on it cannot be taken back.
+                    message:
+                      type: string
+                      maxLength: 1024
+                      description: The same in a sentence.
+                    startedAt:
+                      type: string
+                      format: date-time
+                      description: When the request was judged.
+                    completedAt:
+                      type: string
+                      format: date-time
+                      description: When it had ended.
+                    survivor:
+                      type: string
+                      maxLength: 63
+                      description: The member that the new cluster is made of.
+                    incarnation:
+                      type: integer
+                      format: int64
+                      description: Of the survivor.
+                    term:
+                      type: integer
+                      format: int64
+                      description: Term of the last entry of its log.
+                    index:
+                      type: integer
+                      format: int64
+                      description: Index of that entry.
+                    previousClusterId:
+                      type: string
+                      maxLength: 64
+                      description: Of the cluster that lost its majority.
+                    earlierRequestIds:
+                      type: array
+                      maxItems: 32
+                      x-kubernetes-list-type: atomic
+                      description: Other requests that were judged, and are not again.
+                      items:
+                        type: string
+                        maxLength: 64
+                lastBackup:
+                  type: object
+                  description: The newest good backup of this cluster.
+                  properties:
+                    name:
+                      type: string
+                      description: Its RaftBackup.
+                    completionTime:
+                      type: string
+                      format: date-time
+                      description: When it completed.
+                    revision:
+                      type: integer
+                      format: int64
+                      description: The revision that it holds.
+                    sizeBytes:
+                      type: integer
+                      format: int64
+                      description: Its size.
+                    verified:
+                      type: boolean
+                      description: Whether it was read back and restored.
+                    url:
+                      type: string
+                      description: Where its file is.
                 replacements:
                   type: array
                   maxItems: 128

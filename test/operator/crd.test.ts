@@ -10,8 +10,15 @@ import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { AUTH_ACCEPTED, AUTH_CHANGES, AUTH_REFUSED } from './support/auth-specs.ts'
+import {
+  DAY_TWO_ACCEPTED,
+  DAY_TWO_CHANGES,
+  DAY_TWO_REFUSED,
+  FIRST_START_CHANGES,
+} from './support/day-two-specs.ts'
 import { MISTYPED } from './support/mistyped-specs.ts'
 import { merge } from './support/observation.ts'
+import { ACCEPTED, REFUSED } from './support/plain-specs.ts'
 import { printedTable } from './support/printed-table.ts'
 import { CHANGES } from './support/spec-changes.ts'
 import { RAFT_ACCEPTED, RAFT_REFUSED } from './support/raft-specs.ts'
@@ -26,181 +33,6 @@ const CRD = parse(
 
 const MERGE = 'application/merge-patch+json'
 const PATH = '/apis/raftbase.io/v1alpha1/namespaces/default/raftclusters'
-
-/** Patches of `spec: {version: 0.1.0}` that are accepted when a cluster is made. */
-const ACCEPTED: readonly (readonly [string, Json])[] = [
-  ['nothing but a version', {}],
-  ['one member', { replicas: 1 }],
-  ['five members', { replicas: 5 }],
-  ['healing by hand', { selfHeal: { mode: 'Manual', maxReplacementsPerHour: 0 } }],
-  [
-    'objects for the Prometheus operator',
-    {
-      monitoring: {
-        podMonitor: { enabled: true, labels: { release: 'prometheus', 'example.org/team': '' } },
-        prometheusRule: { enabled: true },
-      },
-    },
-  ],
-  ['volumes that outlive scaling', { storage: { size: '1Gi', whenScaled: 'Retain' } }],
-  ['a version before a release', { version: '1.2.3-rc.1' }],
-  ['a cluster domain', { clusterDomain: 'k8s.example.org' }],
-  ['a repository with a port', { image: { repository: 'registry.example.org:5000/raftbase' } }],
-  [
-    'a pull policy and secrets',
-    { image: { pullPolicy: 'Always', pullSecrets: [{ name: 'key' }] } },
-  ],
-  ['a size as a number of bytes', { storage: { size: 1073741824 } }],
-  [
-    'a storage class',
-    { storage: { size: '20Gi', storageClassName: 'fast', whenDeleted: 'Delete' } },
-  ],
-  [
-    'requests up to the limits',
-    { resources: { requests: { cpu: '1' }, limits: { cpu: '1000m' } } },
-  ],
-  ['a limit without a request', { resources: { limits: { memory: '1Gi' } } }],
-  ['Required anti-affinity', { scheduling: { antiAffinity: 'Required' } }],
-  [
-    'spread over zones',
-    {
-      scheduling: {
-        topologySpreadConstraints: [
-          {
-            maxSkew: 1,
-            topologyKey: 'topology.kubernetes.io/zone',
-            whenUnsatisfiable: 'ScheduleAnyway',
-          },
-        ],
-      },
-    },
-  ],
-  [
-    'node selector, tolerations, affinity and a priority',
-    {
-      scheduling: {
-        nodeSelector: { disk: 'ssd' },
-        tolerations: [{ key: 'dedicated', operator: 'Equal', value: 'db', effect: 'NoSchedule' }],
-        affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: {} } },
-        priorityClassName: 'important',
-      },
-    },
-  ],
-  [
-    'labels and annotations of pods',
-    {
-      podMetadata: {
-        labels: { 'example.org/team': 'core', tier: '' },
-        annotations: { note: 'x y' },
-      },
-    },
-  ],
-  [
-    'a load balancer and a leader Service',
-    {
-      services: {
-        client: { type: 'LoadBalancer', annotations: { 'example.org/internal': 'true' } },
-        leader: { enabled: true },
-      },
-    },
-  ],
-  ['no disruption budget', { disruption: { pdb: 'None', unhealthyPodEviction: 'AlwaysAllow' } }],
-  ['a cluster that is paused and protected', { paused: true, deletionProtection: true }],
-]
-
-/** Patches that are refused, and what the answer says. */
-const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
-  [
-    'a StorageClass that cannot exist',
-    { storage: { storageClassName: 'example.org/Fast' } },
-    /must be the name of a StorageClass/,
-  ],
-  ['no version', { version: null }, /spec\.version: Required value/],
-  [
-    'two members',
-    { replicas: 2 },
-    /spec\.replicas: Unsupported value: 2: supported values: "?1"?, "?3"?, "?5"?, "?7"?, "?9"?/,
-  ],
-  ['no member', { replicas: 0 }, /spec\.replicas/],
-  ['eleven members', { replicas: 11 }, /spec\.replicas/],
-  ['a domain with capitals', { clusterDomain: 'Cluster.local' }, /spec\.clusterDomain/],
-  [
-    'a repository with a tag',
-    { image: { repository: 'raftbase/member:1' } },
-    /repository takes no tag/,
-  ],
-  ['an empty repository', { image: { repository: '' } }, /spec\.image\.repository/],
-  ['an unknown pull policy', { image: { pullPolicy: 'Sometimes' } }, /Unsupported value/],
-  ['a secret without a name', { image: { pullSecrets: [{}] } }, /name: Required value/],
-  ['a size that is too small', { storage: { size: '100Mi' } }, /quantity of at least 256Mi/],
-  ['a size that is no quantity', { storage: { size: 'much' } }, /quantity of at least 256Mi/],
-  ['an unknown policy for volumes', { storage: { whenDeleted: 'Recycle' } }, /Unsupported value/],
-  [
-    'a request above its limit',
-    { resources: { requests: { memory: '2Gi' }, limits: { memory: '1Gi' } } },
-    /a request must not exceed the limit/,
-  ],
-  [
-    'a request that is no quantity',
-    { resources: { requests: { cpu: 'all' } } },
-    /must be a quantity/,
-  ],
-  ['a negative request', { resources: { requests: { cpu: '-1' } } }, /must be a quantity/],
-  ['a tiny memory limit', { resources: { limits: { memory: '64Mi' } } }, /at least 128Mi/],
-  ['an unknown anti-affinity', { scheduling: { antiAffinity: 'Maybe' } }, /Unsupported value/],
-  [
-    'a spread without a topology key',
-    {
-      scheduling: {
-        topologySpreadConstraints: [{ maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }],
-      },
-    },
-    /topologyKey: Required value/,
-  ],
-  [
-    'a label of ours',
-    { podMetadata: { labels: { 'raftbase.io/role': 'leader' } } },
-    /podMetadata\.labels must not contain/,
-  ],
-  [
-    'a label the operator sets',
-    { podMetadata: { labels: { 'app.kubernetes.io/name': 'mine' } } },
-    /podMetadata\.labels must not contain/,
-  ],
-  [
-    'a label of the StatefulSet controller',
-    { podMetadata: { labels: { 'controller-revision-hash': 'x' } } },
-    /podMetadata\.labels must not contain/,
-  ],
-  ['a label value with spaces', { podMetadata: { labels: { team: 'a b' } } }, /that is no label/],
-  ['a label key with spaces', { podMetadata: { labels: { 'my team': 'a' } } }, /that is no label/],
-  [
-    'an annotation of ours',
-    { podMetadata: { annotations: { 'raftbase.io/cluster-uid': 'x' } } },
-    /podMetadata\.annotations has a key/,
-  ],
-  [
-    'an unknown Service type',
-    { services: { client: { type: 'ExternalName' } } },
-    /Unsupported value/,
-  ],
-  [
-    'an annotation of ours on the Service',
-    { services: { client: { annotations: { 'raftbase.io/applied': 'x' } } } },
-    /are set by the operator/,
-  ],
-  [
-    'a label of ours on a PodMonitor',
-    { monitoring: { podMonitor: { labels: { 'raftbase.io/cluster': 'x' } } } },
-    /spec\.monitoring labels must not contain keys of raftbase\.io/,
-  ],
-  [
-    'what is no label on a PrometheusRule',
-    { monitoring: { prometheusRule: { labels: { team: 'a b' } } } },
-    /a key or a value that is no label/,
-  ],
-  ['an unknown budget', { disruption: { pdb: 'Maybe' } }, /Unsupported value/],
-]
 
 /** What the definition says needs no server. */
 describe('the definition of RaftCluster', () => {
@@ -292,22 +124,30 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
   const change = (name: string, spec: Json) =>
     server.request('PATCH', `${PATH}/${name}`, { body: { spec }, contentType: MERGE })
 
-  test.each([...ACCEPTED, ...RAFT_ACCEPTED, ...TLS_ACCEPTED, ...SERVER_ACCEPTED, ...AUTH_ACCEPTED])(
-    'may have %s',
-    async (_what, spec) => {
-      const answer = await create(resource(spec))
-      expect(answer.body['message'] ?? answer.status).toBe(201)
-    },
-  )
+  test.each([
+    ...ACCEPTED,
+    ...RAFT_ACCEPTED,
+    ...TLS_ACCEPTED,
+    ...SERVER_ACCEPTED,
+    ...AUTH_ACCEPTED,
+    ...DAY_TWO_ACCEPTED,
+  ])('may have %s', async (_what, spec) => {
+    const answer = await create(resource(spec))
+    expect(answer.body['message'] ?? answer.status).toBe(201)
+  })
 
-  test.each([...REFUSED, ...RAFT_REFUSED, ...TLS_REFUSED, ...SERVER_REFUSED, ...AUTH_REFUSED])(
-    'is refused with %s',
-    async (_what, spec, says) => {
-      const answer = await create(resource(spec))
-      expect(answer.status).toBe(422)
-      expect(answer.body['message']).toMatch(says)
-    },
-  )
+  test.each([
+    ...REFUSED,
+    ...RAFT_REFUSED,
+    ...TLS_REFUSED,
+    ...SERVER_REFUSED,
+    ...AUTH_REFUSED,
+    ...DAY_TWO_REFUSED,
+  ])('is refused with %s', async (_what, spec, says) => {
+    const answer = await create(resource(spec))
+    expect(answer.status).toBe(422)
+    expect(answer.body['message']).toMatch(says)
+  })
 
   test.each(MISTYPED)('answers %s with one sentence', async (_what, spec, says) => {
     const made = await create(resource(spec))
@@ -346,14 +186,19 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
     expect(answer.body['message']).toMatch(/unknown field "spec\.replica"/)
   })
 
-  test.each([...CHANGES, ...TLS_CHANGES, ...SERVER_CHANGES, ...AUTH_CHANGES])(
+  test.each([...CHANGES, ...TLS_CHANGES, ...SERVER_CHANGES, ...AUTH_CHANGES, ...DAY_TWO_CHANGES])(
     'may change, or not: %s',
     async (...row) => {
       const [_what, before, patch, says] = row
       const object = resource(before)
       const { name } = object['metadata'] as { name: string }
       expect((await create(object)).status).toBe(201)
-      expect((await setStatus(name, { clusterId: '0123456789abcdef' })).status).toBe(200)
+      const formed = {
+        clusterId: '0123456789abcdef',
+        bootstrap: { replicas: 3 },
+        volumeSize: '8Gi',
+      }
+      expect((await setStatus(name, formed)).status).toBe(200)
       const answer = await change(name, patch)
       expect(answer.status).toBe(says === undefined ? 200 : 422)
       expect(answer.body['message'] ?? 'accepted').toMatch(says ?? /^accepted$/)
@@ -377,6 +222,14 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
     expect(answer.body['message'] ?? 'accepted').toMatch(says ?? /^accepted$/)
     await setStatus(name, { rollbackVersion: null })
     expect((await change(name, { version: '0.3.0' })).status).toBe(version === '0.1.0' ? 422 : 200)
+  })
+
+  test.each(FIRST_START_CHANGES)('before it has formed, answers %s', async (...row) => {
+    const [_what, before, patch, isDecided, expected] = row
+    const name = `first-${(count += 1)}`
+    await create(resource(before, name))
+    await setStatus(name, isDecided ? { bootstrap: { replicas: 1 } } : { phase: 'Failed' })
+    expect((await change(name, patch)).status).toBe(expected)
   })
 
   test('may have its version corrected until it has formed', async () => {
@@ -445,6 +298,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
       'Term*',
       'Updated*',
       'Operation*',
+      'Last-Backup*',
       'Message*',
     ])
     const age = cells[6]
@@ -461,6 +315,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
       7,
       3,
       'Bootstrap',
+      null,
       'about Ready',
     ])
   })
@@ -480,7 +335,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
   })
 
   test.each([
-    ['ScaleUp', 3, 5, { 3: 200, 5: 200, 7: 200, 1: 422 }],
+    ['ScaleUp', 3, 5, { 3: 200, 5: 200, 7: 200, 1: 422, 0: 200 }],
     ['ScaleDown', 5, 3, { 5: 200, 3: 200, 1: 200, 7: 422 }],
   ] as const)('in the middle of a %s may only be cancelled or taken further', async (...row) => {
     const [type, fromReplicas, toReplicas, answers] = row

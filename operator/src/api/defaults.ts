@@ -19,6 +19,7 @@ export const SPEC_DEFAULTS = {
     minHealthySeconds: 10,
     progressDeadlineSeconds: 600,
     onFailure: 'Pause',
+    backupBefore: 'IfConfigured',
   },
   selfHeal: { mode: 'Automatic', unreachableSeconds: 600, maxReplacementsPerHour: 1 },
   monitoring: {

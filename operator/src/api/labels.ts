@@ -35,6 +35,16 @@ export const RENDERER_ANNOTATION = 'raftbase.io/renderer'
 export const TEMPLATE_ANNOTATION = 'raftbase.io/template'
 /** On the StatefulSet: the version that its template was written for. An admission policy may have changed the image's tag. */
 export const VERSION_ANNOTATION = 'raftbase.io/version'
+/** On the StatefulSet: `SIZE` or `SIZE CLASS`, that its claim template was written for. An admission policy may have changed both. */
+export const STORAGE_ANNOTATION = 'raftbase.io/storage'
+/** On a volume claim that the operator has enlarged: the size it asked for. */
+export const GROWS_TO_ANNOTATION = 'raftbase.io/grows-to'
+/** On a volume claim: `true` when it cannot be enlarged, so that its member has to move to a new one. */
+export const NOT_EXPANDABLE_ANNOTATION = 'raftbase.io/not-expandable'
+/** On the volume claim that was made for a restore: the SHA-256 of the file. */
+export const RESTORED_ANNOTATION = 'raftbase.io/restored'
+/** On the pods of a restore: the name of their Job. They have no label of the cluster, which would make them members. */
+export const RESTORE_JOB_LABEL = 'raftbase.io/restore-job'
 /** On a RaftCluster: the revision of the renderer that its pods may be made anew for. */
 export const RESTAMP_ANNOTATION = 'raftbase.io/restamp'
 /** On the StatefulSet: what otherwise only the status of its RaftCluster knows. */

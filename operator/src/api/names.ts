@@ -2,6 +2,7 @@
 // namespace and clusterDomain, which never change; the raft ids follow from its uid. Pure.
 
 import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/identity.ts'
+import { fingerprint } from './canonical.ts'
 import type { RaftCluster } from './raft-cluster.ts'
 
 export const PORTS = { client: 2379, peer: 2380, metrics: 2381, api: 8080 } as const
@@ -31,6 +32,20 @@ export function configName(cluster: string): string {
 
 export function serviceAccountName(cluster: string): string {
   return `${cluster}-member`
+}
+
+export function restoreCheckName(cluster: string): string {
+  return `${cluster}-restore-check`
+}
+
+export function restoreJobName(cluster: string): string {
+  return `${cluster}-restore`
+}
+
+/** Of the RaftBackup that an upgrade waits for. Each edit of the spec has its own, so that no old one is taken for it. */
+export function upgradeBackupName({ metadata }: RaftCluster): string {
+  const { name, uid, generation } = metadata
+  return `${name}-up-${fingerprint([uid, generation]).slice(0, 6)}`
 }
 
 /** A pod is called like its member. */

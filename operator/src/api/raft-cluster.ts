@@ -87,6 +87,8 @@ interface UpdateSpec {
   readonly onFailure: 'Pause' | 'Rollback'
   readonly minHealthySeconds: number
   readonly progressDeadlineSeconds: number
+  /** Whether another version waits for a backup to `spec.backup`. */
+  readonly backupBefore: 'Never' | 'IfConfigured' | 'Required'
 }
 
 interface MonitoringSpec {
@@ -165,12 +167,15 @@ export interface RaftClusterSpec {
 export const PHASES = [
   'Pending',
   'Bootstrapping',
+  'Restoring',
   'Healthy',
   'Scaling',
   'Updating',
   'Healing',
   'Degraded',
   'NoQuorum',
+  'Recovering',
+  'Hibernated',
   'Paused',
   'Deleting',
   'Failed',
@@ -222,7 +227,18 @@ interface BootstrapStatus {
 
 /** What is being carried out. Only what cannot be found out again is decided by it: what was begun, and since when. */
 export interface OperationStatus {
-  readonly type: 'Bootstrap' | 'Delete' | 'ScaleUp' | 'ScaleDown' | 'Replace' | 'Rollout'
+  readonly type:
+    | 'Bootstrap'
+    | 'Restore'
+    | 'Delete'
+    | 'ScaleUp'
+    | 'ScaleDown'
+    | 'Replace'
+    | 'Rollout'
+    | 'ResizeStorage'
+    | 'Hibernate'
+    | 'Wake'
+    | 'Recover'
   readonly step: string
   /** The member that the step is about. */
   readonly member?: string
@@ -233,6 +249,8 @@ export interface OperationStatus {
   readonly message?: string
   /** Replace: uid of the volume claim that the lost member had. */
   readonly volume?: string
+  /** ResizeStorage: the version that the StatefulSet names, for the moment in which there is none. */
+  readonly version?: string
 }
 
 /** A replacement that was begun lately: they are limited by the hour. */

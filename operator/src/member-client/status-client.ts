@@ -107,6 +107,8 @@ const FIELDS: Readonly<Record<string, Check>> = {
   committed: optional(isCount),
   applied: optional(isCount),
   lastIndex: optional(isCount),
+  lastLogTerm: optional(isCount),
+  ageSeconds: optional(isCount),
   membershipEpoch: optional(isCount),
   featureLevel: optional(isCount),
   knownFeatureLevel: optional(isCount),

@@ -23,6 +23,13 @@ export type Action =
       /** As it was when this was decided; absent: there was none. */
       readonly over?: KubeObject
     }
+  /** What is made once and never written again. */
+  | {
+      readonly type: 'create'
+      readonly title: string
+      readonly resource: ResourceType
+      readonly object: KubeObject
+    }
   | {
       readonly type: 'deleteChild'
       readonly title: string
@@ -31,6 +38,8 @@ export type Action =
       readonly uid: string
       /** Nothing depends on it: without the right to, it stays. */
       readonly isOptional?: true
+      /** `Orphan`: its pods go on. `Foreground`: it is gone when they are. */
+      readonly propagation?: 'Orphan' | 'Foreground'
     }
   /** This RaftCluster, or nobody while it is protected. What is applied says it itself. */
   | {
@@ -93,6 +102,13 @@ export type Action =
       readonly resourceVersion?: string
     }
   | { readonly type: 'deleteClaim'; readonly name: string; readonly uid: string }
+  /** A claim that the API server does not let grow is marked as such. */
+  | {
+      readonly type: 'growClaim'
+      readonly name: string
+      readonly uid: string
+      readonly size: string
+    }
   /** Notes on the StatefulSet what only the status knows. */
   | {
       readonly type: 'remember'
@@ -208,6 +224,7 @@ export const POD_MARKS = 'labels of pods'
 export const STATUS_NOTE = 'note of the status'
 export const SECRET_OWNERS = 'owners of Secrets'
 export const CERTIFICATE_SECRETS = 'certificates'
+export const VOLUME_SIZES = 'sizes of volumes'
 export const AUTH_RECORD = 'record of auth'
 
 /**
@@ -227,7 +244,10 @@ export function heldBy(action: Action): string | undefined {
       return CERTIFICATE_SECRETS
     case 'recordAuth':
       return AUTH_RECORD
+    case 'growClaim':
+      return VOLUME_SIZES
     case 'apply':
+    case 'create':
     case 'deleteChild':
       return action.title
     default:
@@ -249,8 +269,10 @@ export function describeAction(action: Action): string {
       return 'remove the finalizer'
     case 'apply':
       return `${action.why} ${action.title} ${action.object.metadata.name}`
+    case 'create':
+      return `create ${action.title} ${action.object.metadata.name}`
     case 'deleteChild':
-      return `delete ${action.title} ${action.name}`
+      return `delete ${action.title} ${action.name}${action.propagation === 'Orphan' ? ' without its pods' : ''}`
     case 'setOwner':
       return `set the owner of ${action.resource.kind} ${action.name}`
     case 'labelPod':
@@ -273,6 +295,8 @@ export function describeAction(action: Action): string {
       return `scale StatefulSet ${action.name} to ${action.replicas}`
     case 'deleteClaim':
       return `delete volume claim ${action.name}`
+    case 'growClaim':
+      return `enlarge volume claim ${action.name} to ${action.size}`
     case 'remember':
       return `note on StatefulSet ${action.name} what only the status knows`
     default:

@@ -3,11 +3,18 @@
 
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
-import { CLEANUP_FINALIZER, FIELD_MANAGER, MEMORY_ANNOTATION, ownersOf } from '../api/labels.ts'
+import {
+  CLEANUP_FINALIZER,
+  FIELD_MANAGER,
+  GROWS_TO_ANNOTATION,
+  MEMORY_ANNOTATION,
+  NOT_EXPANDABLE_ANNOTATION,
+  ownersOf,
+} from '../api/labels.ts'
 import type { ResourceType } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { PODS, RAFT_CLUSTERS, STATEFUL_SETS, VOLUME_CLAIMS } from '../api/resource-types.ts'
-import { isKubeError, KubeError } from '../kube/errors.ts'
+import { isKubeError, KubeError, saidBy } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
@@ -47,6 +54,12 @@ export async function execute(
       return []
     case 'apply':
       return await applyChild(action, context)
+    case 'create':
+      await api.create(action.resource, action.object, { signal })
+      return []
+    case 'growClaim':
+      await growClaim(action, context)
+      return []
     case 'deleteChild':
       await deleteChild(action, context)
       return []
@@ -80,6 +93,23 @@ export async function execute(
       return []
     default:
       return unreachable(action)
+  }
+}
+
+/** The API server says best whether a claim can grow: it knows the class, which the operator may not read everywhere. */
+async function growClaim(
+  action: Extract<Action, { type: 'growClaim' }>,
+  context: ExecuteContext,
+): Promise<void> {
+  try {
+    await patchNamed(context, VOLUME_CLAIMS, action, {
+      metadata: { annotations: { [GROWS_TO_ANNOTATION]: action.size } },
+      spec: { resources: { requests: { storage: action.size } } },
+    })
+  } catch (error) {
+    if (!isKubeError(error, 'forbidden') || !/must support resize/.test(saidBy(error))) throw error
+    const annotations = { [NOT_EXPANDABLE_ANNOTATION]: 'true' }
+    await patchNamed(context, VOLUME_CLAIMS, action, { metadata: { annotations } })
   }
 }
 
@@ -138,10 +168,15 @@ async function deleteChild(
 async function mustDelete(
   { api, cluster, signal }: ExecuteContext,
   type: ResourceType,
-  { name, uid }: { readonly name: string; readonly uid: string },
+  {
+    name,
+    uid,
+    propagation,
+  }: Pick<Extract<Action, { type: 'deleteChild' }>, 'name' | 'uid' | 'propagation'>,
 ): Promise<void> {
   const { namespace } = cluster.metadata
-  const result = await api.delete(type, { namespace, name }, { preconditions: { uid }, signal })
+  const options = { preconditions: { uid }, propagation, signal }
+  const result = await api.delete(type, { namespace, name }, options)
   if (result !== 'conflict') return
   throw new KubeError('conflict', 'the object has been replaced by another one', {
     details: { resource: type.resource, name },

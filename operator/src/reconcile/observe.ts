@@ -24,6 +24,7 @@ import type { RenderOptions } from '../resources/render.ts'
 import type { AuthKeeper } from './auth-keeper.ts'
 import type { Certificates } from './certificates.ts'
 import type { Monitors } from './monitors.ts'
+import { observeData } from './observe-data.ts'
 import { observeNodes, withStranded } from './observe-nodes.ts'
 import type { ClaimFacts, Observed, PodFacts, Refusal, Rejection, TlsObserved } from './observed.ts'
 import { readClaim, readPod } from './pod-facts.ts'
@@ -85,9 +86,11 @@ export async function observe(
   const monitors = await options.monitors.look(cluster, signal)
   const sightings = await options.sightings.look(uid, pods, signal)
   const auth = secrets && (await options.auth.look(secrets, { cluster, pods, sightings }, signal))
-  const { api, readsNodes } = options
+  const { api, caches, readsNodes } = options
   const nodes = readsNodes ? await observeNodes(pods, sightings, { api, signal }) : []
   const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
+  const statefulSet = children.get(STATEFUL_SET.title)
+  const data = await observeData(cluster, { statefulSet, claims }, { api, caches, signal })
   return {
     now: `${new Date(options.clock.wallMs()).toISOString().slice(0, 19)}Z`,
     cluster,
@@ -96,6 +99,7 @@ export async function observe(
     pods,
     claims,
     sightings,
+    ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
     ...defined({ tls, auth, monitors, rejection, refusal, servedSecondsAgo }),
   }
@@ -120,7 +124,10 @@ async function observeTls(
 
 /** Whether a decision of this pass could destroy something if it came from an old cache. */
 function needsCare({ metadata, status }: RaftCluster): boolean {
-  const isUnderWay = status.clusterId === undefined || status.operation !== undefined
+  const isUnderWay =
+    status.clusterId === undefined ||
+    status.operation !== undefined ||
+    status.recovery?.phase === 'Fencing'
   return isUnderWay || metadata.deletionTimestamp !== undefined
 }
 

@@ -1,6 +1,9 @@
 // What one pass knows, gathered by observe.ts and the only input of plan.ts. Facts, no judgements: a member that is silent
 // is said to be silent, not to be down. Types only.
 
+import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { RaftBackup } from '../api/backup.ts'
+import type { BackupHealth } from '../api/backup-health.ts'
 import type { PasswordProblem, RootRecord } from '../api/auth.ts'
 import type {
   AuthorityFacts,
@@ -29,6 +32,8 @@ export interface MemberReport {
       | 'ForeignCluster'
       | 'Corrupt'
       | 'AwaitingReplacement'
+    /** Of what is wrong with it, or of an order that it refuses. */
+    readonly code?: string
     readonly detail?: string
   }
   /** It takes part: a linearizable read succeeded within the last seconds. */
@@ -43,6 +48,8 @@ export interface MemberReport {
   readonly applied?: number
   readonly lastIndex?: number
   readonly lastLogTerm?: number
+  /** Only without a leader: since it last knew one. */
+  readonly leaderlessSeconds?: number
   readonly membershipEpoch?: number
   /** Of the cluster, as far as it has applied. */
   readonly featureLevel?: number
@@ -105,6 +112,8 @@ export interface PodFacts {
   readonly name: string
   readonly uid: string
   readonly ordinal: number
+  /** RFC 3339. */
+  readonly createdAt?: string
   readonly node?: string
   readonly ip?: string
   /** Its API has TLS, by what its container was started with. */
@@ -152,6 +161,50 @@ export interface ClaimFacts {
   /** Of whose data it is: the uid of a RaftCluster, or undefined when it does not say. */
   readonly clusterUid?: string
   readonly isTerminating: boolean
+  /** RFC 3339. */
+  readonly createdAt?: string
+  readonly storageClassName?: string
+  /** The size that it asks for, and the one that it has. */
+  readonly request?: string
+  readonly capacity?: string
+  /** The operator has asked for more. */
+  readonly isEnlarged?: true
+  readonly isNotExpandable?: true
+  /** Since when its volume is larger than its file system, RFC 3339. */
+  readonly fileSystemPendingSince?: string
+  /** What Kubernetes says of an enlargement that fails. */
+  readonly resizeError?: string
+  /** The SHA-256 of the file that it was made for. */
+  readonly restoredFrom?: string
+}
+
+/** The Jobs of a restore and the RaftBackup that it names; only until the restore has ended. */
+export interface RestoreObserved {
+  readonly backup?: RaftBackup
+  readonly jobs: readonly JobFacts[]
+}
+
+export type JobResult = BackupMessage
+
+export interface JobFacts {
+  readonly name: string
+  readonly uid: string
+  /** It was made for a RaftCluster of this name. */
+  readonly isOurs: boolean
+  /** Of what it was made from. */
+  readonly mark?: string
+  readonly state: 'Active' | 'Complete' | 'Failed' | 'Terminating'
+  /** What the pod said that succeeded, or else the last one that ended. */
+  readonly result?: JobResult
+  /** Why its newest pod does not run, or how it ended without a result. */
+  readonly trouble?: string
+}
+
+export interface BackupsObserved {
+  /** Absent while RaftBackups are not watched. */
+  readonly health?: BackupHealth
+  /** The one that another version waits for, if it is there. */
+  readonly beforeUpgrade?: RaftBackup
 }
 
 /** A node on which a member is that does not answer. */
@@ -300,6 +353,10 @@ export interface Observed {
   readonly tls?: TlsObserved
   readonly auth?: AuthObserved
   readonly monitors?: MonitorsObserved
+  readonly backups?: BackupsObserved
+  readonly restore?: RestoreObserved
+  /** The StorageClass that the spec names does not exist. Absent also where the operator may not look. */
+  readonly isClassMissing?: true
   readonly rejection?: Rejection
   readonly refusal?: Refusal
   /** Since a pass of this process last saw the cluster serve. */

@@ -6,7 +6,7 @@ import type { Action, Next, Plan, StepResult } from './actions.ts'
 import type { Observed } from './observed.ts'
 import { planFinalizer, planFreeze, planOwnership, planPause } from './steps/admission.ts'
 import { planAuth } from './steps/auth.ts'
-import { planBootstrap, planForeignVolumes } from './steps/bootstrap.ts'
+import { planBootstrap, planFirstStart } from './steps/bootstrap.ts'
 import { planDeletion } from './steps/deletion.ts'
 import { eventsOf } from './status/events.ts'
 import { planFinalize } from './operations/finalize.ts'
@@ -18,6 +18,9 @@ import { planOperation } from './operations/operation.ts'
 import { planOwners } from './steps/owners.ts'
 import { planLabels, planStuckPods } from './steps/pods.ts'
 import { planRenderer } from './operations/renderer.ts'
+import { planBackupBefore } from './operations/backup-before.ts'
+import { planGrowth } from './operations/resize.ts'
+import { planRestore } from './steps/restore.ts'
 import { deriveStatus } from './status/status.ts'
 import { planFormerRequest, planTls } from './tls/tls.ts'
 
@@ -33,7 +36,8 @@ const ADMISSION: readonly Step[] = [
 ]
 
 const WORK: readonly Step[] = [
-  planForeignVolumes,
+  planFirstStart,
+  planRestore,
   planOwners,
   planTls,
   planRenderer,
@@ -42,6 +46,8 @@ const WORK: readonly Step[] = [
   planLabels,
   planFormerRequest,
   planBootstrap,
+  planGrowth,
+  planBackupBefore,
   // Before operations, because they need the operator's user.
   planAuth,
   planOperation,
@@ -55,7 +61,8 @@ const UNSETTLED_SECONDS = 2
 export function plan(observed: Observed): Plan {
   const model = buildModel(recalled(observed))
   const status = deriveStatus(model)
-  const isSettled = status.phase === 'Healthy' && model.members.every(({ isFresh }) => isFresh)
+  const isHealthy = status.phase === 'Healthy' && model.members.every(({ isFresh }) => isFresh)
+  const isSettled = isHealthy || status.phase === 'Hibernated'
   const { actions, next } = runSteps(model, { isSettled, status })
   const { denied } = model.work
   const told = { status, events: eventsOf(model, status), actions, next }

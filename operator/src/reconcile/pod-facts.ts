@@ -8,8 +8,11 @@ import {
   CERTIFICATES_TOLD_ANNOTATION,
   CLUSTER_UID_ANNOTATION,
   CONFIG_EPOCH_ANNOTATION,
+  GROWS_TO_ANNOTATION,
   MEMBERSHIP_EPOCH_ANNOTATION,
+  NOT_EXPANDABLE_ANNOTATION,
   RENDERER_ANNOTATION,
+  RESTORED_ANNOTATION,
   ROLE_LABEL,
   VOTER_LABEL,
 } from '../api/labels.ts'
@@ -87,7 +90,11 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
     name,
     uid,
     ordinal,
-    ...defined({ node: spec.nodeName, ip: status.podIP }),
+    ...defined({
+      createdAt: pod.metadata.creationTimestamp,
+      node: spec.nodeName,
+      ip: status.podIP,
+    }),
     ...(isSecure ? { isSecure } : {}),
     isTerminating: deletionTimestamp !== undefined,
     ...(deletionTimestamp === undefined ? {} : { endsBy: deletionTimestamp }),
@@ -215,27 +222,70 @@ export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): Ku
   }
 }
 
+/** What the container of a Job's pod has said at its end, and what keeps it from running or how it failed. */
+export function readJobPod(
+  pod: KubeObject,
+  container: string,
+): { readonly said?: string; readonly trouble?: string } {
+  const status = (pod['status'] ?? {}) as RawPodStatus
+  const own = status.containerStatuses?.find(({ name }) => name === container)
+  const { reason, message } = troubleOf(status, own)
+  const trouble = reason === undefined ? undefined : [reason, message ?? []].flat().join(': ')
+  return defined({ said: own?.state?.terminated?.message, trouble })
+}
+
+interface RawClaimSpec {
+  readonly volumeName?: string
+  readonly storageClassName?: string
+  readonly resources?: { readonly requests?: { readonly storage?: string } }
+}
+
+interface RawClaimStatus {
+  readonly phase?: string
+  readonly capacity?: { readonly storage?: string }
+  readonly conditions?: readonly {
+    readonly type?: string
+    readonly status?: string
+    readonly message?: string
+    readonly lastTransitionTime?: string
+  }[]
+}
+
 /** As much of a claim as is read here. */
 export function leanClaim({ apiVersion, kind, metadata, ...rest }: KubeObject): KubeObject {
-  const { phase } = (rest['status'] ?? {}) as { readonly phase?: string }
-  const { volumeName } = (rest['spec'] ?? {}) as { readonly volumeName?: string }
-  return { apiVersion, kind, metadata, spec: { volumeName }, status: { phase } }
+  const { phase, capacity, conditions } = (rest['status'] ?? {}) as RawClaimStatus
+  const { volumeName, storageClassName, resources } = (rest['spec'] ?? {}) as RawClaimSpec
+  const spec = { volumeName, storageClassName, resources }
+  return { apiVersion, kind, metadata, spec, status: { phase, capacity, conditions } }
 }
 
 /** Undefined for a claim that is of no member of this cluster by its name. */
 export function readClaim(cluster: string, claim: KubeObject): ClaimFacts | undefined {
-  const { name, uid, annotations, deletionTimestamp } = claim.metadata
+  const { name, uid, annotations, creationTimestamp, deletionTimestamp } = claim.metadata
   const ordinal = name.startsWith('data-') ? ordinalOf(cluster, name) : undefined
   if (ordinal === undefined || uid === undefined) return undefined
-  const { phase } = (claim['status'] ?? {}) as { readonly phase?: string }
-  const clusterUid = annotations?.[CLUSTER_UID_ANNOTATION]
-  const { volumeName } = (claim['spec'] ?? {}) as { readonly volumeName?: string }
+  const { phase, capacity, conditions = [] } = (claim['status'] ?? {}) as RawClaimStatus
+  const { volumeName, storageClassName, resources } = (claim['spec'] ?? {}) as RawClaimSpec
+  const holding = conditions.filter(({ status }) => status === 'True')
   return {
     name,
     uid,
     ordinal,
     phase: phase === 'Bound' || phase === 'Lost' ? phase : 'Pending',
-    ...defined({ volume: volumeName, clusterUid }),
+    ...defined({
+      volume: volumeName,
+      clusterUid: annotations?.[CLUSTER_UID_ANNOTATION],
+      createdAt: creationTimestamp,
+      storageClassName,
+      request: resources?.requests?.storage,
+      capacity: capacity?.storage,
+      fileSystemPendingSince: holding.find(({ type }) => type === 'FileSystemResizePending')
+        ?.lastTransitionTime,
+      resizeError: holding.find(({ type }) => type?.endsWith('ResizeError'))?.message,
+      restoredFrom: annotations?.[RESTORED_ANNOTATION],
+    }),
+    ...(annotations?.[GROWS_TO_ANNOTATION] === undefined ? {} : { isEnlarged: true }),
+    ...(annotations?.[NOT_EXPANDABLE_ANNOTATION] === 'true' ? { isNotExpandable: true } : {}),
     isTerminating: deletionTimestamp !== undefined,
   }
 }

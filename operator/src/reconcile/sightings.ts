@@ -134,12 +134,12 @@ function reportOf(status: Status): MemberReport {
   const { clusterId, memberId, incarnation, notReadyReason, role, term, leader } = status
   const { committed, applied, lastIndex, lastLogTerm, membershipEpoch, membershipFile } = status
   const { featureLevel, knownFeatureLevel } = status
-  const { state, detail } = status.dataDirectory
+  const { state, code, detail } = status.dataDirectory
   return {
     ...defined({ clusterId, memberId, incarnation }),
     version: status.version,
     state: status.state,
-    dataDirectory: { state, ...defined({ detail }) },
+    dataDirectory: { state, ...defined({ code, detail }) },
     ready: status.ready,
     ...defined({ notReadyReason }),
     alarms: status.alarms,
@@ -151,6 +151,7 @@ function reportOf(status: Status): MemberReport {
       applied,
       lastIndex,
       lastLogTerm,
+      leaderlessSeconds: status.ageSeconds,
       membershipEpoch,
       featureLevel,
       knownFeatureLevel,

@@ -15,7 +15,7 @@ export const CERTIFICATE_DIRECTORIES = {
   server: '/etc/raftbase/server-tls',
 } as const
 /** A folder of its own: file systems put things of theirs into the root of a volume. */
-const DATA_DIRECTORY = '/data/member'
+export const DATA_DIRECTORY = '/data/member'
 
 const HEAP_SHARE = 0.65
 

@@ -30,7 +30,7 @@ export const MEMBER_CONTAINER = 'member'
 export function buildPodTemplate(context: TemplateContext): Json {
   const { cluster, renderer } = context
   const hasFile = renderer >= CONFIG_FILE_RENDERER
-  const { scheduling, image, podMetadata } = cluster.spec
+  const { podMetadata } = cluster.spec
   const { name } = cluster.metadata
   return {
     metadata: {
@@ -47,19 +47,7 @@ export function buildPodTemplate(context: TemplateContext): Json {
       // Variables of Services named raftbase-… would be read as settings.
       enableServiceLinks: false,
       terminationGracePeriodSeconds: TERMINATION_GRACE_SECONDS,
-      securityContext: {
-        runAsNonRoot: true,
-        runAsUser: MEMBER_UID,
-        runAsGroup: MEMBER_UID,
-        fsGroup: MEMBER_UID,
-        fsGroupChangePolicy: 'OnRootMismatch',
-        seccompProfile: { type: 'RuntimeDefault' },
-      },
-      ...(image.pullSecrets === undefined ? {} : { imagePullSecrets: image.pullSecrets }),
-      ...optional('priorityClassName', scheduling.priorityClassName),
-      ...optional('nodeSelector', scheduling.nodeSelector),
-      ...optional('tolerations', scheduling.tolerations?.map(withExactTime)),
-      ...affinityOf(cluster),
+      ...placeOf(cluster),
       ...spreadOf(cluster),
       containers: [memberContainer(context)],
       volumes: [
@@ -74,13 +62,45 @@ export function buildPodTemplate(context: TemplateContext): Json {
   }
 }
 
+/** As whom and where a pod runs that uses the volume of a member. */
+export function placeOf(cluster: RaftCluster): Json {
+  const { scheduling, image } = cluster.spec
+  return {
+    securityContext: {
+      runAsNonRoot: true,
+      runAsUser: MEMBER_UID,
+      runAsGroup: MEMBER_UID,
+      fsGroup: MEMBER_UID,
+      fsGroupChangePolicy: 'OnRootMismatch',
+      seccompProfile: { type: 'RuntimeDefault' },
+    },
+    ...(image.pullSecrets === undefined ? {} : { imagePullSecrets: image.pullSecrets }),
+    ...optional('priorityClassName', scheduling.priorityClassName),
+    ...optional('nodeSelector', scheduling.nodeSelector),
+    ...optional('tolerations', scheduling.tolerations?.map(withExactTime)),
+    ...affinityOf(cluster),
+  }
+}
+
+export function imageOf({ cluster, options }: Pick<TemplateContext, 'cluster' | 'options'>): Json {
+  const { image, version } = cluster.spec
+  return {
+    image: `${image.repository ?? options.memberRepository}:${version}`,
+    ...optional('imagePullPolicy', image.pullPolicy),
+  }
+}
+
+export const CONTAINER_SECURITY = {
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  capabilities: { drop: ['ALL'] },
+} as const
+
 function memberContainer({ cluster, options, renderer }: TemplateContext): Json {
-  const { image, resources, version } = cluster.spec
-  const pullPolicy = image.pullPolicy
+  const { resources } = cluster.spec
   return {
     name: MEMBER_CONTAINER,
-    image: `${image.repository ?? options.memberRepository}:${version}`,
-    ...(pullPolicy === undefined ? {} : { imagePullPolicy: pullPolicy }),
+    ...imageOf({ cluster, options }),
     args: memberArguments(cluster, renderer, listenHostOf(renderer)),
     env: memberEnvironment(cluster),
     ports: Object.entries(PORTS).map(([name, containerPort]) => ({
@@ -100,11 +120,7 @@ function memberContainer({ cluster, options, renderer }: TemplateContext): Json 
     readinessProbe: probe('/readyz', { periodSeconds: 2, failureThreshold: 3, timeoutSeconds: 2 }),
     terminationMessagePath: '/dev/termination-log',
     terminationMessagePolicy: 'FallbackToLogsOnError',
-    securityContext: {
-      allowPrivilegeEscalation: false,
-      readOnlyRootFilesystem: true,
-      capabilities: { drop: ['ALL'] },
-    },
+    securityContext: CONTAINER_SECURITY,
     volumeMounts: [
       { name: DATA_VOLUME, mountPath: '/data' },
       { name: 'membership', mountPath: MEMBERSHIP_DIRECTORY, readOnly: true },

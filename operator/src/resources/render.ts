@@ -1,7 +1,7 @@
 // What every builder of this folder gets, and what they share. A builder is a pure function of the context to one object,
 // as it shall be applied; nothing a pod is made from depends on the number of members. Pure.
 
-import type { MembershipEntry } from '../../../lib/membership-file.ts'
+import type { MembershipEntry, RecoveryOrder } from '../../../lib/membership-file.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
 import { APPLIED_ANNOTATION, clusterLabels, ownersOf } from '../api/labels.ts'
@@ -19,9 +19,10 @@ export interface RenderOptions {
 
 /**
  * How far the first start is. Completing: a majority has formed the cluster and not every member has data yet; who has none
- * may still start, but can make nothing by itself. Running: a member without data has lost it.
+ * may still start, but can make nothing by itself. Running: a member without data has lost it. Recovering: every member
+ * stays out and tells what is on its volume.
  */
-export type MembershipPhase = 'Bootstrapping' | 'Completing' | 'Running'
+export type MembershipPhase = 'Bootstrapping' | 'Completing' | 'Running' | 'Recovering'
 
 export interface RenderContext {
   readonly cluster: RaftCluster
@@ -32,12 +33,15 @@ export interface RenderContext {
   readonly voters: number
   readonly token: string
   readonly phase: MembershipPhase
-  readonly clusterId: string
+  /** Undefined until the members have told it: that of a restored or adopted cluster cannot be computed. */
+  readonly clusterId: string | undefined
   /** Members the cluster was made of. */
   readonly founders: number
   readonly membership: {
     readonly epoch: number
     readonly entries: readonly MembershipEntry[]
+    /** An order in phase Recovering, and a record afterwards. */
+    readonly recovery?: RecoveryOrder
   }
   /** By which revision of the rules the pods are rendered. */
   readonly renderer: number

@@ -53,7 +53,10 @@ function marksOf({ renderer }: StatefulSetContext, template: object): Record<str
 }
 
 /** Marked from birth with the cluster whose data it is going to hold: a volume outlives everything else. */
-function claimTemplate({ cluster, token }: StatefulSetContext): Readonly<Record<string, unknown>> {
+export function claimTemplate({
+  cluster,
+  token,
+}: Pick<StatefulSetContext, 'cluster' | 'token'>): KubeObject {
   const { size, storageClassName } = cluster.spec.storage
   return {
     apiVersion: 'v1',

@@ -19,6 +19,7 @@ export class Invariants {
   readonly #foreign = new Map<string, StoredObject>()
   #replicasBefore: number | undefined
   #isTouched = false
+  #hasSlept = false
 
   constructor(world: Scene) {
     this.#world = world
@@ -46,6 +47,7 @@ export class Invariants {
     const [mistrust] = certificates.breaches
     this.#holds(mistrust === undefined, `certificates: ${mistrust}`)
     this.#isPausedForLong()
+    this.#hasSlept ||= replicasOf(this.#world.cluster) === 0
     if (members.hasQuorum) this.#servedAtMs = nowMs
     this.#holds(members.formedCount <= 1, 'never two clusters for one token (1, 2)')
     const breach = members.raft?.breaches[0]
@@ -62,7 +64,9 @@ export class Invariants {
     const isStale = available?.status === 'True' && passedAtMs - this.#servedAtMs > FRESH_MS
     this.#holds(!isStale, 'QuorumAvailable is never True for long after the last service (9)')
     if (this.#latched !== undefined && this.#world.cluster !== undefined) {
-      this.#holds(status.clusterId === this.#latched, 'clusterId never changes (1)')
+      if (status.clusterId === members.fence.recovered.at(-1))
+        this.#latched = status.clusterId ?? this.#latched
+      this.#holds(status.clusterId === this.#latched, 'only a recovery changes clusterId (1)')
     }
     this.#latched ??= status.clusterId
     for (const [path, object] of this.#foreign) {
@@ -112,6 +116,7 @@ export class Invariants {
     const before = this.#replicasBefore
     const voters = this.#votersBelow()
     if (now === undefined || before === undefined || this.#isTouched) return
+    if (now === 0 && this.#hasSlept) return
     this.#holds(now >= voters, 'the StatefulSet keeps a pod for every voter (6)')
     const isStep = Math.abs(now - before) <= 1 || (now > before && now <= voters)
     this.#holds(isStep, `the StatefulSet changes by one, not from ${before} to ${now} (6)`)

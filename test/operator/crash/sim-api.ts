@@ -119,15 +119,19 @@ export class SimApi implements KubeApi {
   async delete(
     type: ResourceType,
     key: ObjectKey,
-    { preconditions }: DeleteOptions = {},
+    { preconditions, propagation }: DeleteOptions = {},
   ): Promise<DeleteResult> {
     const { uid, resourceVersion } = preconditions ?? {}
     try {
       await this.#change({ verb: 'delete', target: targetOf(type, key) }, (target) =>
-        this.#store.delete(target, {
-          ...(uid === undefined ? {} : { uid }),
-          ...(resourceVersion === undefined ? {} : { resourceVersion }),
-        }),
+        this.#store.delete(
+          target,
+          {
+            ...(uid === undefined ? {} : { uid }),
+            ...(resourceVersion === undefined ? {} : { resourceVersion }),
+          },
+          propagation,
+        ),
       )
       return 'deleted'
     } catch (error) {

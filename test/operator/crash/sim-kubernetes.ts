@@ -75,8 +75,9 @@ export class SimKubernetes {
     () => this.#store.collectGarbage(),
   ]
 
+  /** Of members. */
   pods(): readonly StoredObject[] {
-    return this.#store.list(PODS)
+    return this.#store.list(PODS).filter(({ metadata }) => !metadata.name.includes('-restore-'))
   }
 
   claims(): readonly StoredObject[] {
@@ -109,6 +110,7 @@ export class SimKubernetes {
       for (let ordinal = 0; ordinal < spec.replicas; ordinal += 1) {
         this.#ensureMember(set, spec, { ordinal, revision })
       }
+      this.#adoptPods(set)
       this.#removeAbove(set, spec.replicas)
       const status = {
         observedGeneration: set.metadata.generation ?? 0,
@@ -152,19 +154,22 @@ export class SimKubernetes {
           labels: { 'controller-revision-hash': member.revision },
         }) as Fields),
         finalizers: [KUBELET],
-        ownerReferences: [
-          {
-            apiVersion: 'apps/v1',
-            kind: 'StatefulSet',
-            name: set.metadata.name,
-            uid: set.metadata.uid,
-            controller: true,
-          },
-        ],
+        ownerReferences: [controllerOf(set)],
       },
       spec: clone(spec.template.spec),
       status: { phase: 'Pending' },
     })
+  }
+
+  /** Those that an earlier StatefulSet of its name has left. */
+  #adoptPods(set: StoredObject): void {
+    for (const { metadata } of this.pods()) {
+      const owners = (metadata['ownerReferences'] ?? []) as readonly Json[]
+      if (owners.length > 0 || !metadata.name.startsWith(`${set.metadata.name}-`)) continue
+      this.#store.patch(this.#target(PODS, metadata.name), {
+        metadata: { ownerReferences: [controllerOf(set)] },
+      })
+    }
   }
 
   #removeAbove(set: StoredObject, replicas: number): void {
@@ -183,7 +188,9 @@ export class SimKubernetes {
       const target = this.#target(CLAIMS, claim.metadata.name)
       if (claim.metadata.deletionTimestamp !== undefined && !used.has(claim.metadata.name)) {
         this.#store.patch(target, { metadata: { finalizers: null } })
-      } else if ((claim['status'] as unknown as { phase: string }).phase === 'Pending') {
+      } else if (
+        ((claim['status'] as { phase?: string } | undefined)?.phase ?? 'Pending') === 'Pending'
+      ) {
         this.#bind(claim)
         this.#store.patch(target, { status: { phase: 'Bound' } }, 'status')
       }
@@ -259,6 +266,10 @@ export class SimKubernetes {
   #target(collection: string, name: string): Target {
     return { collection, namespace: 'prod', name }
   }
+}
+
+export function controllerOf({ apiVersion, kind, metadata }: StoredObject): Json {
+  return { apiVersion, kind, name: metadata.name, uid: metadata.uid, controller: true }
 }
 
 function clone(value: object): Fields {

@@ -2,7 +2,11 @@
 // majority becomes a cluster, and what a member says of itself. A cluster that forms while another of the same token has
 // committed is the one thing that must never happen; each time one forms, it is counted.
 
-import { type ParsedMembership, parseMembership } from '../../../lib/membership-file.ts'
+import {
+  type MembershipDocument,
+  type ParsedMembership,
+  parseMembership,
+} from '../../../lib/membership-file.ts'
 import { memberIdOf } from '../../../lib/identity.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type {
@@ -13,6 +17,7 @@ import type {
 } from '../../../operator/src/member-client/member-client.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
 import type { SimCertificates } from './sim-certificates.ts'
+import { LOG_TERM, SimFence } from './sim-fence.ts'
 import { isRunning, type SimKubernetes, tagOf } from './sim-kubernetes.ts'
 import { type Configuration, type Disk, SimRaft } from './sim-raft.ts'
 
@@ -23,6 +28,8 @@ const KUBELET_STEPS = 60
 interface Volume extends Disk {
   /** The cluster it has committed entries of, by the order in which they formed. */
   cluster: number | undefined
+  /** A restore has filled it, and no member has started on it before. */
+  isRestored?: boolean
 }
 
 interface Process {
@@ -37,7 +44,14 @@ interface Process {
   nudge: string | undefined
   nextLook: number
   /** Why it takes no part. */
-  parked: 'Fresh' | 'AwaitingReplacement' | 'Tombstoned' | 'Corrupt' | undefined
+  parked:
+    | 'Fresh'
+    | 'AwaitingReplacement'
+    | 'Tombstoned'
+    | 'Corrupt'
+    | 'Valid'
+    | 'ForeignCluster'
+    | undefined
   /** It hears nobody. */
   isDeaf: boolean
   /** As it has applied it. */
@@ -54,6 +68,7 @@ export class SimMembers implements MemberClient {
   formedCount = 0
   /** The newest one. */
   raft: SimRaft | undefined
+  readonly fence = new SimFence()
   readonly #parsed = new Map<string, ParsedMembership>()
   /** Promises to members that were broken, in words. */
   readonly breaches: string[] = []
@@ -103,7 +118,7 @@ export class SimMembers implements MemberClient {
     this.#form()
     this.raft?.step(this.#running())
     for (const process of this.#processes.values()) {
-      if (this.hasQuorum && process.volume.id !== undefined)
+      if (this.hasQuorum && process.volume.id !== undefined && this.fence.isCurrent(process.volume))
         process.known = this.raft?.configuration
     }
   }
@@ -186,6 +201,7 @@ export class SimMembers implements MemberClient {
         ({ parked, name, isDeaf }) => parked === undefined && !isDeaf && !this.stuck.has(name),
       )
       .map(({ volume }) => volume)
+      .filter((volume) => this.fence.isCurrent(volume))
   }
 
   #claimOf(name: string): string | undefined {
@@ -193,22 +209,20 @@ export class SimMembers implements MemberClient {
       ?.metadata.uid
   }
 
+  /** What lies under this name; undefined while there is no claim. */
+  volumeOf(name: string): Volume | undefined {
+    const uid = this.#claimOf(name)
+    if (uid === undefined) return undefined
+    const flags = { isTombstoned: false, isCorrupt: false }
+    const blank = { id: undefined, name, incarnation: 1, holds: 0, knownLevel: 0, ...flags }
+    if (!this.#volumes.has(uid)) this.#volumes.set(uid, { ...blank, cluster: undefined })
+    return this.#volumes.get(uid)
+  }
+
   #start(name: string, podUid: string, hasFile: boolean): void {
     if (this.#processes.get(name)?.podUid === podUid) return
-    const uid = this.#claimOf(name)
-    if (uid === undefined) return
-    const blank: Volume = {
-      id: undefined,
-      name,
-      incarnation: 1,
-      holds: 0,
-      isTombstoned: false,
-      isCorrupt: false,
-      knownLevel: 0,
-      cluster: undefined,
-    }
-    const volume = this.#volumes.get(uid) ?? blank
-    this.#volumes.set(uid, volume)
+    const volume = this.volumeOf(name)
+    if (volume === undefined) return
     const process: Process = {
       podUid,
       name,
@@ -292,16 +306,22 @@ export class SimMembers implements MemberClient {
     process.parked = undefined
     if (volume.isCorrupt) process.parked = 'Corrupt'
     else if (volume.isTombstoned) process.parked = 'Tombstoned'
-    if (process.parked !== undefined || volume.id !== undefined) return
     const parsed = this.#parse(process.membership)
+    if (volume.id !== undefined && parsed.ok) {
+      process.parked ??= this.fence.decide(volume, parsed.document, this.raft)
+    }
+    if (process.parked !== undefined || volume.id !== undefined) return
     const own = this.#entryOf(process)
-    if (!parsed.ok || own === undefined) {
+    const isOut =
+      parsed.ok &&
+      (parsed.document.phase === 'Recovering' || parsed.document.restored !== volume.isRestored)
+    if (!parsed.ok || own === undefined || isOut) {
       process.parked = 'Fresh'
       return
     }
-    const { phase, formed, members, token } = parsed.document
+    const { phase, formed, members } = parsed.document
     if (phase === 'Running' && own.state === 'Learner') {
-      this.#begin(volume, { token, name, incarnation: own.incarnation })
+      begin(volume, parsed.document, own.incarnation)
       volume.cluster = this.formedCount
       return
     }
@@ -314,15 +334,7 @@ export class SimMembers implements MemberClient {
       process.parked = 'AwaitingReplacement'
       return
     }
-    this.#begin(volume, { token, name, incarnation: 1 })
-  }
-
-  #begin(
-    volume: Volume,
-    identity: { readonly token: string; readonly name: string; readonly incarnation: number },
-  ): void {
-    volume.id = memberIdOf(identity.token, identity.name, identity.incarnation)
-    volume.incarnation = identity.incarnation
+    begin(volume, parsed.document, 1)
   }
 
   #hasTakenPart(name: string): boolean {
@@ -364,7 +376,7 @@ export class SimMembers implements MemberClient {
     const tls = this.#certificates.tlsOf(podUid)
     const parsed = this.#parse(membership)
     const { raft } = this
-    const leader = raft?.leader
+    const leader = this.fence.isCurrent(volume) ? raft?.leader : undefined
     const own = parsed.ok ? parsed.document.members.find((one) => one.name === name) : undefined
     const listed: 'Voter' | 'Learner' | 'absent' = own?.state ?? 'absent'
     const base = {
@@ -374,6 +386,10 @@ export class SimMembers implements MemberClient {
       alarms: [],
       uptimeSeconds: 1,
       residentBytes: 1,
+      knownFeatureLevel: volume.knownLevel,
+      ...(volume.id === undefined
+        ? {}
+        : { clusterId: volume.clusterId!, lastLogTerm: LOG_TERM, lastIndex: volume.holds }),
       ...(tls === undefined ? {} : { tls }),
       ...(config === undefined ? {} : { configFile: { epoch: config.epoch, pendingRestart: [] } }),
       ...(parsed.ok ? { membershipFile: { epoch: parsed.document.epoch, listed } } : {}),
@@ -399,7 +415,6 @@ export class SimMembers implements MemberClient {
       state: 'running',
       startupPhase: 'complete',
       dataDirectory: { state: 'Valid' },
-      ...(parsed.ok ? { clusterId: parsed.document.clusterId! } : {}),
       memberId: volume.id,
       incarnation: volume.incarnation,
       role: isLeader ? 'leader' : role === 'learner' ? 'learner' : 'follower',
@@ -409,7 +424,6 @@ export class SimMembers implements MemberClient {
       applied: volume.holds,
       membershipEpoch: known?.epoch ?? 0,
       featureLevel: raft?.level ?? 0,
-      knownFeatureLevel: volume.knownLevel,
       members: [...(known?.members ?? [])].map(([id, member]) => ({
         id,
         name: member.name,
@@ -438,6 +452,16 @@ export class SimMembers implements MemberClient {
         } as const
       })
   }
+}
+
+function begin(
+  volume: Volume,
+  { token, clusterId }: MembershipDocument,
+  incarnation: number,
+): void {
+  volume.id = memberIdOf(token, volume.name, incarnation)
+  volume.incarnation = incarnation
+  volume.clusterId ??= clusterId
 }
 
 function hasConfigFile(pod: StoredObject): boolean {

@@ -27,6 +27,8 @@ export interface Disk {
   isCorrupt: boolean
   /** The highest feature level of the program that runs on it now. */
   knownLevel: number
+  /** Of the cluster that its data is of. */
+  clusterId?: string | undefined
 }
 
 type Reconfiguration = Exclude<ChangeRequest, { readonly type: 'transfer' | 'finalize' }>
@@ -84,6 +86,16 @@ export class SimRaft {
     this.committed += 1
     for (const disk of voting) disk.holds = this.committed
     for (const disk of able) disk.holds = Math.min(this.committed, disk.holds + CATCH_UP)
+  }
+
+  /** The survivor makes a cluster of itself: what it does not have is lost, and nobody else is a member ever again. */
+  recover(survivor: Disk): void {
+    for (const id of this.configuration.members.keys()) if (id !== survivor.id) this.removed.add(id)
+    survivor.holds += 1
+    this.committed = survivor.holds
+    const members = new Map([[survivor.id!, { name: survivor.name, role: 'voter' as const }]])
+    this.configuration = { epoch: this.committed, members }
+    this.leader = undefined
   }
 
   #isMember({ id }: Disk): boolean {

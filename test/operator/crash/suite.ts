@@ -158,6 +158,20 @@ export function describeRareScenarios(scenarios: readonly NamedScenario[]): void
   })
 }
 
+/** The same, and killed after some of its changes. */
+export function describeSparseScenarios(scenarios: readonly NamedScenario[]): void {
+  describeRareScenarios(scenarios)
+  if (isExhaustive) return
+  const trouble = { accident: { operator: 'diesAfter' }, rarity: 1 } as const
+  test.each(scenarios)(
+    '%s, killed after some changes',
+    { timeout: TIMEOUT_MS },
+    async (_name, spec, scenario, stride) => {
+      expect(await tryPoints({ seed: 1, spec, scenario, stride }, trouble)).toBeGreaterThan(0)
+    },
+  )
+}
+
 /** Until a life is over before the point is reached; returns how many points there were. */
 async function tryPoints(
   life: {

@@ -29,11 +29,12 @@ import { SimCertificates } from './sim-certificates.ts'
 import { Crash, type Gate, type SideEffect, SimApi } from './sim-api.ts'
 import { SimAuth } from './sim-auth.ts'
 import { SimCaches } from './sim-caches.ts'
+import { CLAIMS, SimData } from './sim-data.ts'
 import { isRunning, SimKubernetes } from './sim-kubernetes.ts'
 import { SimMembers } from './sim-members.ts'
 
 const STEP_MS = 500
-const STEPS_MAX = 600
+const STEPS_MAX = 1500
 
 /** What goes wrong around one change, counted from 1. */
 export interface Accident {
@@ -64,6 +65,7 @@ export class World implements Gate, Scene {
   readonly kubernetes = new SimKubernetes(this.store)
   readonly certificates = new SimCertificates(this.store, this.kubernetes)
   readonly members = new SimMembers(this.store, this.kubernetes, this.certificates)
+  readonly data = new SimData(this.store, this.kubernetes, this.members)
   readonly auth = new SimAuth()
   readonly invariants: Invariants
   readonly events: RecordedEvent[] = []
@@ -92,8 +94,8 @@ export class World implements Gate, Scene {
   }
 
   /** As `kubectl apply`, with the defaults that the API server fills in. */
-  createCluster(): void {
-    const spec = withDefaults({ version: '0.1.0', ...this.#options.spec })
+  createCluster(given = this.#options.spec): void {
+    const spec = withDefaults({ version: '0.1.0', ...given })
     this.note('the user creates the cluster')
     this.store.create(CLUSTER, {
       apiVersion: 'raftbase.io/v1alpha1',
@@ -192,7 +194,10 @@ export class World implements Gate, Scene {
     const turns: (() => void | Promise<void>)[] = [
       ...this.kubernetes.steps,
       () => this.certificates.step(this.nowMs),
-      () => this.members.step(),
+      () => {
+        this.data.step()
+        this.members.step()
+      },
       () => this.#reconcileAll(),
       () => {
         for (const { caches } of this.#operators) caches.deliver(() => this.#prng.next(5))
@@ -221,6 +226,15 @@ export class World implements Gate, Scene {
     if (this.refuses(effect)) {
       this.note(`refused: ${nameOf(effect)}`)
       throw new KubeError('invalid', 'refused', { status: 422, serverMessage: 'a policy says no' })
+    }
+    if (
+      effect.target.collection === CLAIMS &&
+      effect.part?.includes('spec') === true &&
+      !this.data.isExpandable
+    ) {
+      const serverMessage =
+        'only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize'
+      throw new KubeError('forbidden', 'refused', { status: 403, serverMessage })
     }
     const { accident } = this.#options
     if (accident?.effect !== this.effectCount || accident.operator !== 'diesBefore') return

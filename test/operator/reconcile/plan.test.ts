@@ -36,7 +36,7 @@ describe('the plan of a pass', () => {
       const applied = new URL('applied.yaml', directory)
       if (!existsSync(applied)) return
       const objects = planned.actions.flatMap((action) =>
-        action.type === 'apply' ? [action.object] : [],
+        action.type === 'apply' || action.type === 'create' ? [action.object] : [],
       )
       const yaml = objects.map((object) => stringify(object)).join('---\n')
       expect(yaml).toBe(golden(applied, yaml))

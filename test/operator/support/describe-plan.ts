@@ -22,6 +22,20 @@ function section(title: string, lines: readonly string[]): readonly string[] {
     : [`${title}:`, ...lines.map((line) => `  ${line}`)]
 }
 
+function dataLines(status: RaftClusterStatus): readonly string[] {
+  const fields = [
+    'hibernatedReplicas',
+    'volumeSize',
+    'restore',
+    'survivors',
+    'recovery',
+    'lastBackup',
+  ] as const
+  return fields.flatMap((field) =>
+    status[field] === undefined ? [] : [`${field} ${JSON.stringify(status[field])}`],
+  )
+}
+
 function describeStatus(status: RaftClusterStatus): readonly string[] {
   const { phase, problem, ready, leader, operation, bootstrap } = status
   const { conditions = [], members = [] } = status
@@ -35,6 +49,7 @@ function describeStatus(status: RaftClusterStatus): readonly string[] {
       ? []
       : [`way back ${status.rollbackVersion ?? 'none'}, failed ${status.failedVersion ?? 'none'}`]),
     `latched: ${bootstrap === undefined ? 'nothing' : `${bootstrap.replicas} members at ${bootstrap.startedAt}`}, cluster ${status.clusterId ?? 'not known'}`,
+    ...dataLines(status),
     ...members.map(
       ({ name, role, healthy, reason, message, lagEntries, lastTransitionTime }) =>
         `${name} ${role} ${healthy ? 'healthy' : `${reason}: ${message}`}${lagEntries === undefined ? '' : `, lag ${lagEntries}`}, since ${lastTransitionTime}`,

@@ -1,8 +1,13 @@
 // Observations for tests, from a few words: a file says what is special, everything else is a healthy cluster `prod/demo`
 // of three members in the middle of its life.
 
+import { defined } from '../../../lib/defined.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import { CLEANUP_FINALIZER, MEMORY_ANNOTATION } from '../../../operator/src/api/labels.ts'
+import {
+  APPLIED_ANNOTATION,
+  CLEANUP_FINALIZER,
+  MEMORY_ANNOTATION,
+} from '../../../operator/src/api/labels.ts'
 import {
   claimName,
   expectedClusterId,
@@ -17,6 +22,7 @@ import type {
   MemberSighting,
   Observed,
   PodFacts,
+  RestoreObserved,
 } from '../../../operator/src/reconcile/observed.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
 import { memoryText } from '../../../operator/src/reconcile/status/memory.ts'
@@ -29,6 +35,7 @@ import {
   type RenderContext,
   RENDERER_REVISION,
 } from '../../../operator/src/resources/render.ts'
+import { buildRestoreCheck, buildRestoreJob } from '../../../operator/src/resources/restore.ts'
 
 export const UID = '9c1e3b52-70a1-4c5f-8f0e-0242ac120002'
 export const EARLIER = '2026-03-01T08:00:00Z'
@@ -73,6 +80,15 @@ export interface Scene {
   /** What is different of every pod. */
   readonly everyPod?: Partial<PodFacts>
   readonly monitors?: Observed['monitors']
+  readonly backups?: Observed['backups']
+  readonly restore?: Observed['restore']
+  readonly isClassMissing?: true
+  /** What is different of every claim. */
+  readonly everyClaim?: Partial<ClaimFacts>
+  /** What was changed of the spec after status and objects were made. */
+  readonly edit?: Readonly<Record<string, unknown>>
+  /** What is different of the status. */
+  readonly statusEdit?: RaftClusterStatus
   readonly rejection?: Observed['rejection']
   readonly refusal?: Observed['refusal']
   /** Who belongs to the cluster: `2`, `2@3` in its third incarnation, `2 learner`. Unless given, as it was made. */
@@ -136,7 +152,9 @@ export function observationOf(scene: Scene): Observed {
   }
   return {
     now: NOW,
-    cluster,
+    cluster: edited(cluster, scene),
+    ...defined({ backups: scene.backups, isClassMissing: scene.isClassMissing }),
+    ...defined({ restore: scene.restore && withMarks(scene.restore, render) }),
     options: render.options,
     children: childrenOf(scene, render),
     pods: podsOf(scene, replicas, cluster),
@@ -150,6 +168,25 @@ export function observationOf(scene: Scene): Observed {
     ...(scene.rejection === undefined ? {} : { rejection: scene.rejection }),
     ...(scene.servedSecondsAgo === undefined ? {} : { servedSecondsAgo: scene.servedSecondsAgo }),
   }
+}
+
+function edited(cluster: RaftCluster, { edit = {}, statusEdit = {} }: Scene): RaftCluster {
+  return merge(cluster, { spec: edit, status: statusEdit }) as RaftCluster
+}
+
+/** Jobs are those that the spec asks for, unless they have a mark. */
+function withMarks(restore: RestoreObserved, render: RenderContext): RestoreObserved {
+  const { spec, status } = render.cluster
+  const url = spec.bootstrap?.restore?.url ?? ''
+  const made = [
+    buildRestoreCheck(render, { url }),
+    buildRestoreJob(render, { url, sha256: status.restore?.sha256 ?? '' }),
+  ]
+  const jobs = restore.jobs.map((job) => {
+    const { annotations } = made.find(({ metadata }) => metadata.name === job.name)!.metadata
+    return { mark: annotations![APPLIED_ANNOTATION]!, ...job }
+  })
+  return { ...restore, jobs }
 }
 
 function rendererOf({ renderer = RENDERER_REVISION }: Scene): number {
@@ -292,6 +329,7 @@ function claimsOf(scene: Scene, replicas: number): readonly ClaimFacts[] {
         phase: 'Bound',
         clusterUid: UID,
         isTerminating: false,
+        ...scene.everyClaim,
         ...special,
       },
     ]

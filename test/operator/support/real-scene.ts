@@ -228,7 +228,9 @@ export class RealScene {
       await Promise.all(types.map(async (type) => [type, await this.#storeOf(type)] as const)),
     )
     this.members.cluster = stores.get(RAFT_CLUSTERS)!.get(this.key)
-    return { of: (type) => stores.get(type)! }
+    // As where RaftBackups are not installed.
+    const unsynced = new ObjectStore({ indexedLabels: INDEXED_LABELS, hasSynced: () => false })
+    return { of: (type) => stores.get(type) ?? unsynced }
   }
 
   async #storeOf(type: ResourceType): Promise<ObjectStore> {

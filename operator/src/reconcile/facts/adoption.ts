@@ -1,26 +1,88 @@
 // What an earlier RaftCluster of the same name left without an owner (`kubectl delete --cascade=orphan`) goes on under the new
-// one: its members keep the token they were made with, so that none of them restarts. Pure.
+// one: its members keep the token they were made with, so that none of them restarts. Volumes that it kept without members
+// are taken over only where `spec.bootstrap.adopt` says so. Pure.
 
 import type { MembershipDocument } from '../../../../lib/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { CLUSTER_UID_ANNOTATION, isOwnerless } from '../../api/labels.ts'
-import { memberUrl, PORTS } from '../../api/names.ts'
+import { memberName, memberUrl, PORTS } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
+import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
 import type { Freeze } from './freeze.ts'
 
 /**
  * What the members' identities are made of: the uid of the RaftCluster that they were made for. As latched, else as the
- * StatefulSet marks volumes with, where nobody can change it, else as the members were told.
+ * StatefulSet marks volumes with, where nobody can change it, else as the members were told, else as the
+ * volumes say that are to be adopted.
  */
 export function tokenOf(
-  { status, metadata }: RaftCluster,
+  observed: Observed,
   found: {
     readonly statefulSet: KubeObject | undefined
     readonly recorded: MembershipDocument | undefined
   },
 ): string {
   const { statefulSet, recorded } = found
-  return status.bootstrap?.token ?? markOfVolumes(statefulSet) ?? recorded?.token ?? metadata.uid
+  const { status, metadata } = observed.cluster
+  const known = status.bootstrap?.token ?? markOfVolumes(statefulSet) ?? recorded?.token
+  return known ?? keptToken(observed) ?? metadata.uid
+}
+
+/** Of the volumes that are to be adopted; undefined unless they all say the same. */
+function keptToken({ cluster, claims }: Observed): string | undefined {
+  if (cluster.spec.bootstrap?.adopt === undefined) return undefined
+  const tokens = new Set(claims.map(({ clusterUid }) => clusterUid))
+  const isWhole = claims.every(({ isTerminating }) => !isTerminating)
+  return tokens.size === 1 && isWhole ? [...tokens][0] : undefined
+}
+
+/** Why the volumes that are there are not those of one cluster; undefined when they are, or nothing is to be adopted. */
+export function whyNothingToAdopt(observed: Observed): string | undefined {
+  const { cluster, claims } = observed
+  if (cluster.spec.bootstrap?.adopt === undefined || keptToken(observed) !== undefined)
+    return undefined
+  if (claims.length === 0) {
+    return (
+      `spec.bootstrap.adopt finds no volume claim data-${cluster.metadata.name}-N in this namespace: give this RaftCluster ` +
+      'the name of the deleted one, or remove spec.bootstrap to begin empty'
+    )
+  }
+  const found = claims.map(({ name, clusterUid, isTerminating }) =>
+    isTerminating ? `${name} is being deleted` : `${name} is of ${clusterUid ?? 'no RaftCluster'}`,
+  )
+  return `spec.bootstrap.adopt needs the volumes of one cluster, and ${found.join(', ')}: delete those that do not belong to it`
+}
+
+/** The ids that members have found on their volumes. */
+export function idsOnVolumes(reports: readonly (MemberReport | undefined)[]): readonly string[] {
+  const ids = reports.flatMap((report) =>
+    report?.dataDirectory.state === 'Valid' ? (report.clusterId ?? []) : [],
+  )
+  return [...new Set(ids)].toSorted()
+}
+
+/**
+ * The id of a cluster that is on record nowhere and cannot be computed. A member that runs is believed. Members that are told to
+ * stay out have to agree, all of them: a volume from before a recovery must not bring its old cluster back.
+ */
+export function toldClusterId(
+  { metadata, spec }: RaftCluster,
+  found: {
+    readonly claims: readonly ClaimFacts[]
+    readonly reports: ReadonlyMap<string, MemberReport>
+  },
+): string | undefined {
+  const reports = found.claims.map(({ ordinal }) =>
+    found.reports.get(memberName(metadata.name, ordinal)),
+  )
+  const running = reports.find((report) => report?.state === 'running')
+  if (running !== undefined) return running.clusterId
+  const ids = idsOnVolumes(reports.filter((report) => report?.state === 'parked'))
+  const wanted = spec.bootstrap?.adopt?.clusterId
+  if (wanted !== undefined) return ids.find((id) => id === wanted)
+  return ids.length === 1 && reports.every((report) => report?.state === 'parked')
+    ? ids[0]
+    : undefined
 }
 
 function markOfVolumes(statefulSet: KubeObject | undefined): string | undefined {

@@ -15,7 +15,8 @@ import { CHILDREN, MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { MEMBERSHIP_FILE } from '../../resources/config-map.ts'
 import type { MembershipPhase } from '../../resources/render.ts'
 import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
-import { tokenOf, whyNotAdopted } from './adoption.ts'
+import { tokenOf, toldClusterId, whyNotAdopted, whyNothingToAdopt } from './adoption.ts'
+import { isFenced, withSurvivor } from './fence.ts'
 import { freezeOf, type Freeze } from './freeze.ts'
 import { electorateOf, type Electorate } from './electorate.ts'
 import { type MemberView, reportsOf, viewMembers } from './members.ts'
@@ -44,6 +45,10 @@ export interface Facts {
   readonly phase: MembershipPhase
   /** What it is or is going to be. */
   readonly clusterId: string
+  /** False while the members have still to tell it: `clusterId` is a guess then, and they are not told of it. */
+  readonly isIdKnown: boolean
+  /** Why `spec.bootstrap.adopt` cannot be followed. */
+  readonly nothingToAdopt: string | undefined
   /** Whether this pass knows that it has formed, by latch or by its members. */
   readonly hasFormed: boolean
   /** Names of ours that other objects hold. */
@@ -79,17 +84,11 @@ export function gatherFacts(observed: Observed): Facts {
     [...observed.children].filter(([, object]) => belongsTo(object, cluster.metadata)),
   )
   const told = recordedMembership(ours.get(MEMBERSHIP.title))
-  const token = tokenOf(cluster, {
-    statefulSet: ours.get(STATEFUL_SET.title),
-    recorded: told?.document,
-  })
+  const statefulSet = ours.get(STATEFUL_SET.title)
+  const recorded = told && withSurvivor(cluster, told.document)
   const reports = reportsOf(observed)
-  const founders = foundersOf(cluster, { token, recorded: told?.document, reports })
-  const clusterId =
-    cluster.status.clusterId ??
-    told?.document.clusterId ??
-    expectedClusterId(cluster, { token, replicas: founders })
-  const recorded = told?.document
+  const identity = identityOf(observed, { statefulSet, recorded, reports })
+  const { token, founders, clusterId, isIdKnown } = identity
   const roster = rosterOf(reports, { cluster, token, clusterId, recorded, founders })
   const count = Math.max(
     ordinalsBelow(roster.entries),
@@ -99,7 +98,6 @@ export function gatherFacts(observed: Observed): Facts {
   const views = viewMembers(observed, { roster, count, clusterId })
   const members = views.filter(({ entry }) => entry !== undefined)
   const electorate = electorateOf(views, roster)
-  const statefulSet = ours.get(STATEFUL_SET.title)
   const renderedBy = storedRenderer(statefulSet, observed)
   const hasFormed = cluster.status.clusterId !== undefined || electorate.hasFormed
   const history = historyOf({
@@ -107,17 +105,18 @@ export function gatherFacts(observed: Observed): Facts {
     isLatched: cluster.status.bootstrap !== undefined,
     hasStatefulSet: statefulSet !== undefined,
     recordedPhase: told?.phase,
-    hasClaims: observed.claims.some(({ clusterUid }) => clusterUid === token),
+    hasClaims: hasUsedClaims(observed, token),
   })
   const hasEverybodyData = members.every(({ report }) => report?.dataDirectory.state === 'Valid')
   return {
     observed,
     cluster,
-    token,
-    founders,
+    ...identity,
     history,
-    phase: phaseOf(history, { recordedPhase: told?.phase, hasEverybodyData }),
-    clusterId,
+    phase: isFenced(cluster)
+      ? 'Recovering'
+      : phaseOf(history, { recordedPhase: told?.phase, hasEverybodyData, isIdKnown }),
+    nothingToAdopt: history === 'none' ? whyNothingToAdopt(observed) : undefined,
     hasFormed,
     conflicts: conflictsOf(observed, ours, {
       voters: Math.max(founders, cluster.spec.replicas),
@@ -141,6 +140,43 @@ export function gatherFacts(observed: Observed): Facts {
   }
 }
 
+/** Who the cluster is, from wherever that is still on record. */
+function identityOf(
+  observed: Observed,
+  found: {
+    readonly statefulSet: KubeObject | undefined
+    readonly recorded: MembershipDocument | undefined
+    readonly reports: ReadonlyMap<string, MemberReport>
+  },
+): Pick<Facts, 'token' | 'founders' | 'clusterId' | 'isIdKnown'> {
+  const { cluster } = observed
+  const { recorded, reports } = found
+  const token = tokenOf(observed, found)
+  const claims = observed.claims.filter(({ clusterUid }) => clusterUid === token)
+  const founders = foundersOf(cluster, { token, recorded, reports, claims })
+  const expected = expectedClusterId(cluster, { token, replicas: founders })
+  const { bootstrap, recovery } = cluster.spec
+  const mayDiffer =
+    bootstrap !== undefined ||
+    recorded !== undefined ||
+    (recovery !== undefined && claims.length > 0)
+  const known =
+    cluster.status.clusterId ??
+    recorded?.clusterId ??
+    (mayDiffer ? toldClusterId(cluster, { claims, reports }) : expected)
+  return { token, founders, clusterId: known ?? expected, isIdKnown: known !== undefined }
+}
+
+/** The volume that a restore fills is made before anything else, and says nothing of a history. An adoption that has begun does. */
+function hasUsedClaims({ cluster, claims }: Observed, token: string): boolean {
+  const { restore, adopt } = cluster.spec.bootstrap ?? {}
+  if (adopt !== undefined && cluster.status.bootstrap !== undefined) return true
+  return claims.some(
+    ({ clusterUid, restoredFrom }) =>
+      clusterUid === token && (restore === undefined || restoredFrom === undefined),
+  )
+}
+
 function isCurrent({ epoch }: Roster, { leader }: Electorate): boolean {
   const member = leader?.member
   return member?.isFresh === true && epoch !== undefined && member.report?.membershipEpoch === epoch
@@ -153,9 +189,10 @@ function foundersOf(
     readonly token: string
     readonly recorded: MembershipDocument | undefined
     readonly reports: ReadonlyMap<string, MemberReport>
+    readonly claims: readonly ClaimFacts[]
   },
 ): number {
-  const { token, recorded, reports } = known
+  const { token, recorded, reports, claims } = known
   const latched = cluster.status.bootstrap?.replicas
   if (latched !== undefined) return latched
   if (recorded !== undefined) return splitInitialCluster(recorded.initialCluster).length
@@ -166,7 +203,11 @@ function foundersOf(
   for (let replicas = 1; replicas <= FOUNDERS_MAX; replicas += 1) {
     if (ids.has(expectedClusterId(cluster, { token, replicas }))) return replicas
   }
-  return cluster.spec.replicas
+  const { replicas, bootstrap } = cluster.spec
+  // The others join a restored member.
+  if (bootstrap?.restore !== undefined) return 1
+  if (bootstrap?.adopt === undefined && replicas > 0) return replicas
+  return Math.min(FOUNDERS_MAX, Math.max(1, ...claims.map(({ ordinal }) => ordinal + 1)))
 }
 
 /**
@@ -182,7 +223,8 @@ function historyOf(known: {
   readonly hasClaims: boolean
 }): History {
   if (known.hasFormed) return 'formed'
-  if (known.recordedPhase === 'Running' || known.recordedPhase === 'Completing') return 'forgotten'
+  if (known.recordedPhase !== undefined && known.recordedPhase !== 'Bootstrapping')
+    return 'forgotten'
   if (known.hasStatefulSet) {
     return known.recordedPhase === 'Bootstrapping' ? 'bootstrapping' : 'forgotten'
   }
@@ -196,9 +238,11 @@ function phaseOf(
   known: {
     readonly recordedPhase: MembershipPhase | undefined
     readonly hasEverybodyData: boolean
+    readonly isIdKnown: boolean
   },
 ): MembershipPhase {
   if (history === 'none' || history === 'bootstrapping') return 'Bootstrapping'
+  if (!known.isIdKnown) return 'Recovering'
   // A member that has not started yet is slow or not scheduled, and must not be taken for one that lost its disk.
   const isMaking = known.recordedPhase === 'Bootstrapping' || known.recordedPhase === 'Completing'
   if (isMaking && !known.hasEverybodyData) return 'Completing'
@@ -206,7 +250,7 @@ function phaseOf(
 }
 
 /** What the members were told last. A file that does not parse was not written by us and counts as none. */
-function recordedMembership(
+export function recordedMembership(
   object: KubeObject | undefined,
 ): { readonly phase: MembershipPhase; readonly document: MembershipDocument } | undefined {
   const data = object?.['data'] as Readonly<Record<string, unknown>> | undefined
@@ -215,7 +259,7 @@ function recordedMembership(
   const parsed = parseMembership(text)
   if (!parsed.ok) return undefined
   const { document } = parsed
-  if (document.phase !== 'Bootstrapping') return { phase: 'Running', document }
+  if (document.phase !== 'Bootstrapping') return { phase: document.phase, document }
   return { phase: document.formed === true ? 'Completing' : 'Bootstrapping', document }
 }
 
@@ -233,7 +277,9 @@ function conflictsOf(
 
 /** One that does not say whose it is counts as foreign: nothing of ours was ever made without saying so. */
 function foreignClaimsOf(observed: Observed, token: string, founders: number): ClaimFacts[] {
+  const { bootstrap, replicas } = observed.cluster.spec
+  const needed = bootstrap?.restore === undefined ? founders : Math.max(founders, replicas)
   return observed.claims.filter(
-    ({ clusterUid, ordinal }) => ordinal < founders && clusterUid !== token,
+    ({ clusterUid, ordinal }) => ordinal < needed && clusterUid !== token,
   )
 }

@@ -14,8 +14,11 @@ export function freezeOf(
   members: readonly MemberView[],
   known: { readonly cluster: RaftCluster; readonly token: string; readonly clusterId: string },
 ): Freeze | undefined {
+  // One that has not heard of a recovery yet parks when it does, and nobody listens to it until then.
+  const lostId = known.cluster.status.recovery?.previousClusterId
   for (const { name, report } of members) {
     if (report?.state !== 'running' || report.clusterId === undefined) continue
+    if (report.clusterId === lostId) continue
     if (report.clusterId !== known.clusterId) {
       return {
         reason: 'ClusterIdMismatch',

@@ -79,7 +79,9 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
   }
   const isLeft = pod === undefined && !hasPlace
   const isUnusable = claim.phase === 'Lost' || claim.stranded !== undefined
-  const isOld = claim.uid === operation.volume || isUnusable || SPOILED.has(state ?? '')
+  const isOfLostCluster = state === 'ForeignCluster' && facts.cluster.status.recovery !== undefined
+  const isOld =
+    claim.uid === operation.volume || isUnusable || isOfLostCluster || SPOILED.has(state ?? '')
   if (!isLeft && !isOld) return waiting(step, 'waiting for its pod to say what it found', name)
   // What the leader has not confirmed in this pass is no reason to delete anything.
   if (!facts.isRosterCurrent) return waiting(step, 'waiting for a leader that is confirmed', name)

@@ -1,6 +1,6 @@
 // Which operation is under way, and how it goes on: one at a time. What was begun is on record in the status before anything
 // is done for it, and it goes on until it has ended, whatever the spec says meanwhile; only a change of size can be turned
-// round. Pure.
+// round, and only a recovery ends another one. Pure.
 
 import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
@@ -9,6 +9,8 @@ import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.
 import { type Action, NOTHING, stop, type StepResult } from '../actions.ts'
 import { type Advance, asking } from './advance.ts'
 import type { Facts } from '../facts/facts.ts'
+import { isFenced } from '../facts/fence.ts'
+import { wantedReplicas } from '../facts/volumes.ts'
 import type { Blocker } from './gate.ts'
 import {
   advanceReplace,
@@ -18,11 +20,14 @@ import {
   recentReplacements,
   wantsWay,
 } from './replace.ts'
-import { learnersOf, votersOf } from '../facts/roster.ts'
+import { advanceRecover } from './recover.ts'
+import { advanceResize, isRecreationNeeded, nextToDisturb } from './resize.ts'
+import { advanceHibernate, advanceWake, sleepNeeded } from './sleep.ts'
+import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
 import { advanceRollout, isRolloutNeeded } from './rollout.ts'
 import { isOverdue } from './deadline.ts'
 import { isForeign } from './renderer.ts'
-import { type Versions, versionsOf } from './revision.ts'
+import { type Versions, versionIn, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
 
 export interface Work {
@@ -67,7 +72,26 @@ export function workOf(facts: Facts): Work {
   const latched = latchedOf(facts)
   if (!facts.hasFormed || facts.isDeleting) return idle(replacements)
   if (waitsForPeople(facts)) return { operation: latched, actions: [], replacements }
-  return latched === undefined ? begin(facts) : goOn(facts, latched)
+  const urgent = urgentOf(facts, latched)
+  if (urgent !== undefined && urgent !== latched?.type) {
+    return started(
+      facts,
+      { type: urgent, step: 'Begin', startedAt: facts.observed.now },
+      replacements,
+    )
+  }
+  if (latched !== undefined) return goOn(facts, latched)
+  return facts.cluster.spec.replicas === 0 ? idle(replacements) : begin(facts)
+}
+
+/** What begins whether or not a majority answers. */
+function urgentOf(
+  facts: Facts,
+  latched: OperationStatus | undefined,
+): OperationStatus['type'] | undefined {
+  if (isFenced(facts.cluster)) return 'Recover'
+  const isFree = latched === undefined || latched.type === 'Hibernate' || latched.type === 'Wake'
+  return isFree ? sleepNeeded(facts) : undefined
 }
 
 function idle(replacements: readonly ReplacementStatus[]): Work {
@@ -81,7 +105,9 @@ export function waitsForPeople({ cluster, conflicts, freeze, hasFinalizer }: Fac
 
 function latchedOf({ cluster }: Facts): OperationStatus | undefined {
   const { operation } = cluster.status
-  return operation?.type === 'Bootstrap' || operation?.type === 'Delete' ? undefined : operation
+  const isDerived =
+    operation?.type === 'Bootstrap' || operation?.type === 'Restore' || operation?.type === 'Delete'
+  return isDerived ? undefined : operation
 }
 
 /**
@@ -90,13 +116,14 @@ function latchedOf({ cluster }: Facts): OperationStatus | undefined {
  */
 function goOn(facts: Facts, latched: OperationStatus): Work {
   const replacements = recentReplacements(facts)
-  const loss = latched.type === 'Replace' || !facts.isRosterCurrent ? undefined : lossOf(facts)
+  const mayHeal =
+    facts.isRosterCurrent && latched.type !== 'Replace' && latched.type !== 'Hibernate'
+  const loss = mayHeal ? lossOf(facts) : undefined
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
   const way = loss === undefined ? undefined : yieldToLoss(facts, latched, loss)
   if (way !== undefined) return { ...way, ...deferredOf(loss, blocker) }
-  const isScale = latched.type === 'ScaleUp' || latched.type === 'ScaleDown'
-  const operation = isScale ? retargeted(facts, latched) : latched
+  const operation = updated(facts, latched)
   const isTurned = operation.type !== latched.type
   const advance = advanceOf(facts, operation)
   if (advance.isDone === true) {
@@ -112,6 +139,13 @@ function goOn(facts: Facts, latched: OperationStatus): Work {
     ...deferredOf(loss, blocker),
     replacements,
   }
+}
+
+/** The same object when nothing of what is on record has to change. */
+function updated(facts: Facts, latched: OperationStatus): OperationStatus {
+  if (latched.type === 'ScaleUp' || latched.type === 'ScaleDown') return retargeted(facts, latched)
+  const version = latched.type === 'ResizeStorage' ? versionIn(facts.statefulSet) : undefined
+  return version === undefined || version === latched.version ? latched : { ...latched, version }
 }
 
 function deferredOf(
@@ -151,21 +185,26 @@ function begin(facts: Facts): Work {
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
   const deferred = deferredOf(loss, blocker)
-  if (isRolloutNeeded(facts)) {
-    const rollout: OperationStatus = { type: 'Rollout', step: 'Begin', startedAt: now }
-    return { ...started(facts, rollout, replacements), ...deferred }
-  }
-  const { replicas } = facts.cluster.spec
-  const type = facts.isRosterCurrent ? scaleNeeded(facts, replicas) : undefined
-  if (type === undefined) return { ...idle(replacements), ...deferred }
-  const operation: OperationStatus = {
-    type,
-    step: 'Begin',
-    fromReplicas: facts.electorate.voters,
-    toReplicas: replicas,
-    startedAt: now,
-  }
+  const asked = askedOf(facts)
+  if (asked === undefined) return { ...idle(replacements), ...deferred }
+  const operation = { ...asked, step: 'Begin', startedAt: now }
   return { ...started(facts, operation, replacements), ...deferred }
+}
+
+/** New members get their volumes from the new claim template, and no member moves that is about to go. */
+function askedOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
+  if (isRolloutNeeded(facts)) return { type: 'Rollout' }
+  const resize = {
+    type: 'ResizeStorage',
+    toReplicas: ordinalsBelow(votersOf(facts.roster)),
+    ...defined({ version: versionIn(facts.statefulSet) }),
+  } as const
+  if (isRecreationNeeded(facts)) return resize
+  if (!facts.isRosterCurrent) return undefined
+  const toReplicas = wantedReplicas(facts)
+  const type = scaleNeeded(facts, toReplicas)
+  if (type !== undefined) return { type, fromReplicas: facts.electorate.voters, toReplicas }
+  return nextToDisturb(facts) === undefined ? undefined : resize
 }
 
 function beginReplacement(facts: Facts, { member, reason }: Loss): Work {
@@ -206,7 +245,16 @@ function advanceOf(facts: Facts, operation: OperationStatus): Advance {
       return advanceReplace(facts, operation)
     case 'Rollout':
       return advanceRollout(facts, operation)
+    case 'ResizeStorage':
+      return advanceResize(facts, operation)
+    case 'Hibernate':
+      return advanceHibernate(facts, operation)
+    case 'Wake':
+      return advanceWake(facts, operation)
+    case 'Recover':
+      return advanceRecover(facts, operation)
     case 'Bootstrap':
+    case 'Restore':
     case 'Delete':
       return { step: operation.step, message: '', actions: [], isDone: true }
     default:
@@ -241,7 +289,9 @@ export function laterThan(facts: Facts & { readonly work: Work }): string | unde
   const { operation } = work
   const { replicas } = cluster.spec
   const isScale = operation?.type === 'ScaleUp' || operation?.type === 'ScaleDown'
-  if (operation === undefined) return undefined
+  if (operation === undefined || operation.type === 'Hibernate') return undefined
+  if (replicas === 0) return 'the hibernation'
+  if (operation.type === 'ResizeStorage' || operation.type === 'Recover') return undefined
   if (operation.type !== 'Rollout' && isRolloutNeeded(facts)) return 'the rollout of the template'
   if (isScale || !isRosterCurrent) return undefined
   // The member that is being replaced has no vote in between.

@@ -6,6 +6,7 @@ import { VERSION_ANNOTATION } from '../../api/labels.ts'
 import { MEMBER_CONTAINER } from '../../resources/pod-template.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { PodFacts } from '../observed.ts'
+import { type BackupWait, backupWaitOf } from './backup-before.ts'
 
 /** The revision of the template as it is now; undefined until the StatefulSet controller has looked at it. */
 export function updateRevision({
@@ -39,18 +40,24 @@ export interface Versions {
   readonly failed: string | undefined
   /** Why the version of the spec is not rolled out: it is too far from what runs, or too early. */
   readonly deferred?: string
+  /** The backup that the version of the spec waits for. */
+  readonly backupWait?: BackupWait
 }
 
 export function versionsOf(facts: Facts, hasJustFailed = false): Versions {
   const { cluster, hasFormed, statefulSet } = facts
   const { version } = cluster.spec
   const { rollbackVersion, failedVersion } = cluster.status
-  const live = versionIn(statefulSet)
+  const live = versionIn(statefulSet) ?? cluster.status.operation?.version
   const isChange = hasFormed && live !== undefined && live !== version
   const deferred = isChange ? whyDeferred({ version, live, rollbackVersion }) : undefined
   if (deferred !== undefined) {
     return { wanted: live!, rollback: rollbackVersion ?? live, failed: undefined, deferred }
   }
+  const isNew = isChange && version !== rollbackVersion && version !== failedVersion
+  const wait = isNew ? waitOf(facts, live) : undefined
+  if (wait !== undefined)
+    return { wanted: live!, rollback: rollbackVersion, failed: undefined, ...wait }
   // What has failed never becomes the way back.
   const isWayBack = isChange && (rollbackVersion === undefined || isSettledOn(facts, live))
   const rollback = isWayBack && failedVersion !== version ? live : rollbackVersion
@@ -58,6 +65,18 @@ export function versionsOf(facts: Facts, hasJustFailed = false): Versions {
   const failed = isFailed && rollback !== version ? version : undefined
   const wanted = failed === undefined ? version : (rollback ?? version)
   return { wanted, rollback: rollback === version && !isChange ? undefined : rollback, failed }
+}
+
+/** A new version is tried on one member of a cluster that runs, and after a backup. One that cures a rollout waits for neither. */
+function waitOf(facts: Facts, live: string): Pick<Versions, 'deferred' | 'backupWait'> | undefined {
+  const { spec, status } = facts.cluster
+  if (spec.replicas === 0 || status.hibernatedReplicas !== undefined) {
+    return { deferred: `spec.version ${spec.version} waits until the cluster has woken` }
+  }
+  const isChanging =
+    (status.rollbackVersion ?? live) !== live && (outdatedPods(facts)?.length ?? 0) > 0
+  const backupWait = isChanging ? undefined : backupWaitOf(facts)
+  return backupWait === undefined ? undefined : { backupWait }
 }
 
 /**

@@ -35,7 +35,7 @@ export const advanceRollout: Advancing = (facts) => {
   const unwell = notReady(facts, next)
   if (unwell !== undefined) return unwell
   if (next?.pod === undefined) return DONE
-  return disturb(facts, next, next.pod)
+  return disturb(facts, next, next.pod, 'it takes the new template')
 }
 
 /** Why its pod is still there, which can be that its node is gone. */
@@ -100,11 +100,12 @@ function rank({ electorate }: Facts, member: MemberView): number {
   return member.isVoter ? 2 : 1
 }
 
-function disturb(facts: Facts, member: MemberView, pod: PodFacts): Advance {
+/** Its pod is made anew, once the cluster can spare it. */
+export function disturb(facts: Facts, member: MemberView, pod: PodFacts, reason: string): Advance {
   const { name } = member
   const voters = votersOf(facts.roster).map((entry) => entry.name)
   // A single member cannot be spared, and has to be.
-  if (voters.length <= 1) return roll(pod, 'it takes the new template')
+  if (voters.length <= 1) return roll(pod, reason)
   const against = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
   const isLeader = facts.electorate.leader?.member.name === name
   const revision = updateRevision(facts)
@@ -112,7 +113,7 @@ function disturb(facts: Facts, member: MemberView, pod: PodFacts): Advance {
     return handOver(facts, { name, against, isBest: (heir) => heir.pod?.revision === revision })
   }
   if (against !== undefined) return denied('AwaitGate', against, name)
-  return roll(pod, 'it takes the new template')
+  return roll(pod, reason)
 }
 
 function roll({ name, uid }: PodFacts, reason: string): Advance {

@@ -9,6 +9,7 @@ import { joinOf, leastFar } from './join.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
+import { wantedReplicas } from '../facts/volumes.ts'
 import { replicasOf } from './wanted.ts'
 
 /** The core takes two learners. */
@@ -17,15 +18,17 @@ const LEARNERS_MAX = 2
 /** Undefined when the cluster has the size it shall have. */
 export function scaleNeeded(facts: Facts, target: number): 'ScaleUp' | 'ScaleDown' | undefined {
   const extra = facts.roster.entries.some(({ ordinal }) => ordinal >= target)
-  if (extra) return 'ScaleDown'
-  return missingOf(facts, target).length > 0 ? 'ScaleUp' : undefined
+  const missing = missingOf(facts, target).length
+  // After a recovery the only voter may be one that has to go: then somebody has to join first.
+  if (extra && missing < target) return 'ScaleDown'
+  return missing > 0 ? 'ScaleUp' : undefined
 }
 
-/** What the spec says by now, for an operation that is under way: on, further, or back. */
+/** What the spec says by now, for an operation that is under way: on, further, or back. A hibernation comes after it. */
 export function retargeted(facts: Facts, operation: OperationStatus): OperationStatus {
-  const { replicas } = facts.cluster.spec
+  const replicas = wantedReplicas(facts)
   const { toReplicas } = operation
-  if (toReplicas === undefined || replicas === toReplicas) return operation
+  if (toReplicas === undefined || replicas === 0 || replicas === toReplicas) return operation
   const wasUp = operation.type === 'ScaleUp'
   const goesOn = wasUp ? replicas > toReplicas : replicas < toReplicas
   if (goesOn) return { ...operation, toReplicas: replicas }
@@ -64,7 +67,7 @@ export function promote(facts: Facts, learners: readonly RosterEntry[]): Advance
 }
 
 /** Ordinals below `target` that have no vote yet. */
-function missingOf({ roster }: Facts, target: number): readonly number[] {
+export function missingOf({ roster }: Facts, target: number): readonly number[] {
   const there = new Set(votersOf(roster).map(({ ordinal }) => ordinal))
   return Array.from({ length: target }, (_, ordinal) => ordinal).filter(
     (ordinal) => !there.has(ordinal),

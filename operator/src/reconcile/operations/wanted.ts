@@ -1,6 +1,7 @@
 // What the objects shall say while the size of the cluster changes: how many pods, whom the members are told of, how many
 // voters a drain has to spare. All of it follows who belongs to the cluster, and never runs ahead of that. Pure.
 
+import { defined } from '../../../../lib/defined.ts'
 import { invariant } from '../../../../lib/assert.ts'
 import type { MembershipDocument, MembershipEntry } from '../../../../lib/membership-file.ts'
 import { canonicalJson } from '../../api/canonical.ts'
@@ -12,15 +13,18 @@ import { FIRST_EPOCHS, membershipDocument } from '../../resources/config-map.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import { configurationOf } from './configuration.ts'
 import type { Facts } from '../facts/facts.ts'
+import { orderOf, withOrdered } from '../facts/fence.ts'
 import { membershipEntries, ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
 
 export function renderContextOf(
   facts: Facts,
-  {
-    operation,
-    renderer,
-  }: { readonly operation: OperationStatus | undefined; readonly renderer: number },
+  plan: {
+    readonly operation: OperationStatus | undefined
+    readonly renderer: number
+    readonly isAsleep: boolean
+  },
 ): RenderContext {
+  const { operation, renderer, isAsleep } = plan
   const { cluster, observed, token, phase, clusterId, founders, roster } = facts
   const target = operation?.type === 'ScaleUp' ? (operation.toReplicas ?? 0) : 0
   const voters = facts.hasFormed ? votersOf(roster).length : founders
@@ -30,16 +34,19 @@ export function renderContextOf(
     voters: Math.max(voters, target),
     token,
     phase,
-    clusterId,
+    clusterId: facts.isIdKnown ? clusterId : undefined,
     founders,
     renderer,
     configuration: configurationOf(facts),
   }
-  const entries = entriesOf(facts)
-  const drafted = { ...base, replicas: 0, membership: { epoch: 0, entries } }
+  const told = {
+    entries: withOrdered(cluster, token, entriesOf(facts)),
+    ...defined({ recovery: orderOf(cluster, facts.recorded) }),
+  }
+  const drafted = { ...base, replicas: 0, membership: { ...told, epoch: 0 } }
   const epoch = epochOf(facts, drafted)
-  const context = { ...base, membership: { epoch, entries } }
-  return { ...context, replicas: podCount(facts, operation, context) }
+  const context = { ...base, membership: { ...told, epoch } }
+  return { ...context, replicas: isAsleep ? 0 : podCount(facts, operation, context) }
 }
 
 /** As long as nobody knows better than what the members were told last, they are told the same. */
@@ -90,7 +97,8 @@ function podCount(
   if (!hasFormed && history !== 'forgotten') return founders
   const replaced = views.find(({ name }) => name === operation?.member)
   const keeps = operation?.type === 'Replace' ? (replaced?.ordinal ?? -1) + 1 : 0
-  const wanted = Math.max(ordinalsBelow(roster.entries), keeps)
+  const moving = operation?.type === 'ResizeStorage' ? (operation.toReplicas ?? 0) : 0
+  const wanted = Math.max(ordinalsBelow(roster.entries), keeps, moving)
   const live = replicasOf(statefulSet)
   if (!hasFormed) return Math.max(wanted, live ?? 0, ownedBelow(facts))
   if (statefulSet === undefined || live === undefined || live === wanted) return wanted

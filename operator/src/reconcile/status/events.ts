@@ -1,7 +1,7 @@
 // What a user reads in `kubectl describe`: the differences between the status before and now, in sentences. Pure.
 
 import { defined } from '../../../../lib/defined.ts'
-import { conditionOf, type ConditionType } from '../../api/conditions.ts'
+import { type Condition, conditionOf, type ConditionType } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
 import { plain } from '../../api/pointers.ts'
 import type { OperationStatus, RaftClusterStatus } from '../../api/raft-cluster.ts'
@@ -10,6 +10,8 @@ import { isDeletionHeld } from '../steps/deletion.ts'
 import { COMING_REASONS } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { laterThan } from '../operations/operation.ts'
+import { absenceOf } from './absence.ts'
+import { dataEvents } from './data-events.ts'
 import { isBeingRestarted } from './restarts.ts'
 import { memoryText, wasKilledRecently } from '../facts/trouble.ts'
 
@@ -22,6 +24,7 @@ export function eventsOf(model: Model, after: RaftClusterStatus): readonly Plann
       ? []
       : [
           ...operationEvents(model, after),
+          ...dataEvents(model, after),
           ...leaderEvents(before, after),
           ...quorumEvents(before, after),
           ...memberEvents(model, after),
@@ -42,7 +45,8 @@ function warning(reason: EventReason, action: string, message: string): PlannedE
 
 function lifeEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   const before = model.cluster.status
-  const isNew = before.bootstrap === undefined && model.phase === 'Bootstrapping'
+  const isNew =
+    before.bootstrap === undefined && model.phase === 'Bootstrapping' && after.restore === undefined
   const events: PlannedEvent[] = []
   if (isNew && after.bootstrap !== undefined) {
     const { replicas } = after.bootstrap
@@ -84,7 +88,12 @@ function hasBecomeSingle({ cluster, work }: Model, after: RaftClusterStatus): bo
   if (cluster.spec.disruption.pdb !== 'Managed') return false
   const { ended } = work
   if (ended?.type === 'ScaleDown') return ended.toReplicas === 1
-  return !isFormed(cluster.status) && isFormed(after) && after.bootstrap?.replicas === 1
+  const isFirst = !isFormed(cluster.status) && isFormed(after)
+  return (
+    isFirst &&
+    after.bootstrap?.replicas === 1 &&
+    (after.restore === undefined || cluster.spec.replicas === 1)
+  )
 }
 
 const COMPLETED: Readonly<Record<string, EventReason>> = {
@@ -160,6 +169,9 @@ function at(event: PlannedEvent, { startedAt = '', member }: OperationStatus): P
 function what({ type, member, fromReplicas, toReplicas }: OperationStatus): string {
   if (type === 'Replace') return `the replacement of ${member}`
   if (type === 'Rollout') return 'the rollout of the template'
+  if (type === 'ResizeStorage') return 'the change of the volumes'
+  if (type === 'Wake') return 'the start of the members'
+  if (type === 'Recover') return 'the recovery'
   return `the change from ${fromReplicas} to ${toReplicas} members`
 }
 
@@ -180,13 +192,17 @@ function quorumEvents(before: RaftClusterStatus, after: RaftClusterStatus): Plan
   const was = conditionOf(before.conditions, 'QuorumAvailable')
   const is = conditionOf(after.conditions, 'QuorumAvailable')
   if (was === undefined || is === undefined || !isFormed(before)) return []
-  if (was.status !== 'False' && is.status === 'False') {
+  if (!isOut(was) && isOut(is)) {
     return [warning('QuorumLost', 'Observe', is.message)]
   }
-  if (was.status === 'False' && is.status === 'True') {
+  if (isOut(was) && is.status === 'True') {
     return [normal('QuorumRestored', 'Observe', is.message)]
   }
   return []
+}
+
+function isOut({ status, reason }: Condition): boolean {
+  return status === 'False' && reason !== 'Hibernated' && reason !== 'Waking'
 }
 
 const MEMBER_EVENTS: Readonly<Record<string, EventReason>> = {
@@ -199,7 +215,7 @@ const MEMBER_EVENTS: Readonly<Record<string, EventReason>> = {
 
 function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   const before = model.cluster.status
-  if (!isFormed(before)) return []
+  if (!isFormed(before) || absenceOf(model) !== undefined) return []
   // One that was to come back by itself, and does not, is news then.
   const wasPlanned = conditionOf(before.conditions, 'MembersHealthy')?.reason === 'Updating'
   const restarted = model.members
@@ -236,7 +252,14 @@ const TROUBLES: readonly {
   readonly reasons: Readonly<Record<string, EventReason>>
 }[] = [
   { type: 'Conflict', reasons: { NameConflict: 'NameConflict' } },
-  { type: 'Bootstrapped', reasons: { ForeignCluster: 'PVCConflict' } },
+  {
+    type: 'Bootstrapped',
+    reasons: { ForeignCluster: 'PVCConflict', NothingToAdopt: 'NothingToAdopt' },
+  },
+  {
+    type: 'StorageReady',
+    reasons: { ExpansionUnsupported: 'ExpansionUnsupported', ClassMissing: 'ClassMissing' },
+  },
   {
     type: 'RecoveryRequired',
     reasons: { NothingAnswers: 'RecoveryRequired', MajorityLost: 'RecoveryRequired' },
@@ -259,6 +282,8 @@ const TROUBLES: readonly {
       WaitingForUser: 'SpecDeferred',
       VersionDeferred: 'SpecDeferred',
       ModeDeferred: 'SpecDeferred',
+      BackupPending: 'BackupPending',
+      BackupFailed: 'BackupFailed',
     },
   },
   {
@@ -291,7 +316,7 @@ function troubleEvents(before: RaftClusterStatus, after: RaftClusterStatus): Pla
     const name = reasons[is?.reason ?? '']
     if (is === undefined || name === undefined || was?.reason === is.reason) return []
     return [
-      is.reason === 'WaitingForUser'
+      is.reason === 'WaitingForUser' || is.reason === 'BackupPending'
         ? normal(name, 'Update', is.message)
         : warning(name, 'Observe', is.message),
     ]

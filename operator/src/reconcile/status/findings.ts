@@ -12,7 +12,11 @@ import { describeMembers } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { monitoringReady } from '../steps/monitoring.ts'
 import { laterThan } from '../operations/operation.ts'
-import { recoveryRequired, storageReady } from './recovery.ts'
+import { withAbsence } from './absence.ts'
+import { backupHealthy } from './backups.ts'
+import { bootstrapped } from './first-start.ts'
+import { recoveryRequired } from './recovery.ts'
+import { storageReady } from './storage.ts'
 import { isBeingRestarted } from './restarts.ts'
 import { nearlyFull, outOfSpace } from './space.ts'
 import { tlsReady } from '../tls/tls-ready.ts'
@@ -27,7 +31,8 @@ const ELECTION_SECONDS = 5
 /** Every condition but `Ready`, which sums them up. */
 export function findingsOf(model: Model): readonly Finding[] {
   const [tls, auth, monitoring] = [tlsReady(model), authReady(model), monitoringReady(model)]
-  return [
+  const backup = backupHealthy(model)
+  return withAbsence(model, [
     quorumAvailable(model),
     membersHealthy(model),
     bootstrapped(model),
@@ -37,10 +42,11 @@ export function findingsOf(model: Model): readonly Finding[] {
     ...(tls === undefined ? [] : [tls]),
     ...(auth === undefined ? [] : [auth]),
     ...(monitoring === undefined ? [] : [monitoring]),
+    ...(backup === undefined ? [] : [backup]),
     degraded(model),
     recoveryRequired(model),
     conflict(model),
-  ]
+  ])
 }
 
 function quorumAvailable(model: Model): FindingOf<'QuorumAvailable'> {
@@ -79,34 +85,6 @@ function quorumAvailable(model: Model): FindingOf<'QuorumAvailable'> {
   return { type, status: 'False', reason: 'NoLeader', message }
 }
 
-function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
-  const type = 'Bootstrapped'
-  const { hasFormed, history, foreignClaims, statefulSet, electorate, members, clusterId } = model
-  if (hasFormed) {
-    const message = `the cluster has formed as ${clusterId}`
-    return { type, status: 'True', reason: 'ClusterFormed', message }
-  }
-  if (foreignClaims.length > 0 && statefulSet === undefined) {
-    const names = foreignClaims.map(({ name }) => name).join(', ')
-    const message =
-      `${names} may hold data of another cluster; if nobody needs it, annotate these volume claims with ` +
-      'raftbase.io/allow=true and delete them, or give this cluster another name'
-    return { type, status: 'False', reason: 'ForeignCluster', message }
-  }
-  if (history === 'forgotten') {
-    const message =
-      'volumes or pods of this cluster exist, but nothing says whether it has formed: its members ' +
-      'are started on what they have, and no new cluster is made'
-    return { type, status: 'False', reason: 'RecoveryRequired', message }
-  }
-  if (history === 'none' || statefulSet === undefined) {
-    return { type, status: 'False', reason: 'NotStarted', message: 'nothing has been made yet' }
-  }
-  const waiting = members.filter(({ healthy }) => !healthy)
-  const reason = electorate.heard < electorate.quorum ? 'WaitingForPods' : 'WaitingForQuorum'
-  return { type, status: 'False', reason, message: describeMembers(waiting) }
-}
-
 function progressing(model: Model): FindingOf<'Progressing'> {
   const type = 'Progressing'
   const { observed, cluster, hasFormed } = model
@@ -128,7 +106,7 @@ function progressing(model: Model): FindingOf<'Progressing'> {
     return { type, status: 'False', reason: 'Held', message: heldMessage(model) }
   const { operation } = model.work
   if (operation !== undefined) return progressOf(operation, model)
-  if (hasFormed) {
+  if (hasFormed || model.isAsleep) {
     return { type, status: 'False', reason: 'Settled', message: 'nothing is being carried out' }
   }
   const { message } = bootstrapped(model)
@@ -154,18 +132,30 @@ function progressOf(operation: OperationStatus, model: Model): FindingOf<'Progre
     const stalled = `for more than ${deadline} s in one step; ${message}`
     return { type, status: 'False', reason: 'Stalled', message: stalled }
   }
-  const reasons = { Replace: 'Replacing', Rollout: 'Updating' } as const
-  const { type: kind } = operation
-  const reason = kind === 'Replace' || kind === 'Rollout' ? reasons[kind] : 'Scaling'
-  return { type, status: 'True', reason, message }
+  return { type, status: 'True', reason: PROGRESS[operation.type] ?? 'Scaling', message }
+}
+
+const PROGRESS: Readonly<
+  Partial<Record<OperationStatus['type'], FindingOf<'Progressing'>['reason']>>
+> = {
+  Replace: 'Replacing',
+  Rollout: 'Updating',
+  ResizeStorage: 'Resizing',
+  Hibernate: 'Hibernating',
+  Wake: 'Waking',
+  Recover: 'Recovering',
 }
 
 /** Something that people have to decide keeps the pass from going on. */
-function needsDecision({ conflicts, freeze, foreignClaims, statefulSet }: Model): boolean {
+function needsDecision(model: Model): boolean {
+  const { conflicts, freeze, foreignClaims, statefulSet } = model
+  const { reason } = bootstrapped(model)
   return (
     conflicts.length > 0 ||
     freeze !== undefined ||
-    (foreignClaims.length > 0 && statefulSet === undefined)
+    (foreignClaims.length > 0 && statefulSet === undefined) ||
+    reason === 'RestoreFailed' ||
+    reason === 'NothingToAdopt'
   )
 }
 

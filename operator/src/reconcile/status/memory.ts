@@ -2,17 +2,18 @@
 // the annotation takes its place. It is never read beside a status, which is newer. Pure.
 
 import { canonicalJson, fingerprint } from '../../api/canonical.ts'
-import { MEMORY_ANNOTATION } from '../../api/labels.ts'
+import { belongsTo, MEMORY_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus, RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
-import { STATEFUL_SET } from '../../resources/children.ts'
+import { MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { type Action, isHeld, STATUS_NOTE } from '../actions.ts'
 import type { Observed } from '../observed.ts'
-import type { Facts } from '../facts/facts.ts'
+import { type Facts, recordedMembership } from '../facts/facts.ts'
 
 /** `FINGERPRINT JSON`. */
 export function memoryText({ metadata }: RaftCluster, status: RaftClusterStatus): string {
   const { bootstrap, clusterId, replacements, operation } = status
   const { rollbackVersion, failedVersion, rollbackRendererRevision } = status
+  const { hibernatedReplicas, restore, recovery } = status
   const text = canonicalJson({
     bootstrap,
     clusterId,
@@ -21,6 +22,9 @@ export function memoryText({ metadata }: RaftCluster, status: RaftClusterStatus)
     rollbackVersion,
     failedVersion,
     rollbackRendererRevision,
+    hibernatedReplicas,
+    restore,
+    recovery,
   } satisfies { readonly [Field in keyof RaftClusterStatus]: RaftClusterStatus[Field] | undefined })
   return `${markOf(metadata.uid, text)} ${text}`
 }
@@ -40,14 +44,50 @@ function beginningOf(operation: OperationStatus | undefined): OperationStatus | 
 
 /** The same, with what is on record in the place of a status that is gone. */
 export function recalled(observed: Observed): Observed {
-  const { cluster, children } = observed
+  const { cluster } = observed
   if (cluster.status.conditions !== undefined) return observed
+  const noted = { ...notedStatus(observed), ...cluster.status }
+  const status = { ...noted, ...recoveryTold(observed, noted) }
+  return { ...observed, cluster: { ...cluster, status } }
+}
+
+function notedStatus({ cluster, children }: Observed): RaftClusterStatus {
   const memory = children.get(STATEFUL_SET.title)?.metadata.annotations?.[MEMORY_ANNOTATION]
   const [mark, ...words] = memory?.split(' ') ?? []
   const text = words.join(' ')
-  if (mark !== markOf(cluster.metadata.uid, text)) return observed
-  const status = { ...(JSON.parse(text) as RaftClusterStatus), ...cluster.status }
-  return { ...observed, cluster: { ...cluster, status } }
+  return mark === markOf(cluster.metadata.uid, text) ? (JSON.parse(text) as RaftClusterStatus) : {}
+}
+
+/** The members may have been told more of a recovery than the note says. What they were told is never taken back. */
+function recoveryTold(
+  { cluster, children, now }: Observed,
+  noted: RaftClusterStatus,
+): RaftClusterStatus {
+  const object = children.get(MEMBERSHIP.title)
+  const isOurs = object !== undefined && belongsTo(object, cluster.metadata)
+  const document = isOurs ? recordedMembership(object)?.document : undefined
+  const { recovery: order, clusterId, members = [] } = document ?? {}
+  if (order === undefined || clusterId === undefined) return {}
+  const { requestId, survivor } = order
+  const known = noted.recovery
+  const isOrdered = document?.phase === 'Recovering'
+  const isBehind = known?.phase === 'Fencing' || (known?.phase === 'Rewriting' && !isOrdered)
+  const isNoted =
+    known?.requestId === requestId ? !isBehind : known?.earlierRequestIds?.includes(requestId)
+  if (isNoted === true) return {}
+  const recovery = {
+    startedAt: now,
+    ...known,
+    requestId,
+    phase: isOrdered ? 'Rewriting' : 'Growing',
+    message: `${survivor} makes a new cluster of its log up to index ${order.lastIndex}`,
+    survivor,
+    incarnation: members.find(({ name }) => name === survivor)?.incarnation ?? 1,
+    term: order.lastLogTerm,
+    index: order.lastIndex,
+    ...(isOrdered ? { previousClusterId: clusterId } : {}),
+  } as const
+  return { clusterId, recovery }
 }
 
 /** Written after the status, and only when it says something else. */

@@ -12,7 +12,7 @@ const TROUBLES: readonly Trouble[] = [
   ['Conflict', 'NameConflict'],
   ['Degraded', 'ClusterIdMismatch', 'UnknownVoter'],
   ['RecoveryRequired', 'NothingAnswers', 'MajorityLost'],
-  ['Bootstrapped', 'ForeignCluster'],
+  ['Bootstrapped', 'ForeignCluster', 'RestoreFailed', 'NothingToAdopt'],
   ['Progressing', 'Rejected'],
   ['QuorumAvailable', 'QuorumLost', 'NoLeader', 'Unobserved'],
   ['Degraded', 'NoSpace'],
@@ -27,7 +27,15 @@ const TROUBLES: readonly Trouble[] = [
     'MemberLagging',
   ],
   ['Progressing', 'Stalled', 'Held'],
-  ['UpToDate', 'RolloutPaused', 'RolledBack', 'ConfigurationRefused', 'NewerRenderer'],
+  [
+    'UpToDate',
+    'RolloutPaused',
+    'RolledBack',
+    'BackupFailed',
+    'ConfigurationRefused',
+    'NewerRenderer',
+  ],
+  ['StorageReady', 'ClassMissing'],
   ['Degraded', 'StorageNearFull', 'CertificateExpiring'],
   [
     'TLSReady',
@@ -52,6 +60,7 @@ const TROUBLES: readonly Trouble[] = [
     'Forbidden',
     'NameConflict',
   ],
+  ['BackupHealthy', 'BackupFailed', 'VerifyFailed', 'Overdue', 'InvalidSchedule'],
 ]
 
 /** Undefined: nothing needs attention. */

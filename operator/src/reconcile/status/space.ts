@@ -1,7 +1,6 @@
 // Who refuses writes for want of space, whose space runs out, and how room is made. Without figures that tick. Pure.
 
 import { conditionOf } from '../../api/conditions.ts'
-import { claimName } from '../../api/names.ts'
 import { bytesText } from '../../api/quantity.ts'
 import type { StorageReport } from '../observed.ts'
 import { type MemberView, namesOf } from '../facts/members.ts'
@@ -19,17 +18,14 @@ const MORE_QUOTA =
   'spec.server.quotaBackendBytes'
 
 /** Undefined: writes are not refused for that. */
-export function outOfSpace({ cluster, members }: Model): string | undefined {
+export function outOfSpace({ members }: Model): string | undefined {
   const full = members.filter(({ report }) => report?.alarms.includes('NOSPACE') === true)
   if (full.length === 0) return undefined
   const byDisk = full.filter(({ report }) => isDiskFull(report?.storage))
   const byQuota = full.filter((member) => !byDisk.includes(member))
   const causes = [
     ...(byQuota.length === 0 ? [] : [`${quotaText(byQuota)}: ${MORE_QUOTA}`]),
-    ...byDisk.map(({ name, ordinal }) => {
-      const claim = claimName(cluster.metadata.name, ordinal)
-      return `the volume of ${name} is full: enlarge the claim ${claim}, if its StorageClass allows it`
-    }),
+    ...byDisk.map(({ name }) => `the volume of ${name} is full: raise spec.storage.size`),
   ]
   return `writes are refused; ${causes.join('; ')}`
 }

@@ -2,7 +2,7 @@
 // changed, and is the same otherwise, so that it is written only then. Pure.
 
 import { defined } from '../../../../lib/defined.ts'
-import { type Condition, type Finding, withHistory } from '../../api/conditions.ts'
+import { type Condition, type Finding, type ReasonOf, withHistory } from '../../api/conditions.ts'
 import { selectorText } from '../../api/labels.ts'
 import { clientServiceName, memberUrl, PORTS, serviceUrl } from '../../api/names.ts'
 import type {
@@ -16,9 +16,15 @@ import { isOpenAgainstSpec } from '../steps/auth.ts'
 import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
 import { deletionStep } from '../steps/deletion.ts'
+import { absenceOf } from './absence.ts'
+import { lastBackupOf } from './backups.ts'
+import { RESIZE_REASONS } from './storage.ts'
+import { volumeSizeOf } from '../facts/volumes.ts'
+import { survivorsOf } from '../operations/recover.ts'
 import { findingsOf } from './findings.ts'
 import { CAUGHT_UP_ENTRIES, describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
+import { recoveryRequired } from './recovery.ts'
 import { problemOf } from './problem.ts'
 import { rendererStatus } from '../operations/renderer.ts'
 import { updateRevision } from '../operations/revision.ts'
@@ -49,17 +55,19 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     observedGeneration: generation,
     phase: phaseOf(model, conditions),
     problem: problemOf(findings),
-    ready: `${electorate.healthy}/${hasFormed ? cluster.spec.replicas : founders}`,
+    ready: `${electorate.healthy}/${hasFormed || model.isAsleep || cluster.spec.bootstrap !== undefined ? cluster.spec.replicas : founders}`,
     replicas: observed.pods.length,
     readyReplicas: electorate.healthy,
     updatedReplicas: updated,
     votingMembers: votingMembersOf(model),
     selector: selectorText(name),
-    version: versionOf(members),
+    version:
+      versionOf(members) ?? (absenceOf(model) === undefined ? undefined : cluster.status.version),
     rollbackVersion: model.versions.rollback,
     failedVersion: model.versions.failed,
     ...rendererStatus(model),
     ...latchesOf(model),
+    ...dataStatus(model),
     membershipEpoch: epochOf(model),
     leader: leaderOf(model),
     operation: operationOf(model),
@@ -75,20 +83,31 @@ export function deriveStatus(model: Model): RaftClusterStatus {
   })
 }
 
+/** What is known of the data as a whole. */
+function dataStatus(model: Model): RaftClusterStatus {
+  const { record } = model.recovery
+  return defined({
+    hibernatedReplicas: model.hibernatedReplicas,
+    // A member that moves has no volume in between.
+    volumeSize:
+      model.work.operation?.type === 'ResizeStorage'
+        ? model.cluster.status.volumeSize
+        : volumeSizeOf(model),
+    restore: model.restore.record,
+    survivors:
+      model.hibernatedReplicas === undefined || recoveryRequired(model).status === 'True'
+        ? survivorsOf(model)
+        : undefined,
+    recovery: record && { ...record, message: record.message.slice(0, MESSAGE_LENGTH_MAX) },
+    lastBackup: lastBackupOf(model),
+  })
+}
+
 /** The first thing that keeps the cluster from being as it shall be, in the order of how much it matters. */
 function readyOf(model: Model, findings: readonly Finding[]): Finding {
   const type = 'Ready'
   const status = 'False'
   const find = (wanted: Finding['type']): Finding => findings.find((one) => one.type === wanted)!
-  const blocked = (
-    reason: Extract<Finding, { type: 'Ready' }>['reason'],
-    by: Finding,
-  ): Finding => ({
-    type,
-    status,
-    reason,
-    message: by.message,
-  })
   if (model.isDeleting) return blocked('Deleting', find('Progressing'))
   if (model.conflicts.length > 0) return blocked('NameConflict', find('Conflict'))
   if (model.freeze !== undefined) return blocked('Frozen', find('Degraded'))
@@ -97,7 +116,10 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
   const progress = find('Progressing')
   if (progress.reason === 'Rejected') return blocked('Rejected', progress)
   const bootstrap = find('Bootstrapped')
-  if (bootstrap.reason === 'ForeignCluster') return blocked('ForeignCluster', bootstrap)
+  const start = START_REASONS.find((reason) => reason === bootstrap.reason)
+  if (start !== undefined) return blocked(start, bootstrap)
+  const absence = absenceOf(model)
+  if (absence !== undefined) return { type, status, ...absence }
   if (bootstrap.status !== 'True') return blocked('Bootstrapping', bootstrap)
   const quorum = find('QuorumAvailable')
   if (quorum.type === 'QuorumAvailable' && quorum.status !== 'True') {
@@ -111,6 +133,13 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
     const reason = health.reason
     if (reason !== 'AllHealthy' && reason !== 'NotBootstrapped') return blocked(reason, health)
   }
+  return readyWithQuorum(model, find)
+}
+
+/** Of a cluster whose members are well. */
+function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding): Finding {
+  const type = 'Ready'
+  const status = 'False'
   const { replicas } = model.cluster.spec
   if (model.isRosterCurrent && scaleNeeded(model, replicas) !== undefined) {
     const { voters } = model.electorate
@@ -119,9 +148,11 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
     if (isIdle) return { type, status, reason: 'Scaling', message }
   }
   const underWay = UNDER_WAY[model.work.operation?.type ?? '']
-  if (underWay !== undefined) return blocked(underWay, progress)
+  if (underWay !== undefined) return blocked(underWay, find('Progressing'))
   const update = find('UpToDate')
   if (update.status === 'False') return blocked('RolloutPending', update)
+  const storage = find('StorageReady')
+  if (RESIZE_REASONS.has(storage.reason)) return blocked('Resizing', storage)
   const waiting = model.members.filter(({ healthy }) => !healthy)
   if (waiting.length > 0) {
     return { type, status, reason: 'MemberNotReady', message: describeMembers(waiting) }
@@ -132,10 +163,17 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
   return { type, status: 'True', reason: 'Healthy', message }
 }
 
+function blocked(reason: ReasonOf<'Ready'>, by: Finding): Finding {
+  return { type: 'Ready', status: 'False', reason, message: by.message }
+}
+
+const START_REASONS = ['ForeignCluster', 'NothingToAdopt', 'RestoreFailed', 'Restoring'] as const
+
 const UNDER_WAY: Readonly<Record<string, Extract<Finding, { type: 'Ready' }>['reason']>> = {
   ScaleUp: 'Scaling',
   ScaleDown: 'Scaling',
   Replace: 'Replacing',
+  ResizeStorage: 'Resizing',
 }
 
 const OPERATION_PHASES: Readonly<Record<string, Phase>> = {
@@ -143,6 +181,7 @@ const OPERATION_PHASES: Readonly<Record<string, Phase>> = {
   ScaleDown: 'Scaling',
   Replace: 'Healing',
   Rollout: 'Updating',
+  ResizeStorage: 'Updating',
 }
 
 function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
@@ -153,14 +192,20 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
     conditions.find((condition) => condition.type === type)?.reason
   if (isDeleting) return 'Deleting'
   if (conflicts.length > 0 || freeze !== undefined) return 'Failed'
-  if (reasonOf('Bootstrapped') === 'ForeignCluster') return 'Failed'
+  const start = reasonOf('Bootstrapped')
+  if (start === 'ForeignCluster' || start === 'NothingToAdopt' || start === 'RestoreFailed')
+    return 'Failed'
   if (is('RecoveryRequired', 'True')) return 'NoQuorum'
+  const absence = absenceOf(model)?.reason
+  if (absence === 'Recovering') return absence
+  if (absence !== undefined) return model.work.operation === undefined ? 'Hibernated' : 'Scaling'
   if (hasFormed && is('QuorumAvailable', 'False')) return 'NoQuorum'
   const underWay = OPERATION_PHASES[model.work.operation?.type ?? '']
   if (underWay === 'Healing' && !cluster.spec.paused) return underWay
   if (hasFormed && is('Degraded', 'True')) return 'Degraded'
   if (reasonOf('Progressing') === 'Rejected') return hasFormed ? 'Degraded' : 'Failed'
   if (cluster.spec.paused) return 'Paused'
+  if (!hasFormed && model.restore.record !== undefined) return 'Restoring'
   if (!hasFormed) return history === 'none' ? 'Pending' : 'Bootstrapping'
   if (underWay !== undefined) return underWay
   return is('Ready', 'True') ? 'Healthy' : 'Updating'
@@ -183,6 +228,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
   const { report, pod, healthy, name } = member
   const before = model.cluster.status.members?.find((other) => other.name === name)
   const leader = model.electorate.leader?.member
+  const absence = model.isAsleep && !healthy ? absenceOf(model) : undefined
   const isUnconfirmed = member.role === 'Leader' && leader?.name !== name
   return defined({
     name,
@@ -195,8 +241,8 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
     lagEntries: lagOf(member, leader),
     configEpoch: configEpochOf(member, model.cluster),
     node: pod?.node,
-    reason: member.reason?.slice(0, WORD_LENGTH_MAX),
-    message: member.message?.slice(0, MESSAGE_LENGTH_MAX),
+    reason: absence?.reason ?? member.reason?.slice(0, WORD_LENGTH_MAX),
+    message: absence?.message ?? member.message?.slice(0, MESSAGE_LENGTH_MAX),
     lastTransitionTime:
       before?.healthy === healthy ? before.lastTransitionTime : model.observed.now,
   })
@@ -224,6 +270,15 @@ function operationOf(model: Model): OperationStatus | undefined {
     })
   }
   if (work.operation !== undefined) return work.operation
+  const { record } = model.restore
+  if (!hasFormed && record !== undefined && record.phase !== 'Failed') {
+    return {
+      type: 'Restore',
+      step: record.phase,
+      startedAt: record.startedAt,
+      message: record.message,
+    }
+  }
   if (hasFormed || history !== 'bootstrapping' || latchesOf(model).bootstrap === undefined) {
     return undefined
   }

@@ -22,7 +22,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   if (known.length === 0) {
     return { type, status: 'Unknown', reason: 'NoPods', message: 'there are no pods' }
   }
-  const { failed, rollback, deferred } = model.versions
+  const { failed, rollback, deferred, backupWait } = model.versions
   const before = cluster.status.conditions?.find((condition) => condition.type === type)
   if (revision === undefined && before !== undefined) return before as FindingOf<'UpToDate'>
   const old = known.filter((pod) => pod.revision !== revision)
@@ -35,6 +35,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   if (deferred !== undefined) {
     return { type, status: 'False', reason: 'VersionDeferred', message: deferred }
   }
+  if (backupWait !== undefined) return { type, status: 'False', ...backupWait }
   // A rollout that is under way goes on; nothing new begins.
   if (renderer.isForeign && old.length === 0) return foreignTemplate(model)
   const changing = templateChange(model)

@@ -20,7 +20,8 @@ export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | '
   const isDecided = before !== undefined || (!isBlocked(model) && (hasFormed || mayStart(model)))
   const completedAt =
     before?.completedAt ?? (hasFormed && !isBlocked(model) ? observed.now : undefined)
-  const id = knownId ?? (hasFormed && !isBlocked(model) ? clusterId : undefined)
+  const id =
+    model.recovery.clusterId ?? knownId ?? (hasFormed && !isBlocked(model) ? clusterId : undefined)
   const startedAt = before?.startedAt ?? observed.now
   const bootstrap = {
     replicas: founders,
@@ -39,12 +40,17 @@ function isBlocked({ freeze, conflicts, isDeleting, hasFinalizer }: Model): bool
   return freeze !== undefined || conflicts.length > 0 || isDeleting || !hasFinalizer
 }
 
-function mayStart({ cluster, foreignClaims, statefulSet }: Model): boolean {
-  return !cluster.spec.paused && (foreignClaims.length === 0 || statefulSet !== undefined)
+function mayStart(model: Model): boolean {
+  const { cluster, restore } = model
+  const isUnchecked = restore.isPending && restore.record?.sha256 === undefined
+  return !cluster.spec.paused && !isUnchecked && planFirstStart(model).stop === undefined
 }
 
 /** Volumes of an earlier cluster would be taken over by the first pods: until somebody decides, nothing starts. */
-export function planForeignVolumes({ foreignClaims, statefulSet }: Model): StepResult {
+export function planFirstStart(model: Model): StepResult {
+  const { foreignClaims, statefulSet, nothingToAdopt, isAsleep, hasFormed } = model
+  if (nothingToAdopt !== undefined) return stop(10, 'NothingToAdopt')
+  if (isAsleep && !hasFormed) return stop(10, 'Hibernated')
   if (foreignClaims.length === 0 || statefulSet !== undefined) return NOTHING
   return stop(10, 'ForeignCluster')
 }

@@ -8,6 +8,7 @@ import type { Action, StepResult } from '../actions.ts'
 import { NOTHING, stop } from '../actions.ts'
 import type { Model } from './model.ts'
 import { ownUnowned } from './owners.ts'
+import { jobDeletions } from './restore.ts'
 
 /**
  * A protected cluster stays as it is. Once its StatefulSet goes, its namespace is being deleted, and holding on would
@@ -82,6 +83,9 @@ export function planDeletion(model: Model): StepResult {
   // Protected until now, it would leave behind what nobody owns.
   const unowned = model.cluster.spec.deletionProtection ? [] : ownUnowned(model)
   if (unowned.length > 0) return stop(1, 'Owners', unowned)
+  // Their pods would hold on to a volume.
+  const jobs = jobDeletions(model)
+  if (jobs.length > 0) return stop(1, 'StopMembers', jobs)
   const stopping = stopMembers(model)
   if (stopping !== undefined) return stop(2, 'StopMembers', stopping)
   if (observed.pods.length > 0 || replicasLeft(statefulSet) > 0) return stop(2, 'StopMembers')
@@ -116,9 +120,10 @@ function replicasLeft(statefulSet: Model['statefulSet']): number {
   return spec?.replicas ?? 1
 }
 
-/** Of this cluster by their own mark, whatever their name: what is not marked is not ours to delete. */
+/** Of this cluster by their own mark, whatever their name: what is not marked is not ours to delete, nor is what was never adopted. */
 function doomedClaims({ cluster, observed, token }: Model): Model['observed']['claims'] {
-  const { storage, deletionProtection } = cluster.spec
+  const { storage, deletionProtection, bootstrap } = cluster.spec
   if (storage.whenDeleted !== 'Delete' || deletionProtection) return []
+  if (bootstrap?.adopt !== undefined && cluster.status.clusterId === undefined) return []
   return observed.claims.filter(({ clusterUid }) => clusterUid === token)
 }

@@ -4,7 +4,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import { includes } from '../../api/differences.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
-import { APPLIED_ANNOTATION, VERSION_ANNOTATION } from '../../api/labels.ts'
+import { APPLIED_ANNOTATION, STORAGE_ANNOTATION, VERSION_ANNOTATION } from '../../api/labels.ts'
 import {
   CHILDREN,
   type ChildKind,
@@ -15,6 +15,8 @@ import {
   SERVICE_ACCOUNT,
   STATEFUL_SET,
 } from '../../resources/children.ts'
+import type { RaftClusterSpec } from '../../api/raft-cluster.ts'
+import { storageText } from '../facts/volumes.ts'
 import { act, type Action, isHeld, stop, type StepResult } from '../actions.ts'
 import type { AppliedFacts } from '../observed.ts'
 import type { Model } from './model.ts'
@@ -71,7 +73,7 @@ function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
   }
   const object = desired(kind, render)
   const apply = { type: 'apply', title: kind.title, resource: kind.type } as const
-  const told = kind === STATEFUL_SET ? withVersion(object, render.cluster.spec.version) : object
+  const told = kind === STATEFUL_SET ? withOrigin(object, render.cluster.spec) : object
   if (live === undefined) return [{ ...apply, object: told, why: 'create' }]
   // Its owner went or its deletion was asked for; a new one is made once it is gone.
   if (live.metadata.deletionTimestamp !== undefined) return []
@@ -80,11 +82,11 @@ function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
   return [{ ...apply, object: onlyOver(live, told, kind), why, over: live }]
 }
 
-/** Pods of the new template would wait for Secrets: those that run go on as they are. */
+/** Pods of the new template would wait for Secrets, or the template waits for a backup: those that run go on as they are. */
 function wouldWait(kind: ChildKind, model: Model): boolean {
   const { hasFormed, statefulSet } = model
   if (kind !== STATEFUL_SET || !hasFormed || statefulSet === undefined) return false
-  return missingSecrets(model).length > 0
+  return model.versions.backupWait !== undefined || missingSecrets(model).length > 0
 }
 
 /** The API server has refused it lately. */
@@ -110,11 +112,15 @@ export function differenceOf(
 }
 
 /**
- * The version that the template names: after a rollout that failed, this is not that of the spec. The mark leaves it out, so
- * that objects of an older operator are not written again to get it.
+ * The version and the storage that the templates name, which are not always those of the spec. The mark leaves them out, so that
+ * objects of an older operator are not written again to get them.
  */
-function withVersion(object: KubeObject, version: string): KubeObject {
-  const annotations = { ...object.metadata.annotations, [VERSION_ANNOTATION]: version }
+function withOrigin(object: KubeObject, { version, storage }: RaftClusterSpec): KubeObject {
+  const annotations = {
+    ...object.metadata.annotations,
+    [VERSION_ANNOTATION]: version,
+    [STORAGE_ANNOTATION]: storageText(storage),
+  }
   return { ...object, metadata: { ...object.metadata, annotations } }
 }
 

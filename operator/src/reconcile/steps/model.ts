@@ -4,14 +4,23 @@ import type { RenderContext } from '../../resources/render.ts'
 import type { Observed } from '../observed.ts'
 import { whyNotMutual, withMode } from '../tls/client-mode.ts'
 import { type Facts, gatherFacts } from '../facts/facts.ts'
+import { storageIn } from '../facts/volumes.ts'
 import { withoutWayBack } from '../operations/finalize.ts'
-import { type Work, workOf, versionsFor } from '../operations/operation.ts'
+import { versionsFor, waitsForPeople, type Work, workOf } from '../operations/operation.ts'
+import { type Recovery, recoveryOf } from '../operations/recover.ts'
 import { type Renderer, rendererOf } from '../operations/renderer.ts'
 import type { Versions } from '../operations/revision.ts'
+import { hibernatedReplicasOf } from '../operations/sleep.ts'
 import { renderContextOf } from '../operations/wanted.ts'
+import { type Restore, restoreOf } from './restore.ts'
 
 export interface Model extends Facts {
   readonly work: Work
+  readonly restore: Restore
+  readonly recovery: Recovery
+  readonly hibernatedReplicas: number | undefined
+  /** It shall have no pods: it hibernates, or was made with `replicas: 0`. */
+  readonly isAsleep: boolean
   readonly versions: Versions
   /** Why members do not ask their clients who they are yet, as the spec wants it. */
   readonly modeDeferred: string | undefined
@@ -25,10 +34,20 @@ export function buildModel(observed: Observed): Model {
   const versions = withoutWayBack(facts, { work, versions: versionsFor(facts, work) })
   const { cluster } = facts
   const modeDeferred = whyNotMutual(facts)
-  const spec = { ...withMode(cluster.spec, modeDeferred), version: versions.wanted }
+  const spec = {
+    ...withMode(cluster.spec, modeDeferred),
+    version: versions.wanted,
+    storage: storageIn(facts),
+  }
   const rendered = { ...facts, cluster: { ...cluster, spec } }
   const renderer = rendererOf(rendered, versions)
   const { operation } = work
-  const render = renderContextOf(rendered, { operation, renderer: renderer.revision })
-  return { ...facts, work, versions, modeDeferred, renderer, render }
+  const hibernatedReplicas = hibernatedReplicasOf(facts, work)
+  const isUnborn = facts.history === 'none' && cluster.spec.replicas === 0
+  const isAsleep = isUnborn || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
+  const render = renderContextOf(rendered, { operation, renderer: renderer.revision, isAsleep })
+  const restore = restoreOf(facts)
+  const recovery = recoveryOf(facts, waitsForPeople(facts) || facts.isDeleting)
+  const life = { restore, recovery, hibernatedReplicas, isAsleep }
+  return { ...facts, ...life, work, versions, modeDeferred, renderer, render }
 }

@@ -37,8 +37,10 @@ function isStuck(pod: PodFacts, revision: string): boolean {
 }
 
 export function planLabels(model: Model): StepResult {
-  const { observed, views, electorate, hasFormed } = model
-  if (!hasFormed || isHeld(observed, POD_MARKS)) return NOTHING
+  const { observed, views, electorate, hasFormed, history } = model
+  if (isHeld(observed, POD_MARKS)) return NOTHING
+  // Members on adopted volumes wait for the word that they may start.
+  if (!hasFormed) return history === 'forgotten' ? act(...nudges(model)) : NOTHING
   return act(
     ...views.flatMap((member) => labelsFor(member, electorate.leader?.member.name)),
     ...nudges(model),

@@ -236,6 +236,7 @@ metadata:
     raftbase.io/template: 217ca53a87d1e2e5
     raftbase.io/applied: 4ec077396b55162e
     raftbase.io/version: 0.1.0
+    raftbase.io/storage: 8Gi
   ownerReferences:
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster

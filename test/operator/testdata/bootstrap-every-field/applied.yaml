@@ -291,6 +291,7 @@ metadata:
     raftbase.io/template: 63fc980dadf0429e
     raftbase.io/applied: 4c7bc2039e6015cf
     raftbase.io/version: 0.1.0
+    raftbase.io/storage: 20Gi fast
   ownerReferences:
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster

@@ -46,6 +46,7 @@ metadata:
     raftbase.io/template: e7acb775d64e8412
     raftbase.io/applied: 9cde410985db232b
     raftbase.io/version: 0.1.0
+    raftbase.io/storage: 8Gi
   ownerReferences:
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster

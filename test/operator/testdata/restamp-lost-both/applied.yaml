@@ -14,6 +14,7 @@ metadata:
     raftbase.io/renderer: "1"
     raftbase.io/applied: 88f1ccef37a56d39
     raftbase.io/version: 0.1.0
+    raftbase.io/storage: 8Gi
   ownerReferences:
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster

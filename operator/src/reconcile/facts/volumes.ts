@@ -1,0 +1,133 @@
+// What `spec.storage` asks of the volumes that there are, and of the StatefulSet's claim template, which nobody can change. Pure.
+
+import { defined } from '../../../../lib/defined.ts'
+import type { KubeObject } from '../../api/kube-object.ts'
+import { STORAGE_ANNOTATION } from '../../api/labels.ts'
+import { bytesOf, isSameQuantity } from '../../api/quantity.ts'
+import type { Quantity, RaftClusterSpec } from '../../api/raft-cluster.ts'
+import type { ClaimFacts } from '../observed.ts'
+import type { Facts } from './facts.ts'
+import type { MemberView } from './members.ts'
+
+type Storage = RaftClusterSpec['storage']
+
+/** A kubelet enlarges a mounted file system within two minutes, if its driver can. */
+const ONLINE_RESIZE_SECONDS = 180
+
+export type VolumeNeed =
+  /** Its claim has to ask for more. */
+  | 'Enlarge'
+  /** It has, and Kubernetes is at it. */
+  | 'Wait'
+  /** Its file system grows only when it is mounted anew. */
+  | 'Restart'
+  /** Its member has to move to a new volume. */
+  | 'OtherClass'
+  | 'NotExpandable'
+
+/** The value of the annotation. */
+export function storageText({ size, storageClassName }: Storage): string {
+  return storageClassName === undefined ? String(size) : `${size} ${storageClassName}`
+}
+
+/** `spec.storage` as the StatefulSet has it: what it has to be rendered with for as long as it exists. */
+export function storageIn({ cluster, statefulSet }: Facts): Storage {
+  const { storage } = cluster.spec
+  if (statefulSet === undefined) return storage
+  const [size = storage.size, storageClassName] =
+    statefulSet.metadata.annotations?.[STORAGE_ANNOTATION]?.split(' ') ?? templateOf(statefulSet)
+  const { storageClassName: _wanted, ...rest } = storage
+  return {
+    ...rest,
+    size: isSameQuantity(size, storage.size) ? storage.size : size,
+    ...defined({ storageClassName }),
+  }
+}
+
+/** Size and class, of a StatefulSet that an older operator wrote. */
+function templateOf(statefulSet: KubeObject): readonly (string | undefined)[] {
+  const { volumeClaimTemplates } = statefulSet['spec'] as {
+    readonly volumeClaimTemplates?: readonly {
+      readonly spec?: {
+        readonly storageClassName?: string
+        readonly resources?: { readonly requests?: { readonly storage?: string } }
+      }
+    }[]
+  }
+  const spec = volumeClaimTemplates?.[0]?.spec
+  return [spec?.resources?.requests?.storage, spec?.storageClassName]
+}
+
+/** New volumes would not be as the spec says. */
+export function isClaimTemplateOutdated(facts: Facts): boolean {
+  const { size, storageClassName } = facts.cluster.spec.storage
+  const live = storageIn(facts)
+  return (
+    live.size !== size ||
+    (storageClassName !== undefined && live.storageClassName !== storageClassName)
+  )
+}
+
+/** Undefined: it is as it shall be. */
+export function needOf(
+  facts: Facts,
+  { claim, pod }: Pick<MemberView, 'claim' | 'pod'>,
+): VolumeNeed | undefined {
+  const { size, storageClassName } = facts.cluster.spec.storage
+  if (claim === undefined || claim.clusterUid !== facts.token) return undefined
+  const isOfOtherClass =
+    storageClassName !== undefined && claim.storageClassName !== storageClassName
+  if (isOfOtherClass && isOfEarlierTemplate(facts, claim)) return 'OtherClass'
+  if (!isLess(claim.capacity ?? claim.request, size)) return undefined
+  if (claim.isNotExpandable === true || claim.phase !== 'Bound') {
+    return isOfEarlierTemplate(facts, claim) ? 'NotExpandable' : undefined
+  }
+  if (isLess(claim.request, size)) return 'Enlarge'
+  // Some provisioners give a little less than a claim asks for.
+  if (claim.isEnlarged !== true) return undefined
+  const since = Date.parse(claim.fileSystemPendingSince ?? '')
+  const isLate = Date.parse(facts.observed.now) - since >= ONLINE_RESIZE_SECONDS * 1000
+  const isSameMount = pod?.isTerminating === false && Date.parse(pod.createdAt ?? '') < since
+  return isLate && isSameMount ? 'Restart' : 'Wait'
+}
+
+export function needsNewVolume(facts: Facts, member: Pick<MemberView, 'claim' | 'pod'>): boolean {
+  const need = needOf(facts, member)
+  return need === 'OtherClass' || need === 'NotExpandable'
+}
+
+/** A claim that the present template has made is never given up: an admission policy would make the next one the same. */
+function isOfEarlierTemplate(facts: Facts, { createdAt }: ClaimFacts): boolean {
+  const templateAt = facts.statefulSet?.metadata.creationTimestamp
+  if (templateAt === undefined || isClaimTemplateOutdated(facts)) return true
+  return Date.parse(createdAt ?? '') < Date.parse(templateAt)
+}
+
+function isLess(left: Quantity | undefined, right: Quantity): boolean {
+  return left !== undefined && (bytesOf(left) ?? 0) < (bytesOf(right) ?? 0)
+}
+
+/** Of the smallest volume that a member has. */
+export function volumeSizeOf({ members }: Facts): string | undefined {
+  const sizes = members.flatMap(({ claim }) => claim?.capacity ?? [])
+  return sizes.toSorted((left, right) => (bytesOf(left) ?? 0) - (bytesOf(right) ?? 0))[0]
+}
+
+/** Members that a single one is joined by while it moves: somebody has to hold the data meanwhile. */
+const MOVING_REPLICAS = 3
+
+/** How many members there shall be now. */
+export function wantedReplicas(facts: Facts): number {
+  const { replicas } = facts.cluster.spec
+  const [first] = facts.views
+  if (replicas !== 1 || first === undefined || !mayMove(facts)) return replicas
+  return needsNewVolume(facts, first) ? MOVING_REPLICAS : replicas
+}
+
+/** A new volume would be made as the spec says. */
+export function mayMove(facts: Facts): boolean {
+  const { statefulSet, observed } = facts
+  return (
+    statefulSet !== undefined && observed.isClassMissing !== true && !isClaimTemplateOutdated(facts)
+  )
+}

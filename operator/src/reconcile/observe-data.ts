@@ -1,0 +1,151 @@
+// What a pass has to know about a cluster's data beside its members: its backups, the Jobs of its restore, and whether the
+// StorageClass exists that its volumes shall move to. The API server is asked only while one of them is waited for. Reads only.
+
+import { parseBackupMessage } from '../../../lib/backup-result.ts'
+import { defined } from '../../../lib/defined.ts'
+import { type RaftBackup, readRaftBackup, readRaftBackupSchedule } from '../api/backup.ts'
+import { type BackupHealth, backupHealth } from '../api/backup-health.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+import {
+  APPLIED_ANNOTATION,
+  CLUSTER_LABEL,
+  isControlledBy,
+  RESTORE_JOB_LABEL,
+} from '../api/labels.ts'
+import { restoreCheckName, restoreJobName, upgradeBackupName } from '../api/names.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import {
+  JOBS,
+  PODS,
+  RAFT_BACKUP_SCHEDULES,
+  RAFT_BACKUPS,
+  STORAGE_CLASSES,
+} from '../api/resource-types.ts'
+import type { CacheSet } from '../controller/cache.ts'
+import { isKubeError } from '../kube/errors.ts'
+import type { KubeApi } from '../kube/kube-api.ts'
+import { RESTORE_CONTAINER } from '../resources/restore.ts'
+import type { ClaimFacts, JobFacts, Observed, RestoreObserved } from './observed.ts'
+import { versionIn } from './operations/revision.ts'
+import { readJobPod } from './pod-facts.ts'
+
+/** Far more than a Job makes. */
+const PODS_MAX = 100
+
+interface Look {
+  readonly api: KubeApi
+  readonly caches: CacheSet
+  readonly signal: AbortSignal
+}
+
+export async function observeData(
+  cluster: RaftCluster,
+  found: { readonly statefulSet: KubeObject | undefined; readonly claims: readonly ClaimFacts[] },
+  look: Look,
+): Promise<Pick<Observed, 'backups' | 'restore' | 'isClassMissing'>> {
+  const { spec, status } = cluster
+  const running = versionIn(found.statefulSet) ?? status.operation?.version
+  const isUpgrade = spec.backup !== undefined && running !== undefined && running !== spec.version
+  const beforeUpgrade = isUpgrade
+    ? await backupNamed(upgradeBackupName(cluster), cluster, look)
+    : undefined
+  const restore = await observeRestore(cluster, look)
+  return {
+    backups: defined({ health: healthOf(cluster, look), beforeUpgrade }),
+    ...defined({ restore }),
+    ...((await isClassMissing(cluster, found.claims, look)) ? { isClassMissing: true } : {}),
+  }
+}
+
+function healthOf({ metadata, status }: RaftCluster, { caches }: Look): BackupHealth | undefined {
+  const [backups, schedules] = [caches.of(RAFT_BACKUPS), caches.of(RAFT_BACKUP_SCHEDULES)]
+  if (!backups.hasSynced || !schedules.hasSynced) return undefined
+  const isOurs = (object: KubeObject): boolean =>
+    (object['spec'] as RaftBackup['spec']).clusterRef.name === metadata.name
+  return backupHealth({
+    clusterId: status.clusterId,
+    backups: backups.list(metadata.namespace).filter(isOurs).map(readRaftBackup),
+    schedules: schedules.list(metadata.namespace).filter(isOurs).map(readRaftBackupSchedule),
+  })
+}
+
+async function backupNamed(
+  name: string,
+  { metadata }: RaftCluster,
+  { api, signal }: Look,
+): Promise<RaftBackup | undefined> {
+  const object = await api.get(RAFT_BACKUPS, { namespace: metadata.namespace, name }, { signal })
+  return object === undefined ? undefined : readRaftBackup(object)
+}
+
+async function observeRestore(
+  cluster: RaftCluster,
+  look: Look,
+): Promise<RestoreObserved | undefined> {
+  const { spec, status, metadata } = cluster
+  const isComing = spec.bootstrap?.restore !== undefined && status.clusterId === undefined
+  if (!isComing && (status.restore?.phase ?? 'Completed') === 'Completed') return undefined
+  const name = isComing ? spec.bootstrap?.restore?.backupRef?.name : undefined
+  const backup = name === undefined ? undefined : await backupNamed(name, cluster, look)
+  const names = [restoreCheckName(metadata.name), restoreJobName(metadata.name)]
+  const jobs = await Promise.all(names.map((job) => jobNamed(job, cluster, look)))
+  return { ...defined({ backup }), jobs: jobs.filter((job) => job !== undefined) }
+}
+
+async function jobNamed(
+  name: string,
+  { metadata }: RaftCluster,
+  { api, signal }: Look,
+): Promise<JobFacts | undefined> {
+  const { namespace } = metadata
+  const job = await api.get(JOBS, { namespace, name }, { signal })
+  if (job === undefined) return undefined
+  const { uid = '', labels, annotations } = job.metadata
+  const labelSelector = `${RESTORE_JOB_LABEL}=${name}`
+  const { items } = await api.list(PODS, { namespace, labelSelector, limit: PODS_MAX, signal })
+  const pods = items
+    .filter((pod) => isControlledBy(pod, uid))
+    .toSorted((left, right) => createdAtMs(right) - createdAtMs(left))
+    .map((pod) => readJobPod(pod, RESTORE_CONTAINER))
+  const results = pods.flatMap(({ said }) => parseBackupMessage(said) ?? [])
+  const result = results.find((one) => one.result !== 'failed') ?? results[0]
+  return {
+    name,
+    uid,
+    isOurs:
+      labels?.[CLUSTER_LABEL] === metadata.name &&
+      labels['app.kubernetes.io/component'] === 'restore',
+    state: stateOf(job),
+    ...defined({ mark: annotations?.[APPLIED_ANNOTATION], result, trouble: pods[0]?.trouble }),
+  }
+}
+
+function createdAtMs({ metadata }: KubeObject): number {
+  return Date.parse(metadata.creationTimestamp ?? '')
+}
+
+function stateOf(job: KubeObject): JobFacts['state'] {
+  if (job.metadata.deletionTimestamp !== undefined) return 'Terminating'
+  const { conditions = [] } = (job['status'] ?? {}) as {
+    readonly conditions?: readonly { readonly type?: string; readonly status?: string }[]
+  }
+  const holds = (wanted: string): boolean =>
+    conditions.some(({ type, status }) => type === wanted && status === 'True')
+  return (['Complete', 'Failed'] as const).find(holds) ?? 'Active'
+}
+
+/** An operator that is installed for some namespaces may not read StorageClasses: it does not know then. */
+async function isClassMissing(
+  { spec }: RaftCluster,
+  claims: readonly ClaimFacts[],
+  { api, signal }: Look,
+): Promise<boolean> {
+  const name = spec.storage.storageClassName
+  if (name === undefined || claims.every((claim) => claim.storageClassName === name)) return false
+  try {
+    return (await api.get(STORAGE_CLASSES, { namespace: '', name }, { signal })) === undefined
+  } catch (error) {
+    if (isKubeError(error, 'forbidden')) return false
+    throw error
+  }
+}

@@ -1,0 +1,249 @@
+// A lost majority: who is left, and what becomes of `spec.recovery`. A request is judged once, when it is first seen, so that none
+// lies in wait for a later outage. Then every member is fenced, the survivor makes a new cluster of itself, and the others join it
+// as new members do. Each phase is on record in the status before the members are told of it (facts/fence.ts). Pure.
+
+import { defined } from '../../../../lib/defined.ts'
+import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
+import { conditionOf } from '../../api/conditions.ts'
+import type { RecoverySpec, RecoveryStatus, SurvivorStatus } from '../../api/day-two.ts'
+import type { Facts } from '../facts/facts.ts'
+import { isFenced } from '../facts/fence.ts'
+import type { MemberView } from '../facts/members.ts'
+import { type Advancing, DONE, waiting } from './advance.ts'
+import { isOverdue } from './deadline.ts'
+import { scaleNeeded } from './scale.ts'
+
+/** The status has room for as many. */
+const EARLIER_REQUESTS_MAX = 32
+const SURVIVORS_MAX = 16
+/** From which on a member knows how to make a cluster of itself. */
+const RECOVERY_LEVEL = 1
+
+export interface Recovery {
+  /** As the status shall say it. */
+  readonly record: RecoveryStatus | undefined
+  /** What `status.clusterId` becomes with this record. */
+  readonly clusterId?: string
+  /** The request that this pass has refused, and why. */
+  readonly refusal?: string
+}
+
+/** Members with data of this cluster, by last term, last index and applied: who has most of what was acknowledged comes first. */
+export function rankSurvivors({ views, clusterId }: Facts): readonly MemberView[] {
+  return views
+    .filter(
+      ({ report }) =>
+        report?.lastIndex !== undefined &&
+        report.dataDirectory.state === 'Valid' &&
+        report.clusterId === clusterId,
+    )
+    .toSorted(
+      ({ report: left }, { report: right }) =>
+        (right?.lastLogTerm ?? 0) - (left?.lastLogTerm ?? 0) ||
+        (right?.lastIndex ?? 0) - (left?.lastIndex ?? 0) ||
+        (right?.applied ?? 0) - (left?.applied ?? 0),
+    )
+}
+
+function lacksMajority({ electorate, history }: Facts): boolean {
+  const hasHistory = history === 'formed' || history === 'forgotten'
+  return hasHistory && electorate.leader === undefined && electorate.heard < electorate.quorum
+}
+
+/** Undefined while a majority answers. The time of a log that has not changed is kept, so that it does not tick. */
+export function survivorsOf(facts: Facts): readonly SurvivorStatus[] | undefined {
+  const { cluster, observed } = facts
+  if (!lacksMajority(facts)) return undefined
+  const survivors = rankSurvivors(facts).map(({ name, report }): SurvivorStatus => {
+    const { lastLogTerm: term = 0, lastIndex: index = 0, applied, leaderlessSeconds } = report ?? {}
+    const before = cluster.status.survivors?.find((one) => one.name === name && one.index === index)
+    const told =
+      leaderlessSeconds === undefined ? undefined : timeBefore(observed.now, leaderlessSeconds)
+    return {
+      name,
+      term,
+      index,
+      ...defined({ applied, lastServedAt: before?.lastServedAt ?? told }),
+    }
+  })
+  return survivors.length === 0 ? undefined : survivors.slice(0, SURVIVORS_MAX)
+}
+
+function timeBefore(now: string, seconds: number): string {
+  return `${new Date(Math.max(0, Date.parse(now) - seconds * 1000)).toISOString().slice(0, 19)}Z`
+}
+
+/** `isHeld`: the operator changes nothing of this cluster now. */
+export function recoveryOf(facts: Facts, isHeld: boolean): Recovery {
+  const { recovery: request } = facts.cluster.spec
+  const { recovery: record } = facts.cluster.status
+  const judged = record === undefined ? [] : [record.requestId, ...(record.earlierRequestIds ?? [])]
+  if (request !== undefined && !judged.includes(request.requestId)) {
+    return judge(facts, request, { isHeld, earlier: judged })
+  }
+  if (record === undefined || isHeld) return { record }
+  switch (record.phase) {
+    case 'Fencing':
+      return {
+        record:
+          request?.requestId === record.requestId
+            ? fence(facts, record, request)
+            : cancel(facts, record),
+      }
+    case 'Rewriting':
+      return rewrite(facts, record)
+    case 'Growing':
+      return { record: grow(facts, record) }
+    default:
+      return { record }
+  }
+}
+
+function judge(
+  facts: Facts,
+  request: RecoverySpec,
+  known: { readonly isHeld: boolean; readonly earlier: readonly string[] },
+): Recovery {
+  const { cluster, observed, clusterId } = facts
+  const { recovery: before } = cluster.status
+  const { requestId } = request
+  const [current = [], ...older] = known.earlier
+  const earlier = [older, current].flat().slice(-EARLIER_REQUESTS_MAX)
+  const base = {
+    requestId,
+    startedAt: observed.now,
+    ...(earlier.length === 0 ? {} : { earlierRequestIds: earlier }),
+  }
+  const why = known.isHeld
+    ? 'the cluster is paused, frozen or being deleted'
+    : whyRefused(facts, request)
+  if (why === undefined) {
+    const survivor = chosenOf(facts, request)!
+    const message = `every member is told to stay out; ${survivor.name} is going to survive`
+    const record = { ...base, ...positionOf(survivor), message, previousClusterId: clusterId }
+    return { record: { ...record, phase: 'Fencing' }, clusterId }
+  }
+  const refusal = `spec.recovery ${requestId} is refused: ${why}. A request is judged once: another one needs a new requestId`
+  if (before?.phase !== 'Rewriting' && before?.phase !== 'Growing') {
+    return { record: { ...base, phase: 'Refused', message: refusal }, refusal }
+  }
+  // What cannot be taken back goes on.
+  const earlierRequestIds = [...older, requestId].slice(-EARLIER_REQUESTS_MAX)
+  return { record: { ...before, earlierRequestIds }, refusal }
+}
+
+function whyRefused(facts: Facts, request: RecoverySpec): string | undefined {
+  const { cluster, views } = facts
+  const { recovery: before, operation } = cluster.status
+  const ordered = views.find(({ name }) => name === before?.survivor)?.report
+  const isAtWork =
+    ordered?.dataDirectory.state === 'Valid' && ordered.dataDirectory.code === undefined
+  const isPastReturn =
+    before?.phase === 'Rewriting' || (before?.phase === 'Growing' && operation?.type === 'Recover')
+  if (isPastReturn && isAtWork) return `${before.survivor} is carrying out ${before.requestId}`
+  if (!lacksMajority(facts) || !wasSaidLost(facts))
+    return 'the status did not say that the majority is lost'
+  const survivor = chosenOf(facts, request)
+  if (survivor === undefined) {
+    const who = isNamed(request) ? `${request.survivor} tells of no` : 'no member tells of any'
+    return `${who} data of this cluster; see status.survivors, or restore a backup into a new RaftCluster`
+  }
+  const { knownFeatureLevel = 0, version } = survivor.report ?? {}
+  if (knownFeatureLevel >= RECOVERY_LEVEL) return undefined
+  return `${survivor.name} runs ${version}, which cannot recover: set spec.version to 0.2.0 or later and delete its pod`
+}
+
+/** A request that comes with its RaftCluster, or outlives the status, meets no such word: it is an old one. */
+function wasSaidLost({ cluster }: Facts): boolean {
+  const { conditions } = cluster.status
+  const reason = conditionOf(conditions, 'QuorumAvailable')?.reason
+  const isRequired = conditionOf(conditions, 'RecoveryRequired')?.status === 'True'
+  return isRequired || reason === 'QuorumLost' || reason === 'Recovering'
+}
+
+function isNamed({ survivor = 'auto' }: RecoverySpec): boolean {
+  return survivor !== 'auto'
+}
+
+function chosenOf(facts: Facts, request: RecoverySpec): MemberView | undefined {
+  return rankSurvivors(facts).find(({ name }) => !isNamed(request) || name === request.survivor)
+}
+
+function positionOf({ name, report, entry }: MemberView) {
+  const {
+    lastLogTerm: term = 0,
+    lastIndex: index = 0,
+    incarnation = entry?.incarnation ?? 1,
+  } = report ?? {}
+  return { survivor: name, incarnation, term, index }
+}
+
+/** Logs move until their members stay out: only then the survivor is certain. It is never one with less than was accepted. */
+function fence(facts: Facts, record: RecoveryStatus, request: RecoverySpec): RecoveryStatus {
+  const waitsFor = (what: string): RecoveryStatus => ({ ...record, message: `waiting ${what}` })
+  const moving = facts.views.find(({ report }) => report !== undefined && isUnsettled(report))
+  if (moving !== undefined) return waitsFor(`until ${moving.name} stays out and has read its log`)
+  const best = chosenOf(facts, request)
+  const position = best?.isFresh === true ? positionOf(best) : undefined
+  const lead =
+    position && (position.term - (record.term ?? 0) || position.index - (record.index ?? 0))
+  if (position === undefined || (position.survivor !== record.survivor && lead! < 0)) {
+    return waitsFor(`for ${record.survivor} to answer; another survivor needs a new requestId`)
+  }
+  const message = `${position.survivor} makes a new cluster of its log up to index ${position.index}`
+  return { ...record, ...position, phase: 'Rewriting', message }
+}
+
+function isUnsettled({
+  state,
+  dataDirectory,
+  lastIndex,
+  knownFeatureLevel = 0,
+}: NonNullable<MemberView['report']>): boolean {
+  if (state !== 'parked') return true
+  const isReading =
+    dataDirectory.state === 'Valid' && dataDirectory.code === undefined && lastIndex === undefined
+  return isReading && knownFeatureLevel >= RECOVERY_LEVEL
+}
+
+function cancel({ observed }: Facts, record: RecoveryStatus): RecoveryStatus {
+  const message = 'spec.recovery was taken back before anything was changed'
+  return { ...record, phase: 'Cancelled', message, completedAt: observed.now }
+}
+
+/** The survivor's new cluster id is on its disk when it tells it. */
+function rewrite(facts: Facts, record: RecoveryStatus): Recovery {
+  const { requestId, survivor = '', previousClusterId = '' } = record
+  const clusterId = recoveredClusterIdOf(previousClusterId, { requestId, survivor })
+  const view = facts.views.find(({ name }) => name === survivor)
+  if (view?.report?.clusterId === clusterId) {
+    const message = `${survivor} starts alone as cluster ${clusterId}`
+    return { record: { ...record, phase: 'Growing', message }, clusterId }
+  }
+  const isAtWork = view?.report !== undefined && view.report.dataDirectory.code === undefined
+  const message = isAtWork
+    ? `${survivor} makes a new cluster of its log up to index ${record.index}`
+    : `${survivor} does not get on (${view?.message ?? 'it has no pod'}); another try needs a new requestId`
+  return { record: { ...record, message } }
+}
+
+function grow(facts: Facts, record: RecoveryStatus): RecoveryStatus {
+  const { cluster, observed, electorate, isRosterCurrent } = facts
+  const { replicas } = cluster.spec
+  if (!isRosterCurrent || !electorate.serves) return record
+  const made = `${record.survivor} has made a new cluster of its log up to index ${record.index}`
+  if (replicas === 0 || scaleNeeded(facts, replicas) !== undefined) {
+    return { ...record, message: `${made}, and serves; the others join on new volumes` }
+  }
+  return { ...record, phase: 'Completed', message: made, completedAt: observed.now }
+}
+
+/** Until the survivor serves. From then on the cluster grows like any other. */
+export const advanceRecover: Advancing = (facts, operation) => {
+  const { cluster, electorate, isRosterCurrent } = facts
+  const { phase, message = '', survivor } = cluster.status.recovery ?? {}
+  if (isFenced(cluster)) return waiting(phase === 'Fencing' ? 'Fence' : 'Rewrite', message)
+  const isOverLong = operation.step === 'Resume' && isOverdue(facts, operation)
+  if (phase !== 'Growing' || (electorate.serves && isRosterCurrent) || isOverLong) return DONE
+  return waiting('Resume', 'waiting until it serves', survivor)
+}

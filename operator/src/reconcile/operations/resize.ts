@@ -1,0 +1,115 @@
+// Volumes follow `spec.storage`. Where their class allows it they are enlarged where they are, one after the other and whatever
+// else is under way: a full disk may be what everything else waits for. The rest is an operation: the StatefulSet is made anew
+// around its running pods, because its claim template cannot be changed, and members move to new volumes one at a time. Pure.
+
+import type { OperationStatus } from '../../api/raft-cluster.ts'
+import { STATEFUL_SET } from '../../resources/children.ts'
+import { act, isHeld, NOTHING, type StepResult, VOLUME_SIZES } from '../actions.ts'
+import type { Facts } from '../facts/facts.ts'
+import type { MemberView } from '../facts/members.ts'
+import { votersOf } from '../facts/roster.ts'
+import {
+  isClaimTemplateOutdated,
+  mayMove,
+  needOf,
+  needsNewVolume,
+  wantedReplicas,
+} from '../facts/volumes.ts'
+import { type Advance, type Advancing, asking, denied, DONE, waiting } from './advance.ts'
+import { mayDisrupt } from './gate.ts'
+import { joinOf } from './join.ts'
+import { isForeign } from './renderer.ts'
+import { disturb, isRolloutNeeded } from './rollout.ts'
+import { handOver, missingOf, promote, scaleNeeded } from './scale.ts'
+
+export function planGrowth(facts: Facts): StepResult {
+  const { cluster, observed, hasFormed, members } = facts
+  if (!hasFormed || cluster.spec.replicas === 0 || isHeld(observed, VOLUME_SIZES)) return NOTHING
+  for (const member of members) {
+    const { claim, pod } = member
+    const need = needOf(facts, member)
+    if (claim === undefined || claim.isTerminating) continue
+    if (need === 'Enlarge') {
+      const size = String(cluster.spec.storage.size)
+      return act({ type: 'growClaim', name: claim.name, uid: claim.uid, size })
+    }
+    // A file system that nobody has mounted does not grow, and is not waited for.
+    const isUnmounted = claim.fileSystemPendingSince !== undefined && pod?.container !== 'running'
+    if (need === 'Restart' || (need === 'Wait' && !isUnmounted)) return NOTHING
+  }
+  return NOTHING
+}
+
+/** What a newer operator has rendered cannot be made again by this one. */
+export function isRecreationNeeded(facts: Facts): boolean {
+  return (
+    isClaimTemplateOutdated(facts) && facts.observed.isClassMissing !== true && !isForeign(facts)
+  )
+}
+
+/** The voter that has to be disturbed next for its volume: the leader last. */
+export function nextToDisturb(facts: Facts): MemberView | undefined {
+  const leader = facts.electorate.leader?.member.name
+  const due = facts.members.filter(
+    (member) =>
+      member.isVoter &&
+      (needOf(facts, member) === 'Restart' || (needsNewVolume(facts, member) && mayMove(facts))),
+  )
+  return due.find(({ name }) => name !== leader) ?? due[0]
+}
+
+export const advanceResize: Advancing = (facts, operation) => {
+  const { statefulSet, cluster } = facts
+  const step = 'RecreateStatefulSet'
+  const message = 'the StatefulSet is made anew for spec.storage; its pods go on'
+  if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined) {
+    return waiting(step, message)
+  }
+  if (isRecreationNeeded(facts)) {
+    const { name, uid = '' } = statefulSet.metadata
+    const { title, type: resource } = STATEFUL_SET
+    return {
+      step,
+      message,
+      actions: [{ type: 'deleteChild', title, resource, name, uid, propagation: 'Orphan' }],
+    }
+  }
+  const [moving] = missingOf(facts, operation.toReplicas ?? 0)
+  if (moving !== undefined) return moveIn(facts, moving, operation)
+  // Between two members everything else comes first: this is taken up again from what there is.
+  const isOtherDue =
+    cluster.spec.replicas === 0 ||
+    isRolloutNeeded(facts) ||
+    scaleNeeded(facts, wantedReplicas(facts)) !== undefined
+  const next = isOtherDue ? undefined : nextToDisturb(facts)
+  if (next === undefined) return DONE
+  if (needsNewVolume(facts, next)) return moveOut(facts, next)
+  return disturb(facts, next, next.pod!, 'its file system grows only when it is mounted anew')
+}
+
+/** A volume is deleted only when its member is in the membership no more. */
+function moveOut(facts: Facts, { name }: MemberView): Advance {
+  const voters = votersOf(facts.roster)
+  const staying = voters.filter((entry) => entry.name !== name).map((entry) => entry.name)
+  const against = mayDisrupt(facts, { subject: name, voters: staying, isPlanned: true })
+  if (facts.electorate.leader?.member.name === name) {
+    return handOver(facts, { name, against, isBest: (heir) => !needsNewVolume(facts, heir) })
+  }
+  const step = 'RemoveMember'
+  if (against !== undefined) return denied(step, against, name)
+  const { raftId } = voters.find((entry) => entry.name === name)!
+  return asking(facts, {
+    step,
+    message: `${name} is removed, and joins again on a new volume`,
+    member: name,
+    change: { type: 'remove', name, id: raftId },
+  })
+}
+
+function moveIn(facts: Facts, ordinal: number, operation: OperationStatus): Advance {
+  const claim = facts.observed.claims.find((one) => one.ordinal === ordinal)
+  const isOld =
+    claim !== undefined && mayMove(facts) && needsNewVolume(facts, { claim, pod: undefined })
+  const way = joinOf(facts, ordinal, isOld ? { ...operation, volume: claim.uid } : operation)
+  return way.kind === 'underWay' ? way.advance : promote(facts, [way.learner])
+}

@@ -1,0 +1,52 @@
+// `replicas: 0` stops every member at once and changes nothing of the membership; any other size starts the same members on the
+// same volumes, and only then the size may change. `status.hibernatedReplicas` is there from the one until the other has ended. Pure.
+
+import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { Facts } from '../facts/facts.ts'
+import { describeMembers } from '../facts/members.ts'
+import { type Advancing, DONE, waiting } from './advance.ts'
+import { isOverdue } from './deadline.ts'
+import { isRolloutNeeded } from './rollout.ts'
+import { replicasOf } from './wanted.ts'
+
+/** A cluster that serves waits so long for its last members. Then they count as missing. */
+const STRAGGLER_SECONDS = 120
+
+/** What has to begin, if no other operation is under way or the one that is goes the other way. */
+export function sleepNeeded(facts: Facts): 'Hibernate' | 'Wake' | undefined {
+  const { spec, status } = facts.cluster
+  const wasAsleep = status.hibernatedReplicas !== undefined
+  if (spec.replicas > 0) return wasAsleep ? 'Wake' : undefined
+  return wasAsleep && isStopped(facts) && status.operation === undefined ? undefined : 'Hibernate'
+}
+
+function isStopped({ observed, statefulSet }: Facts): boolean {
+  return observed.pods.length === 0 && (replicasOf(statefulSet) ?? 0) === 0
+}
+
+export const advanceHibernate: Advancing = (facts) => {
+  if (isStopped(facts)) return DONE
+  return waiting('StopMembers', 'waiting for every member to end; the volumes stay')
+}
+
+export const advanceWake: Advancing = (facts, operation) => {
+  const { members, electorate, observed, statefulSet } = facts
+  const away = members.filter(({ healthy, isVoter }) => isVoter && !healthy)
+  const seconds = (Date.parse(observed.now) - Date.parse(operation.startedAt ?? '')) / 1000
+  const isBack = electorate.serves && (away.length === 0 || seconds >= STRAGGLER_SECONDS)
+  // What keeps members from starting may be cured by a rollout.
+  const isOver = isBack || isOverdue(facts, operation) || isRolloutNeeded(facts)
+  if (isOver && (replicasOf(statefulSet) ?? 0) > 0) return DONE
+  return waiting('StartMembers', away.length === 0 ? 'waiting for a leader' : describeMembers(away))
+}
+
+/** As the status shall say it. */
+export function hibernatedReplicasOf(
+  { cluster, electorate }: Facts,
+  work: { readonly operation: OperationStatus | undefined; readonly ended?: OperationStatus },
+): number | undefined {
+  const before = cluster.status.hibernatedReplicas
+  const type = work.operation?.type
+  if (type === 'Hibernate' || type === 'Wake') return before ?? electorate.voters
+  return type === undefined && work.ended?.type !== 'Wake' ? before : undefined
+}

@@ -1,0 +1,47 @@
+// Members that are away on purpose: while a cluster hibernates, wakes or is recovered, its conditions say that instead of an
+// outage. Pure.
+
+import type { Finding } from '../../api/conditions.ts'
+import type { Model } from '../steps/model.ts'
+
+interface Absence {
+  readonly reason: 'Hibernated' | 'Waking' | 'Recovering'
+  readonly message: string
+}
+
+/** Undefined: every member is meant to serve. */
+export function absenceOf({
+  isAsleep,
+  hibernatedReplicas,
+  work,
+  isDeleting,
+}: Model): Absence | undefined {
+  const { type, message = '' } = work.operation ?? {}
+  if (isDeleting) return undefined
+  if (type === 'Recover') return { reason: 'Recovering', message }
+  if (type === 'Wake') return { reason: 'Waking', message: `the members start again: ${message}` }
+  if (!isAsleep) return undefined
+  const back =
+    hibernatedReplicas === undefined
+      ? 'nothing is made until it is more'
+      : `the data is kept, and ${hibernatedReplicas} comes back with it`
+  return { reason: 'Hibernated', message: `spec.replicas is 0: ${back}` }
+}
+
+/** Volumes that turn out to be lost are an outage all the same, and so is a recovery. */
+export function withAbsence(model: Model, findings: readonly Finding[]): readonly Finding[] {
+  const absence = absenceOf(model)
+  const isLost = findings.some(
+    ({ type, status }) => type === 'RecoveryRequired' && status === 'True',
+  )
+  if (absence === undefined || (isLost && absence.reason === 'Waking')) return findings
+  return findings.map((finding): Finding => {
+    const { type, status, reason } = finding
+    if (type === 'QuorumAvailable' || type === 'MembersHealthy') {
+      return status === 'True' && !model.isAsleep ? finding : { type, status: 'False', ...absence }
+    }
+    const isMissing = reason === 'QuorumLost' || reason === 'RedundancyReduced'
+    if (type !== 'Degraded' || !isMissing || absence.reason === 'Recovering') return finding
+    return { type, status: 'False', reason: 'AsExpected', message: absence.message }
+  })
+}

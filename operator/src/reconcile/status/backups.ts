@@ -1,0 +1,28 @@
+// What a RaftCluster says of its backups. Pure.
+
+import { BACKUP_HEALTH_REASONS, type LastBackup } from '../../api/backup-health.ts'
+import { conditionOf, type FindingOf } from '../../api/conditions.ts'
+import type { Model } from '../steps/model.ts'
+
+const type = 'BackupHealthy'
+
+/** Undefined for a cluster that nobody backs up. While RaftBackups cannot be seen, it stays as it was. */
+export function backupHealthy({
+  cluster,
+  observed,
+}: Model): FindingOf<'BackupHealthy'> | undefined {
+  const finding = observed.backups?.health?.finding
+  if (finding !== undefined) {
+    const isUnasked = finding.reason === 'NotConfigured' && cluster.spec.backup === undefined
+    return isUnasked ? undefined : { type, ...finding }
+  }
+  const before = conditionOf(cluster.status.conditions, type)
+  const reason = BACKUP_HEALTH_REASONS.find((one) => one === before?.reason)
+  if (before === undefined || reason === undefined) return undefined
+  return { type, status: before.status, reason, message: before.message }
+}
+
+export function lastBackupOf({ cluster, observed }: Model): LastBackup | undefined {
+  const health = observed.backups?.health
+  return health === undefined ? cluster.status.lastBackup : health.lastBackup
+}

@@ -1,0 +1,79 @@
+// The events about a cluster's data as a whole: restores, recoveries, hibernations, and volumes that have changed. Pure.
+
+import { conditionOf } from '../../api/conditions.ts'
+import type { EventReason } from '../../api/event-reasons.ts'
+import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
+import type { PlannedEvent } from '../actions.ts'
+import { storageText } from '../facts/volumes.ts'
+import type { Model } from '../steps/model.ts'
+import { RESIZE_REASONS } from './storage.ts'
+
+export function dataEvents(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
+  return [
+    ...restoreEvents(model.cluster.status, after),
+    ...recoveryEvents(model, after),
+    ...sleepEvents(model),
+    ...volumeEvents(model, after),
+  ]
+}
+
+function restoreEvents(
+  { restore: was }: RaftClusterStatus,
+  { restore: is }: RaftClusterStatus,
+): readonly PlannedEvent[] {
+  if (is === undefined || was?.phase === is.phase) return []
+  const told = { action: 'Restore', message: is.message }
+  if (is.phase === 'Failed') return [{ ...told, type: 'Warning', reason: 'RestoreFailed' }]
+  if (is.phase === 'Completed') return [{ ...told, type: 'Normal', reason: 'RestoreCompleted' }]
+  return was === undefined ? [{ ...told, type: 'Normal', reason: 'RestoreStarted' }] : []
+}
+
+function recoveryEvents(
+  { cluster, recovery }: Model,
+  { recovery: is }: RaftClusterStatus,
+): readonly PlannedEvent[] {
+  const was = cluster.status.recovery
+  const base = { action: 'Recover', occasion: cluster.spec.recovery?.requestId ?? '' }
+  if (recovery.refusal !== undefined) {
+    return [{ ...base, type: 'Warning', reason: 'RecoveryRefused', message: recovery.refusal }]
+  }
+  if (is === undefined || (was?.requestId === is.requestId && was.phase === is.phase)) return []
+  const reason = RECOVERY_EVENTS[is.phase]
+  if (reason === undefined) return []
+  return [
+    { ...base, type: is.phase === 'Completed' ? 'Normal' : 'Warning', reason, message: is.message },
+  ]
+}
+
+const RECOVERY_EVENTS: Readonly<Record<string, EventReason>> = {
+  Fencing: 'RecoveryStarted',
+  Cancelled: 'OperationCancelled',
+  Completed: 'RecoveryCompleted',
+}
+
+function sleepEvents({ work, electorate }: Model): readonly PlannedEvent[] {
+  const { type, startedAt: occasion = '' } = work.ended ?? {}
+  const base = { type: 'Normal', action: type ?? '', occasion } as const
+  if (type === 'Hibernate') {
+    return [
+      {
+        ...base,
+        reason: 'Hibernated',
+        message: 'every member has ended, and the volumes are kept',
+      },
+    ]
+  }
+  if (type !== 'Wake' || !electorate.serves) return []
+  return [
+    { ...base, reason: 'Woken', message: 'the cluster serves again, with the members that it had' },
+  ]
+}
+
+function volumeEvents({ cluster }: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
+  const was = conditionOf(cluster.status.conditions, 'StorageReady')?.reason
+  const is = conditionOf(after.conditions, 'StorageReady')?.reason
+  if (!RESIZE_REASONS.has(was) || is !== 'AllBound') return []
+  const occasion = storageText(cluster.spec.storage)
+  const message = `every volume is as spec.storage says: ${occasion}`
+  return [{ type: 'Normal', reason: 'VolumeResized', action: 'ResizeStorage', message, occasion }]
+}

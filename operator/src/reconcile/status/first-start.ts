@@ -1,0 +1,94 @@
+// How far the first start is, whether the cluster begins empty, from a file, or on volumes that an earlier one kept. Pure.
+
+import type { FindingOf } from '../../api/conditions.ts'
+import { idsOnVolumes } from '../facts/adoption.ts'
+import { describeMembers, namesOf } from '../facts/members.ts'
+import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
+import type { Model } from '../steps/model.ts'
+
+export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
+  const type = 'Bootstrapped'
+  const { hasFormed, history, foreignClaims, statefulSet, electorate, members, clusterId } = model
+  if (hasFormed) {
+    const message = `the cluster has formed as ${clusterId}`
+    return { type, status: 'True', reason: 'ClusterFormed', message }
+  }
+  const { nothingToAdopt, restore } = model
+  if (nothingToAdopt !== undefined)
+    return { type, status: 'False', reason: 'NothingToAdopt', message: nothingToAdopt }
+  if (foreignClaims.length > 0 && statefulSet === undefined) {
+    const names = foreignClaims.map(({ name }) => name).join(', ')
+    const message =
+      `${names} may hold data of another cluster; to go on with it, set spec.bootstrap.adopt to {}; if nobody needs it, ` +
+      'annotate these volume claims with ' +
+      'raftbase.io/allow=true and delete them, or give this cluster another name'
+    return { type, status: 'False', reason: 'ForeignCluster', message }
+  }
+  if (restore.isPending && restore.record !== undefined) {
+    const { phase, message } = restore.record
+    return {
+      type,
+      status: 'False',
+      reason: phase === 'Failed' ? 'RestoreFailed' : 'Restoring',
+      message,
+    }
+  }
+  if (history === 'forgotten' && (isAdopting(model) || !model.isIdKnown)) {
+    return { type, status: 'False', ...adoptionOf(model) }
+  }
+  if (history === 'forgotten') {
+    const message =
+      'volumes or pods of this cluster exist, but nothing says whether it has formed: its members ' +
+      'are started on what they have, and no new cluster is made'
+    return { type, status: 'False', reason: 'RecoveryRequired', message }
+  }
+  if (history === 'none' || statefulSet === undefined) {
+    return { type, status: 'False', reason: 'NotStarted', message: 'nothing has been made yet' }
+  }
+  const waiting = members.filter(({ healthy }) => !healthy)
+  const reason = electorate.heard < electorate.quorum ? 'WaitingForPods' : 'WaitingForQuorum'
+  return { type, status: 'False', reason, message: describeMembers(waiting) }
+}
+
+/** Members start on volumes that were kept, and have not had their time for it yet. */
+export function isAdopting({ cluster, observed, hasFormed }: Model): boolean {
+  if (hasFormed || cluster.spec.bootstrap?.adopt === undefined) return false
+  const startedAt = cluster.status.bootstrap?.startedAt ?? observed.now
+  return Date.parse(observed.now) - Date.parse(startedAt) < BOOTSTRAP_DEADLINE_SECONDS * 1000
+}
+
+function adoptionOf({
+  cluster,
+  views,
+  isIdKnown,
+  clusterId,
+}: Model): Pick<FindingOf<'Bootstrapped'>, 'reason' | 'message'> {
+  if (isIdKnown)
+    return {
+      reason: 'Adopting',
+      message: `the members of cluster ${clusterId} start on their volumes`,
+    }
+  const ids = idsOnVolumes(views.map(({ report }) => report))
+  const silent = views.filter(
+    ({ claim, report }) => claim !== undefined && report?.state !== 'parked',
+  )
+  const found = ids.length === 0 ? 'no data' : `data of cluster ${ids.join(' and of ')}`
+  if (silent.length > 0 || views.every(({ pod }) => pod === undefined)) {
+    const hint =
+      ids.length === 0
+        ? ''
+        : `; the others have ${found}: spec.bootstrap.adopt.clusterId goes on without waiting`
+    return {
+      reason: 'Adopting',
+      message: `waiting for ${namesOf(silent)} to tell what is on their volumes${hint}`,
+    }
+  }
+  const wanted = cluster.spec.bootstrap?.adopt?.clusterId
+  const cure =
+    wanted === undefined ? 'name the one to go on with in' : `${wanted} is none of them: correct`
+  const message =
+    ids.length === 0
+      ? 'the volumes have no data'
+      : `the volumes have ${found}; ${cure} spec.bootstrap.adopt.clusterId`
+  return { reason: 'NothingToAdopt', message }
+}

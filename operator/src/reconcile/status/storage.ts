@@ -1,0 +1,78 @@
+// Whether every member has its volume, and whether that is as `spec.storage` says. Pure.
+
+import type { FindingOf } from '../../api/conditions.ts'
+import { type MemberView, namesOf } from '../facts/members.ts'
+import { isClaimTemplateOutdated, needOf, type VolumeNeed } from '../facts/volumes.ts'
+import type { Model } from '../steps/model.ts'
+
+const type = 'StorageReady'
+
+/** Of volumes that are there and not yet as the spec says. */
+export const RESIZE_REASONS: ReadonlySet<string | undefined> = new Set([
+  'Resizing',
+  'FileSystemResizePending',
+  'ExpansionUnsupported',
+  'ClassChanging',
+  'ClassMissing',
+])
+
+export function storageReady(model: Model): FindingOf<'StorageReady'> {
+  const { members, statefulSet } = model
+  const lost = members.filter(isVolumeLost)
+  if (lost.length > 0) {
+    const message = `the volumes of ${namesOf(lost)} are gone`
+    return { type, status: 'False', reason: 'PVCLost', message }
+  }
+  if (statefulSet === undefined && members.every(({ claim }) => claim === undefined)) {
+    return { type, status: 'Unknown', reason: 'NoVolumes', message: 'there are no volumes yet' }
+  }
+  const pending = members.filter(({ claim }) => claim?.phase !== 'Bound')
+  if (pending.length > 0) {
+    const message = `the volumes of ${namesOf(pending)} are not bound yet`
+    return { type, status: 'False', reason: 'VolumePending', message }
+  }
+  const resize = resizeOf(model)
+  if (resize !== undefined) {
+    const later = model.isAsleep ? '; that waits until the cluster has woken' : ''
+    return { type, status: 'False', reason: resize.reason, message: `${resize.message}${later}` }
+  }
+  return { type, status: 'True', reason: 'AllBound', message: 'every member has its volume' }
+}
+
+export function isVolumeLost({ claim }: MemberView): boolean {
+  return claim?.phase === 'Lost' || claim?.stranded !== undefined
+}
+
+function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'message'> | undefined {
+  const { cluster, observed, members, work } = model
+  const { size, storageClassName } = cluster.spec.storage
+  const needing = (...needs: readonly (VolumeNeed | undefined)[]): readonly MemberView[] =>
+    members.filter((member) => needs.includes(needOf(model, member)))
+  const [moving, fixed] = [needing('OtherClass'), needing('NotExpandable')]
+  if (moving.length > 0 && observed.isClassMissing === true) {
+    const message = `StorageClass ${storageClassName} does not exist: make it, or correct spec.storage.storageClassName`
+    return { reason: 'ClassMissing', message }
+  }
+  if (moving.length > 0) {
+    return {
+      reason: 'ClassChanging',
+      message: `${namesOf(moving)}: to be moved to StorageClass ${storageClassName}, one after the other`,
+    }
+  }
+  if (fixed.length > 0) {
+    return {
+      reason: 'ExpansionUnsupported',
+      message: `${namesOf(fixed)}: to be moved to a new volume of ${size}, since the present one cannot grow`,
+    }
+  }
+  const growing = needing('Enlarge', 'Wait', 'Restart')
+  const mounted = growing.filter(({ claim }) => claim?.fileSystemPendingSince !== undefined)
+  const errors = growing.flatMap(({ claim }) =>
+    claim?.resizeError === undefined ? [] : [`; ${claim.name}: ${claim.resizeError}`],
+  )
+  const message = `${namesOf(growing)}: the volume has still to grow to ${size}${errors.join('')}`
+  if (growing.length > 0)
+    return { reason: mounted.length > 0 ? 'FileSystemResizePending' : 'Resizing', message }
+  if (!isClaimTemplateOutdated(model) && work.operation?.type !== 'ResizeStorage') return undefined
+  return { reason: 'Resizing', message: 'the last change of spec.storage is being carried out' }
+}

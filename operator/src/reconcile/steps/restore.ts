@@ -1,0 +1,235 @@
+// A new cluster that begins from a file. One Job checks the file while nothing else exists; then the first member's volume is made,
+// and a second Job fills it. From there it is the first start of one member, and a change of size. A cluster that has a history is
+// never restored, and the second Job leaves a volume alone that has data. Pure.
+
+import { defined } from '../../../../lib/defined.ts'
+import { isGood } from '../../api/backup.ts'
+import type { RestoreSpec, RestoreStatus } from '../../api/day-two.ts'
+import type { KubeObject } from '../../api/kube-object.ts'
+import { APPLIED_ANNOTATION } from '../../api/labels.ts'
+import { bytesOf, bytesText } from '../../api/quantity.ts'
+import { JOBS, VOLUME_CLAIMS } from '../../api/resource-types.ts'
+import {
+  buildRestoreCheck,
+  buildRestoreClaim,
+  buildRestoreJob,
+  RESTORE_RETRY_SECONDS,
+  type RestoreSource,
+} from '../../resources/restore.ts'
+import { act, type Action, isHeld, type StepResult, stop } from '../actions.ts'
+import type { Facts } from '../facts/facts.ts'
+import type { JobFacts, JobResult } from '../observed.ts'
+import { scaleNeeded } from '../operations/scale.ts'
+
+const MESSAGE_LENGTH_MAX = 1000
+const SOURCE_LENGTH_MAX = 1000
+
+export interface Restore {
+  /** As the status shall say it. */
+  readonly record: RestoreStatus | undefined
+  /** Nothing else of the cluster may be made yet. */
+  readonly isPending: boolean
+  readonly actions: readonly Action[]
+}
+
+/** What a pass has found out, and what it does about it. */
+interface Progress extends Omit<RestoreStatus, 'startedAt'> {
+  readonly actions?: readonly Action[]
+}
+
+type Checked = Required<Pick<RestoreStatus, 'source' | 'sha256' | 'sizeBytes' | 'revision'>>
+
+export function restoreOf(facts: Facts): Restore {
+  const { cluster, observed, history, statefulSet } = facts
+  const spec = cluster.spec.bootstrap?.restore
+  const before = cluster.status.restore
+  const isBlank = (history === 'none' || history === 'bootstrapping') && statefulSet === undefined
+  if (spec === undefined || !isBlank || before?.phase === 'Starting') {
+    // A Job that has ended would keep the volume from ever being deleted.
+    const actions = statefulSet === undefined ? [] : jobDeletions(facts)
+    const isGivenUp = spec === undefined && isBlank
+    return {
+      record: isGivenUp ? undefined : before && afterStart(facts, before),
+      isPending: false,
+      actions,
+    }
+  }
+  if (history === 'none' && cluster.spec.replicas === 0)
+    return { record: undefined, isPending: true, actions: [] }
+  const { actions = [], message, ...progress } = seed(facts, spec)
+  const startedAt = before?.startedAt ?? observed.now
+  const record = { ...progress, message: message.slice(0, MESSAGE_LENGTH_MAX), startedAt }
+  return { record, isPending: true, actions }
+}
+
+export function planRestore({
+  restore,
+  observed,
+}: Facts & { readonly restore: Restore }): StepResult {
+  if (!restore.isPending) return act(...(isHeld(observed, JOBS.kind) ? [] : restore.actions))
+  return restore.record?.phase === 'Failed'
+    ? stop(10, 'RestoreFailed')
+    : stop(1, 'Restoring', restore.actions)
+}
+
+export function jobDeletions({ observed }: Facts): readonly Action[] {
+  const jobs = observed.restore?.jobs ?? []
+  return jobs.filter(({ isOurs, state }) => isOurs && state !== 'Terminating').map(deleteJob)
+}
+
+function deleteJob({ name, uid }: JobFacts): Action {
+  return {
+    type: 'deleteChild',
+    title: JOBS.kind,
+    resource: JOBS,
+    name,
+    uid,
+    propagation: 'Foreground',
+  }
+}
+
+function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus {
+  const { cluster, observed, hasFormed, isRosterCurrent } = facts
+  if (before.phase === 'Completed' || !hasFormed || !isRosterCurrent) return before
+  const made = `the cluster has begun with revision ${before.revision} of ${before.source}`.slice(
+    0,
+    MESSAGE_LENGTH_MAX,
+  )
+  const isGrown =
+    scaleNeeded(facts, cluster.spec.replicas) === undefined && jobDeletions(facts).length === 0
+  if (isGrown) return { ...before, phase: 'Completed', message: made, completedAt: observed.now }
+  return {
+    ...before,
+    phase: 'Growing',
+    message: 'the first member serves the restored data, and the others join it',
+  }
+}
+
+/** What was checked counts only once it is latched: until then the spec may name another file. */
+function seed(facts: Facts, spec: RestoreSpec): Progress {
+  const { bootstrap, restore } = facts.cluster.status
+  const { source = '', sha256, sizeBytes = 0, revision = 0 } = restore ?? {}
+  const checked =
+    bootstrap === undefined || sha256 === undefined
+      ? undefined
+      : { source, sha256, sizeBytes, revision }
+  const file = sourceOf(facts, spec)
+  if ('phase' in file) return { ...file, ...checked }
+  return checked === undefined ? check(facts, file) : { ...fill(facts, file, checked), ...checked }
+}
+
+/** Or why it is not known. */
+function sourceOf({ observed }: Facts, spec: RestoreSpec): RestoreSource | Progress {
+  const { backupRef, location = {}, object = '', url } = spec
+  const checksum = defined({ sha256: spec.sha256?.toLowerCase() })
+  if (url !== undefined) return { url, ...checksum }
+  if (backupRef === undefined) return { location, object, ...checksum }
+  const backup = observed.restore?.backup
+  const named = `RaftBackup ${backupRef.name} of spec.bootstrap.restore.backupRef`
+  if (backup === undefined)
+    return failed(
+      `${named} does not exist in this namespace: name one that kubectl get raftbackups shows`,
+    )
+  const { phase = 'Pending', ...status } = backup.status
+  if (phase === 'Pending' || phase === 'Running')
+    return { phase: 'Checking', message: `waiting for ${named} to complete` }
+  if (!isGood(backup))
+    return failed(`${named} has failed or is being discarded: name one that has completed`)
+  return {
+    location: status.location ?? {},
+    object: status.object ?? '',
+    ...defined({ sha256: status.sha256 }),
+    ...checksum,
+  }
+}
+
+function failed(message: string): Progress {
+  return { phase: 'Failed', message }
+}
+
+function check(facts: Facts, file: RestoreSource): Progress {
+  const job = buildRestoreCheck(contextOf(facts), file)
+  const outcome = run(facts, job, { phase: 'Checking', doing: 'reads the file and checks it' })
+  if ('phase' in outcome) return outcome
+  if (outcome.result !== 'verified')
+    return failed(`Job ${job.metadata.name} says ${outcome.result}`)
+  const against = whyUnfit(facts, outcome)
+  if (against !== undefined) return failed(against)
+  const { location, sha256, sizeBytes, revision } = outcome
+  const source = location.slice(0, SOURCE_LENGTH_MAX)
+  return { phase: 'Restoring', message: 'the file is sound', source, sha256, sizeBytes, revision }
+}
+
+/** Why a sound file would not become the cluster that the spec describes. */
+function whyUnfit(
+  { cluster }: Facts,
+  { sizeBytes, authEnabled }: Extract<JobResult, { result: 'verified' }>,
+): string | undefined {
+  const { storage, auth } = cluster.spec
+  // A member writes its next snapshot beside the last one.
+  if (2 * sizeBytes > (bytesOf(storage.size) ?? 0)) {
+    return `the file has ${bytesText(sizeBytes)}, and a member needs room for it twice: raise spec.storage.size`
+  }
+  if (!authEnabled || auth?.enabled === true) return undefined
+  return 'the file is of a cluster with users, which would not let the operator add members: set spec.auth, with the password that root had then'
+}
+
+function fill(facts: Facts, file: RestoreSource, { sha256 }: Checked): Progress {
+  const context = contextOf(facts)
+  const claim = facts.observed.claims.find(({ ordinal }) => ordinal === 0)
+  if (claim === undefined) {
+    const object = buildRestoreClaim(context, sha256)
+    const actions = [
+      { type: 'create', title: 'volume claim', resource: VOLUME_CLAIMS, object } as const,
+    ]
+    return {
+      phase: 'Restoring',
+      message: `${object.metadata.name} is made`,
+      actions: [...jobDeletions(facts), ...actions],
+    }
+  }
+  if (claim.restoredFrom !== sha256 || claim.isTerminating) {
+    return failed(
+      `${claim.name} was made for another file, or is being deleted: the restore goes on when it is gone`,
+    )
+  }
+  const job = buildRestoreJob(context, { ...file, sha256 })
+  const outcome = run(facts, job, { phase: 'Restoring', doing: `writes the data to ${claim.name}` })
+  if ('phase' in outcome) return outcome
+  return { phase: 'Starting', message: 'the first member starts on the restored data' }
+}
+
+function contextOf({ cluster, observed, token }: Facts) {
+  return { cluster, options: observed.options, token }
+}
+
+/** What the Job has said when it succeeded, or how far it is. One that was made of another spec is made anew. */
+function run(
+  { observed }: Facts,
+  object: KubeObject,
+  { phase, doing }: { readonly phase: RestoreStatus['phase']; readonly doing: string },
+): JobResult | Progress {
+  const { name, annotations } = object.metadata
+  const job = observed.restore?.jobs.find((one) => one.name === name)
+  const going = { phase, message: `Job ${name} ${doing}` }
+  if (job === undefined)
+    return { ...going, actions: [{ type: 'create', title: JOBS.kind, resource: JOBS, object }] }
+  if (!job.isOurs)
+    return failed(
+      `Job ${name} does not belong to this RaftCluster, which needs the name: delete it`,
+    )
+  const { state, result, trouble } = job
+  if (state === 'Terminating') return going
+  if (job.mark !== annotations?.[APPLIED_ANNOTATION]) return { ...going, actions: [deleteJob(job)] }
+  if (result !== undefined && result.result !== 'failed') return result
+  // Its pod was cleaned away with what it said.
+  if (state === 'Complete') return { ...going, actions: [deleteJob(job)] }
+  const why = result === undefined ? trouble : `${result.detail} (${result.code}): ${result.cure}`
+  if (state === 'Active')
+    return why === undefined ? going : { phase, message: `${going.message}: ${why}` }
+  const hint = "it needs spec.version 0.2.0 or later, and a member's memory in spec.resources"
+  const cause = result === undefined ? `${why ?? 'its pods are gone'}; ${hint}` : why
+  return failed(
+    `Job ${name} failed: ${cause}. It is tried again after ${RESTORE_RETRY_SECONDS} s, or when it is deleted`,
+  )
+}

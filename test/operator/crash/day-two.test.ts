@@ -1,0 +1,447 @@
+// Hibernation, backups before upgrades, restores, adoptions, recoveries and changes of volumes with an operator that dies, acts
+// twice or sees late: the same end every time, and no promise broken on the way.
+
+import { describe, expect, test } from 'vitest'
+import { conditionOf, type ConditionType } from '../../../operator/src/api/conditions.ts'
+import { CLUSTER, MEMBERSHIP, STATEFUL_SET } from './scene.ts'
+import { BACKUPS, JOBS, RESTORED_ID, targetOf } from './sim-data.ts'
+import { tagsOf } from './sim-kubernetes.ts'
+import {
+  bootstrap,
+  describeSparseScenarios,
+  destroy,
+  incarnationOf,
+  isAt,
+  isOfSize,
+  isSettled,
+  type NamedScenario,
+} from './suite.ts'
+import { World } from './world.ts'
+
+const RESTORE = { bootstrap: { restore: { url: 'https://example.org/demo.snap' } } }
+const BACKUP = { backup: { pvc: { claimName: 'backups' } } }
+const QUICK = { update: { minHealthySeconds: 1 } }
+
+const reasonOf = (world: World, type: ConditionType) =>
+  conditionOf(world.status.conditions, type)?.reason
+const uidsOf = (objects: readonly { readonly metadata: { readonly uid: string } }[]) =>
+  objects.map(({ metadata }) => metadata.uid).toSorted()
+const warningsOf = (world: World) =>
+  world.events.filter(({ type }) => type === 'Warning').map(({ reason }) => reason)
+
+async function hibernate(world: World): Promise<void> {
+  world.scale(0)
+  await world.until('it hibernates', () => world.status.phase === 'Hibernated')
+}
+
+async function resize(
+  world: World,
+  storage: { size?: string; storageClassName?: string },
+  volumes: readonly string[],
+): Promise<void> {
+  world.change('other volumes', { storage })
+  await world.until(
+    'the volumes are as asked',
+    () => world.data.volumes().join() === volumes.join(),
+  )
+  await world.until('it has settled', isOfSize(world, volumes.length))
+  world.invariants.checkSize()
+}
+
+/** Of three members, only this one keeps its volume. */
+async function loseMajority(world: World, survivor: number): Promise<void> {
+  world.members.levels.set('0.1.0', 1)
+  await bootstrap(world)
+  for (const ordinal of [0, 1, 2].filter((one) => one !== survivor)) {
+    world.kubernetes.lose(`demo-${ordinal}`, { withVolume: true })
+  }
+  await world.until(
+    'the status says who is left',
+    () => reasonOf(world, 'RecoveryRequired') === 'MajorityLost',
+  )
+}
+
+/** A request that meets a survivor whose pod is just away is refused, and the user asks again. */
+async function askForRecovery(world: World): Promise<void> {
+  for (let count = 1; world.status.recovery?.previousClusterId === undefined; count += 1) {
+    await world.until('somebody is left', () => world.status.survivors !== undefined)
+    const requestId = `request-${count}`
+    world.change('a recovery', { recovery: { requestId, acceptDataLoss: true } })
+    await world.until('it is judged', () => world.status.recovery?.requestId === requestId)
+  }
+}
+
+async function expectRecovered(world: World): Promise<void> {
+  await world.until(
+    'it has grown back',
+    () => world.members.fence.recovered.length > 0 && isOfSize(world, 3)(),
+  )
+  world.invariants.checkSize()
+  expect(world.members.fence.recovered).toEqual([world.status.clusterId])
+}
+
+/** A RaftCluster of the same name, after the one before was deleted and has left its volumes. */
+async function recreate(world: World, spec: Readonly<Record<string, unknown>>): Promise<void> {
+  await destroy(world)
+  await world.until(
+    'its objects are gone',
+    () =>
+      world.store.find(MEMBERSHIP) === undefined && world.store.find(STATEFUL_SET) === undefined,
+  )
+  world.invariants.forget()
+  world.createCluster(spec)
+}
+
+/** Status and note are gone at once. */
+function wipeAll(world: World): void {
+  world.wipeStatus()
+  if (world.store.find(STATEFUL_SET) === undefined) return
+  world.store.patch(STATEFUL_SET, { metadata: { annotations: { 'raftbase.io/memory': null } } })
+}
+
+const SCENARIOS: readonly NamedScenario[] = [
+  [
+    'it hibernates, and wakes with the members and volumes that it had',
+    {},
+    async (world) => {
+      await bootstrap(world)
+      const claims = uidsOf(world.kubernetes.claims())
+      await hibernate(world)
+      expect([world.status.hibernatedReplicas, world.kubernetes.pods().length]).toEqual([3, 0])
+      world.scale(3)
+      await world.until('it has woken', isOfSize(world, 3))
+      expect(uidsOf(world.kubernetes.claims())).toEqual(claims)
+      expect(world.members.raft?.configuration.epoch).toBe(0)
+    },
+    15,
+  ],
+  [
+    'an upgrade waits for its backup',
+    { ...BACKUP, ...QUICK },
+    async (world) => {
+      await bootstrap(world)
+      world.upgrade('0.1.1')
+      await world.until('the template names it', () =>
+        JSON.stringify(world.store.find(STATEFUL_SET)).includes('member:0.1.1'),
+      )
+      expect(world.store.list(BACKUPS)).toMatchObject([{ status: { phase: 'Completed' } }])
+      await world.until('it is rolled out', isAt(world, '0.1.1'))
+      expect(world.store.list(BACKUPS)).toHaveLength(1)
+    },
+    30,
+  ],
+  [
+    'it is restored from a file, once, also when its first member is replaced',
+    RESTORE,
+    async (world) => {
+      world.createCluster()
+      await world.until(
+        'it is restored',
+        () => world.status.restore?.phase === 'Completed' && isOfSize(world, 3)(),
+      )
+      world.kubernetes.lose('demo-0', { withVolume: true })
+      await world.until(
+        'it is replaced',
+        () => incarnationOf(world, 'demo-0') === 2 && isOfSize(world, 3)(),
+      )
+      expect([world.status.clusterId, world.data.restoredCount]).toEqual([RESTORED_ID, 1])
+      expect(world.store.list(JOBS)).toEqual([])
+    },
+    30,
+  ],
+  [
+    'a new RaftCluster adopts the volumes of a cluster that had grown',
+    { replicas: 1 },
+    async (world) => {
+      await bootstrap(world)
+      world.scale(3)
+      await world.until('it has grown', isOfSize(world, 3))
+      const before = [world.status.clusterId, uidsOf(world.kubernetes.claims())]
+      await recreate(world, { replicas: 3, bootstrap: { adopt: {} } })
+      await world.until('it is back', isOfSize(world, 3))
+      expect([world.status.clusterId, uidsOf(world.kubernetes.claims())]).toEqual(before)
+    },
+    30,
+  ],
+  [
+    'it is recovered from its last member, and grows back',
+    {},
+    async (world) => {
+      await loseMajority(world, 2)
+      await askForRecovery(world)
+      await expectRecovered(world)
+      await world.until('that is on record', () => world.status.recovery?.phase === 'Completed')
+    },
+    15,
+  ],
+  [
+    'volumes grow one by one, and no pod is made anew',
+    {},
+    async (world) => {
+      await bootstrap(world)
+      const [pods, claims] = [uidsOf(world.kubernetes.pods()), uidsOf(world.kubernetes.claims())]
+      await resize(world, { size: '16Gi' }, ['16Gi default', '16Gi default', '16Gi default'])
+      expect([uidsOf(world.kubernetes.claims()), world.data.growingMax]).toEqual([claims, 1])
+      const kept = uidsOf(world.kubernetes.pods()).filter((uid) => pods.includes(uid))
+      expect(kept.length).toBeGreaterThanOrEqual(world.lostPodAtMs === undefined ? 3 : 2)
+      expect(world.store.find(STATEFUL_SET)).toMatchObject({
+        spec: {
+          volumeClaimTemplates: [{ spec: { resources: { requests: { storage: '16Gi' } } } }],
+        },
+      })
+    },
+    15,
+  ],
+  [
+    'members move to larger volumes where those cannot grow',
+    QUICK,
+    async (world) => {
+      world.data.isExpandable = false
+      await bootstrap(world)
+      await resize(world, { size: '16Gi' }, ['16Gi default', '16Gi default', '16Gi default'])
+    },
+    45,
+  ],
+  [
+    'a single member moves to another class',
+    { replicas: 1, ...QUICK },
+    async (world) => {
+      world.data.addClass('fast')
+      await bootstrap(world)
+      await resize(world, { storageClassName: 'fast' }, ['8Gi fast'])
+    },
+    45,
+  ],
+]
+
+describeSparseScenarios(SCENARIOS)
+
+describe('a hibernation', () => {
+  test('warns of nothing, holds a new version back, and wakes at the size before it grows', async () => {
+    const world = new World({ seed: 1, spec: QUICK })
+    await bootstrap(world)
+    await hibernate(world)
+    world.wipeStatus()
+    world.upgrade('0.1.1')
+    await world.pass(20)
+    expect(world.status).toMatchObject({ phase: 'Hibernated', hibernatedReplicas: 3 })
+    expect(world.status.problem).toBeUndefined()
+    world.scale(5)
+    await world.until('it has woken', () => world.status.hibernatedReplicas === undefined)
+    expect([world.kubernetes.pods().length, tagsOf(world.kubernetes.pods())]).toEqual([
+      3,
+      ['0.1.0'],
+    ])
+    await world.until('it has grown', () => isOfSize(world, 5)() && isAt(world, '0.1.1')())
+    expect(warningsOf(world).filter((reason) => reason !== 'SpecDeferred')).toEqual([])
+  })
+
+  test('lets a change of size end first', async () => {
+    const world = new World({ seed: 2 })
+    await bootstrap(world)
+    world.scale(5)
+    await world.until('it grows', () => world.status.operation?.type === 'ScaleUp')
+    await hibernate(world)
+    expect([world.status.hibernatedReplicas, world.members.raft?.voters.length]).toEqual([5, 5])
+  })
+
+  test('from the beginning makes nothing until there shall be members', async () => {
+    const world = new World({ seed: 3, spec: { replicas: 0 } })
+    world.createCluster()
+    await world.pass(20)
+    expect([world.status.phase, world.store.find(STATEFUL_SET)]).toEqual(['Hibernated', undefined])
+    world.scale(3)
+    await world.until('it has formed', isOfSize(world, 3))
+  })
+})
+
+test('an upgrade whose backup fails changes nothing until another one has completed', async () => {
+  const world = new World({ seed: 1, spec: { ...BACKUP, ...QUICK } })
+  world.data.backupsFail = true
+  await bootstrap(world)
+  const pods = uidsOf(world.kubernetes.pods())
+  world.change('two things at once', { version: '0.1.1', podMetadata: { labels: { tier: 'a' } } })
+  await world.until('it is said', () => reasonOf(world, 'UpToDate') === 'BackupFailed')
+  await world.pass(40)
+  expect(uidsOf(world.kubernetes.pods())).toEqual(pods)
+  world.data.backupsFail = false
+  world.store.delete(targetOf(BACKUPS, world.store.list(BACKUPS)[0]!.metadata.name))
+  await world.until('it is rolled out', isAt(world, '0.1.1'))
+  expect(world.status.rollbackVersion).toBe('0.1.0')
+})
+
+describe('a restore', () => {
+  test('of a damaged file makes nothing, and goes on with another one', async () => {
+    const world = new World({ seed: 1, spec: RESTORE })
+    world.data.isFileDamaged = true
+    world.createCluster()
+    await world.until('it is refused', () => world.status.problem === 'RestoreFailed')
+    await world.pass(20)
+    expect(world.status.restore?.message).toContain('the file is damaged')
+    expect([
+      world.kubernetes.claims(),
+      world.store.find(MEMBERSHIP),
+      world.status.bootstrap,
+    ]).toEqual([[], undefined, undefined])
+    world.data.isFileDamaged = false
+    world.change('another file', { bootstrap: { restore: { url: 'https://example.org/2.snap' } } })
+    await world.until('it is restored', isOfSize(world, 3))
+  })
+
+  test.each(['Checking', 'Restoring', 'Starting', 'Growing'])(
+    'goes on when the status is wiped in phase %s',
+    async (phase) => {
+      const world = new World({ seed: 2, spec: RESTORE })
+      world.createCluster()
+      await world.until(phase, () => world.status.restore?.phase === phase)
+      await world.pass(3)
+      wipeAll(world)
+      await world.until('it is restored', isOfSize(world, 3))
+      expect([world.status.clusterId, world.data.restoredCount]).toEqual([RESTORED_ID, 1])
+    },
+  )
+
+  test('whose volume is lost before the first start does not become an empty cluster', async () => {
+    const world = new World({ seed: 3, spec: RESTORE })
+    world.createCluster()
+    await world.until('it starts', () => world.status.restore?.phase === 'Starting')
+    world.kubernetes.lose('demo-0', { withVolume: true })
+    await world.pass(60)
+    expect(world.members.formedCount).toBe(0)
+  })
+})
+
+describe('an adoption', () => {
+  test('without volumes makes no empty cluster', async () => {
+    const world = new World({ seed: 1, spec: { bootstrap: { adopt: {} } } })
+    world.createCluster()
+    await world.pass(30)
+    expect([world.status.problem, world.store.find(STATEFUL_SET)]).toEqual([
+      'NothingToAdopt',
+      undefined,
+    ])
+  })
+
+  test('under another cluster id starts nobody and deletes nothing', async () => {
+    const world = new World({ seed: 2 })
+    await bootstrap(world)
+    const { clusterId } = world.status
+    const wrong = { adopt: { clusterId: '0000000000000000' } }
+    await recreate(world, { bootstrap: wrong, storage: { whenDeleted: 'Delete' } })
+    await world.until('it is said', () => world.status.problem === 'NothingToAdopt')
+    expect(world.members.hasQuorum).toBe(false)
+    await recreate(world, {})
+    await world.until('it is held', () => world.status.problem === 'ForeignCluster')
+    world.change('an adoption', { bootstrap: { adopt: { clusterId: clusterId! } } })
+    await world.until('it is back', isOfSize(world, 3))
+    expect(world.status.clusterId).toBe(clusterId)
+  })
+
+  test('of one volume of three can be recovered', async () => {
+    const world = new World({ seed: 3 })
+    await loseMajority(world, 1)
+    await recreate(world, {
+      bootstrap: { adopt: {} },
+      recovery: { requestId: 'old', acceptDataLoss: true },
+    })
+    await world.until(
+      'the status says who is left',
+      () => reasonOf(world, 'RecoveryRequired') === 'MajorityLost',
+    )
+    await world.pass(20)
+    expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Refused', []])
+    await askForRecovery(world)
+    await expectRecovered(world)
+  })
+})
+
+describe('a recovery', () => {
+  test('that was asked for in good times does not happen in bad ones, whatever is wiped', async () => {
+    const world = new World({
+      seed: 1,
+      spec: { recovery: { requestId: 'early', acceptDataLoss: true } },
+    })
+    await loseMajority(world, 0)
+    for (const wipe of [() => world.wipeStatus(), () => wipeAll(world)]) {
+      wipe()
+      await world.pass(40)
+      expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Refused', []])
+    }
+  })
+
+  test('does not happen again at the next loss, whatever is wiped', async () => {
+    const world = new World({ seed: 2 })
+    await loseMajority(world, 0)
+    await askForRecovery(world)
+    await expectRecovered(world)
+    for (const name of ['demo-1', 'demo-2']) world.kubernetes.lose(name, { withVolume: true })
+    await world.until('it is said', () => reasonOf(world, 'RecoveryRequired') === 'MajorityLost')
+    for (const wipe of [() => world.wipeStatus(), () => wipeAll(world)]) {
+      wipe()
+      await world.pass(40)
+      expect(world.members.fence.recovered).toHaveLength(1)
+    }
+  })
+
+  test.each([0, 1, 2, 3, 5, 8, 12])(
+    'ends once when everything is wiped %i steps after its order',
+    async (steps) => {
+      const world = new World({ seed: 3 + steps })
+      await loseMajority(world, 1)
+      await askForRecovery(world)
+      await world.until('it is ordered', () =>
+        JSON.stringify(world.store.find(MEMBERSHIP)).includes('survivor'),
+      )
+      await world.pass(steps)
+      if (steps % 2 === 0) wipeAll(world)
+      else world.wipeStatus()
+      await expectRecovered(world)
+    },
+  )
+
+  test('takes the member with most of the log, and gives the others new volumes when they come back', async () => {
+    const world = new World({ seed: 4, spec: { replicas: 5 } })
+    world.members.levels.set('0.1.0', 1)
+    await bootstrap(world)
+    world.members.stuck.add('demo-0')
+    await world.pass(10)
+    for (const name of ['demo-1', 'demo-2', 'demo-4']) {
+      world.kubernetes.unschedulable.add(name)
+      world.kubernetes.lose(name, { withVolume: false })
+    }
+    await world.until('both tell', () => world.status.survivors?.length === 2)
+    expect(world.status.survivors?.map(({ name }) => name)).toEqual(['demo-3', 'demo-0'])
+    await askForRecovery(world)
+    await world.until(
+      'it serves',
+      () => world.status.leader?.name === 'demo-3' && world.status.recovery?.phase === 'Growing',
+    )
+    world.members.stuck.clear()
+    world.kubernetes.unschedulable.clear()
+    await world.until('it has grown back', isOfSize(world, 5))
+    const incarnations = [0, 1, 2, 3, 4].map((ordinal) => incarnationOf(world, `demo-${ordinal}`))
+    expect(incarnations).toEqual([2, 2, 2, 1, 2])
+  })
+
+  test('can be taken back while members are being fenced', async () => {
+    const world = new World({ seed: 5 })
+    await loseMajority(world, 0)
+    await askForRecovery(world)
+    world.store.patch(CLUSTER, { spec: { recovery: null } })
+    await world.pass(40)
+    expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Cancelled', []])
+    expect(world.status.members?.[0]?.role).toBe('Follower')
+  })
+})
+
+test('a class that does not exist disturbs nobody', async () => {
+  const world = new World({ seed: 1 })
+  await bootstrap(world)
+  const before = uidsOf([...world.kubernetes.pods(), world.store.get(STATEFUL_SET)])
+  world.change('a misspelt class', { storage: { storageClassName: 'fats' } })
+  await world.until('it is said', () => world.status.problem === 'ClassMissing')
+  await world.pass(40)
+  world.change('the class of before', { storage: { storageClassName: null } })
+  await world.until('it has settled', isSettled(world))
+  expect(uidsOf([...world.kubernetes.pods(), world.store.get(STATEFUL_SET)])).toEqual(before)
+})

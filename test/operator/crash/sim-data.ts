@@ -1,0 +1,140 @@
+// What works on a cluster's data beside its members, one small step at a time: a driver that enlarges volumes, the Jobs of a
+// restore, and backups.
+
+import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { Json } from '../../support/fake-api-json.ts'
+import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
+import { KEY } from './scene.ts'
+import { controllerOf, type SimKubernetes } from './sim-kubernetes.ts'
+import type { SimMembers } from './sim-members.ts'
+
+export const JOBS = 'batch/v1/jobs'
+export const BACKUPS = 'raftbase.io/v1alpha1/raftbackups'
+export const CLAIMS = 'v1/persistentvolumeclaims'
+export const RESTORED_ID = '5e57012ed0000001'
+
+const FILE = { location: 'https://example.org/demo.snap', sizeBytes: 4096, sha256: 'a'.repeat(64) }
+const SOURCE = { ...FILE, clusterId: '0123456789abcdef', raftIndex: 9, raftTerm: 2, revision: 7 }
+const STATE = { ...SOURCE, keyCount: 3, hash: '00c0ffee', featureLevel: 1, authEnabled: false }
+
+interface Claim {
+  readonly spec: {
+    readonly storageClassName?: string
+    readonly resources: { readonly requests: { readonly storage: string } }
+  }
+  readonly status?: {
+    readonly phase?: string
+    readonly capacity?: { readonly storage: string }
+    readonly conditions?: readonly Json[]
+  }
+}
+
+export class SimData {
+  readonly #store: FakeApiStore
+  readonly #kubernetes: SimKubernetes
+  readonly #members: SimMembers
+  /** Whether the API server lets claims grow. */
+  isExpandable = true
+  isFileDamaged = false
+  backupsFail = false
+  /** How often a volume was filled from the file. */
+  restoredCount = 0
+  /** The most volumes that were ever growing at one time. */
+  growingMax = 0
+
+  constructor(store: FakeApiStore, kubernetes: SimKubernetes, members: SimMembers) {
+    this.#store = store
+    this.#kubernetes = kubernetes
+    this.#members = members
+  }
+
+  addClass(name: string): void {
+    const target = { collection: 'storage.k8s.io/v1/storageclasses', namespace: '', name }
+    this.#store.create(target, {
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'StorageClass',
+      metadata: { name },
+    })
+  }
+
+  /** `SIZE CLASS` of each volume. */
+  volumes(): readonly string[] {
+    return this.#kubernetes.claims().map((claim) => {
+      const { spec, status } = claim as unknown as Claim
+      return `${status?.capacity?.storage} ${spec.storageClassName ?? 'default'}`
+    })
+  }
+
+  step(): void {
+    const growing = this.#kubernetes.claims().filter((claim) => this.#resize(claim))
+    this.growingMax = Math.max(this.growingMax, growing.length)
+    for (const job of this.#store.list(JOBS)) this.#run(job)
+    for (const { metadata, status } of this.#store.list(BACKUPS)) {
+      const { phase } = (status ?? {}) as { phase?: string }
+      const end = this.backupsFail ? 'Failed' : 'Completed'
+      if (phase !== undefined && phase !== 'Running') continue
+      const next = { phase: phase === undefined ? 'Running' : end, message: 'the bucket is full' }
+      this.#store.patch(targetOf(BACKUPS, metadata.name), { status: next }, 'status')
+    }
+  }
+
+  /** First the volume, then its file system. Whether it was growing. */
+  #resize(claim: StoredObject): boolean {
+    const { spec, status } = claim as unknown as Claim
+    const { requests } = spec.resources
+    if (status?.phase !== 'Bound' || status.capacity?.storage === requests.storage) return false
+    const lastTransitionTime = this.#store.now().toISOString()
+    const next =
+      status.capacity === undefined || status.conditions !== undefined
+        ? { capacity: requests, conditions: null }
+        : { conditions: [{ type: 'FileSystemResizePending', status: 'True', lastTransitionTime }] }
+    this.#store.patch(targetOf(CLAIMS, claim.metadata.name), { status: next }, 'status')
+    return status.capacity !== undefined
+  }
+
+  #run(job: StoredObject): void {
+    const { name, uid, deletionTimestamp } = job.metadata
+    if (deletionTimestamp !== undefined || job['status'] !== undefined) return
+    const pod = targetOf('v1/pods', `${name}-${uid}`)
+    if (this.#store.find(pod) === undefined) {
+      const metadata = {
+        labels: { 'raftbase.io/restore-job': name },
+        ownerReferences: [controllerOf(job)],
+      }
+      this.#store.create(pod, { apiVersion: 'v1', kind: 'Pod', metadata, spec: {} })
+      return
+    }
+    const result = this.#resultOf(name)
+    if (result === undefined) return
+    const isFailed = result.result === 'failed'
+    const terminated = { exitCode: isFailed ? 3 : 0, message: JSON.stringify(result) }
+    const containerStatuses = [{ name: 'restore', state: { terminated } }]
+    this.#store.patch(
+      pod,
+      { status: { phase: isFailed ? 'Failed' : 'Succeeded', containerStatuses } },
+      'status',
+    )
+    const conditions = [{ type: isFailed ? 'Failed' : 'Complete', status: 'True' }]
+    this.#store.patch(targetOf(JOBS, name), { status: { conditions } }, 'status')
+  }
+
+  /** Undefined while its pod waits for the volume. */
+  #resultOf(job: string): BackupMessage | undefined {
+    if (this.isFileDamaged) {
+      const cause = { detail: 'the file is damaged', cure: 'take another backup', retryable: false }
+      return { result: 'failed', code: 'BACKUP_DAMAGED', ...cause }
+    }
+    if (job.endsWith('-check')) return { result: 'verified', ...STATE, durationMs: 1 }
+    const volume = this.#members.volumeOf('demo-0')
+    if (volume === undefined) return undefined
+    if (volume.clusterId !== undefined) return { result: 'skipped', reason: 'HasData' }
+    Object.assign(volume, { isRestored: true, clusterId: RESTORED_ID })
+    this.restoredCount += 1
+    const made = { clusterId: RESTORED_ID, memberId: '', revision: STATE.revision }
+    return { result: 'restored', ...made, source: STATE, durationMs: 1 }
+  }
+}
+
+export function targetOf(collection: string, name: string): Target {
+  return { collection, namespace: KEY.namespace, name }
+}

@@ -1,0 +1,2 @@
+story: a request is refused for good while a majority answers
+edit: { recovery: { requestId: first, acceptDataLoss: true } }
