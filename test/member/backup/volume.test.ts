@@ -30,8 +30,12 @@ beforeEach(() => {
   file = join(temporaryFolder(), 'b.snap')
 })
 
+function from(endpoints: string, ...flags: readonly string[]) {
+  return backup('take', file, `--id=${ID}`, `--endpoints=${endpoints}`, ...flags)
+}
+
 async function take(...flags: readonly string[]) {
-  return backup('take', file, `--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`, ...flags)
+  return from(await memberWith(snapshot), ...flags)
 }
 
 function beside(): string[] {
@@ -112,8 +116,6 @@ test('an address that a member advertises is never asked, and endpoints are of o
   const stranger = await serve((_, answer) => answer.end(String(++count)))
   const leader = await memberWith(snapshot, { name: 'leader', role: 'leader', apiUrls: [stranger] })
   const other = await memberWith(snapshot, { clusterId: 'f'.repeat(16) })
-  const from = (urls: string, ...flags: readonly string[]) =>
-    backup('take', file, `--id=${ID}`, `--endpoints=${urls}`, ...flags)
   expect(await from(`${leader},${other}`)).toMatchObject(
     refused('CONFIG_INVALID', 'several clusters'),
   )
