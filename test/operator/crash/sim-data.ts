@@ -127,7 +127,8 @@ export class SimData {
     if (job.endsWith('-check')) return { result: 'verified', ...STATE, durationMs: 1 }
     const volume = this.#members.volumeOf('demo-0')
     if (volume === undefined) return undefined
-    if (volume.clusterId !== undefined) return { result: 'skipped', reason: 'HasData' }
+    const { clusterId } = volume
+    if (clusterId !== undefined) return { result: 'skipped', reason: 'HasData', clusterId }
     Object.assign(volume, { isRestored: true, clusterId: RESTORED_ID })
     this.restoredCount += 1
     const made = { clusterId: RESTORED_ID, memberId: '', revision: STATE.revision }
