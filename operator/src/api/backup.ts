@@ -174,10 +174,16 @@ export function isGood(backup: RaftBackup): boolean {
   return backup.status.phase === 'Completed' && !isDiscarded(backup)
 }
 
-/** By the time they were asked for, newest first. */
+/** When it began, or else was asked for. An object that a tool has put back with its status is older than its creation. */
+export function takenMs({ metadata, status }: RaftBackup): number {
+  return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '')
+}
+
 export function newestFirst(backups: readonly RaftBackup[]): readonly RaftBackup[] {
-  const order = ({ metadata }: RaftBackup) => `${metadata.creationTimestamp} ${metadata.name}`
-  return backups.toSorted((left, right) => (order(left) < order(right) ? 1 : -1))
+  return backups.toSorted(
+    (left, right) =>
+      takenMs(right) - takenMs(left) || (left.metadata.name < right.metadata.name ? 1 : -1),
+  )
 }
 
 /** `object` with the prefix or the subPath of `location` before it. */

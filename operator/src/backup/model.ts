@@ -88,10 +88,6 @@ export function timeText(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`
 }
 
-export function createdMs({ metadata }: RaftBackup | RaftBackupSchedule): number {
-  return Date.parse(metadata.creationTimestamp ?? '')
-}
-
 /** Whether it waits for its turn or is being taken. */
 export function isUnderWay({ status }: RaftBackup): boolean {
   return status.phase === undefined || status.phase === 'Pending' || status.phase === 'Running'

@@ -10,6 +10,7 @@ import {
   type RaftBackupSchedule,
   SCHEDULE_LABEL,
   SCHEDULED_AT_ANNOTATION,
+  takenMs,
 } from '../api/backup.ts'
 import { canonicalJson } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -20,7 +21,6 @@ import {
   type Action,
   type BackupEvent,
   conditionSince,
-  createdMs,
   isUnderWay,
   type Observed,
   type Plan,
@@ -151,7 +151,8 @@ interface Due {
 }
 
 function dueOf({ schedule, timetable, lastMs }: Active, nowMs: number): Due | undefined {
-  const oldestMs = timetable.after(Math.max(lastMs ?? 0, createdMs(schedule)))
+  const createdMs = msOf(schedule.metadata.creationTimestamp) ?? nowMs
+  const oldestMs = timetable.after(Math.max(lastMs ?? 0, createdMs))
   if (oldestMs === undefined || oldestMs > nowMs) return undefined
   const newestMs = Math.max(oldestMs, timetable.upTo(nowMs) ?? oldestMs)
   const { startingDeadlineSeconds = Infinity } = schedule.spec
@@ -195,10 +196,10 @@ function owedSince(
     isGivenUp ? undefined : due?.oldestMs,
     isGivenUp ? undefined : due?.newestMs,
   ]
-  // The times of runs are by the operator's clock, those of creation by the API server's.
+  // The clock of the operator that took a backup may be behind that of the one that asked for it.
   const answeredMs = answers
     .filter(isGood)
-    .reduce((newest, one) => Math.max(newest, createdMs(one), runMsOf(one) ?? 0), 0)
+    .reduce((newest, one) => Math.max(newest, takenMs(one), runMsOf(one) ?? 0), 0)
   return runs.find((ms) => ms !== undefined && ms > answeredMs)
 }
 

@@ -7,6 +7,7 @@ import {
   isDiscarded,
   newestFirst,
   type RaftBackup,
+  takenMs,
   urlIn,
 } from '../api/backup.ts'
 import { conditionOf } from '../api/conditions.ts'
@@ -24,7 +25,6 @@ import type { JobFacts } from './job-facts.ts'
 import { buildRunJob, runJobName, runnerOf, sourcesOf } from './jobs.ts'
 import {
   type Action,
-  createdMs,
   isUnderWay,
   type Observed,
   type Plan,
@@ -92,9 +92,8 @@ function unavailable(cluster: RaftCluster): Verdict | undefined {
 }
 
 function wait(backup: RaftBackup, why: Verdict, observed: Observed): readonly Action[] {
-  const { phase = 'Pending', startTime } = backup.status
-  const sinceMs = startTime === undefined ? createdMs(backup) : Date.parse(startTime)
-  const isOver = observed.nowMs >= sinceMs + backup.spec.timeoutSeconds * 1000
+  const { phase = 'Pending' } = backup.status
+  const isOver = observed.nowMs >= takenMs(backup) + backup.spec.timeoutSeconds * 1000
   if (isOver) return failing(backup, why, observed.nowMs)
   return changing(backup, { phase, ...why }, observed)
 }
@@ -146,7 +145,7 @@ function follow(backup: RaftBackup, observed: Observed): readonly Action[] {
     return failing(backup, job.isOverdue ? overdue(backup) : failureOf(job), nowMs)
   }
   // A Job whose time is up deletes its pods before it says that it has failed: what they last said stays.
-  const isTimeUp = nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
+  const isTimeUp = nowMs >= takenMs(backup) + backup.spec.timeoutSeconds * 1000
   return isTimeUp ? [] : changing(backup, { phase: 'Running', ...progress(backup, job) }, observed)
 }
 
@@ -164,7 +163,7 @@ function overdue({ spec, status }: RaftBackup): Verdict {
 
 /** Its pod is gone, or was ended before it began. Another Job takes the backup, or finds the file and tells the result again. */
 function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
-  const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
+  const isInTime = nowMs < takenMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
   if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
   const message = `Job ${job.name} has ended and left no result: take another backup`
   return failing(backup, { verdict: 'ResultLost', message }, nowMs)
@@ -186,8 +185,4 @@ function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {
     refusal === undefined ? unavailable(cluster) : { verdict: 'JobRefused', message: refusal }
   if (why !== undefined) return wait(backup, why, observed)
   return [{ type: 'createJob', of: backup, object: buildRunJob(backup, destination, cluster) }]
-}
-
-function startMs({ status }: RaftBackup): number {
-  return Date.parse(status.startTime ?? '')
 }

@@ -1,8 +1,14 @@
 // Which backups of a schedule are no longer wanted. Age is counted from the newest good backup, not from now: while backups fail,
 // or after a clock has jumped, nothing grows old. Pure.
 
-import { isDiscarded, isGood, newestFirst, type RaftBackup, type Retention } from '../api/backup.ts'
-import { createdMs } from './model.ts'
+import {
+  isDiscarded,
+  isGood,
+  newestFirst,
+  type RaftBackup,
+  type Retention,
+  takenMs,
+} from '../api/backup.ts'
 
 /** Enough to see what goes wrong. */
 const FAILED_KEPT = 3
@@ -21,7 +27,7 @@ export function expired(
   const { keepLast = 0, keepDays } = retention
   const kept = lastGoodOnes(good)
   const old = good.filter((backup, position) => {
-    const ageMs = createdMs(newest) - createdMs(backup)
+    const ageMs = takenMs(newest) - takenMs(backup)
     const isYoung = keepDays !== undefined && ageMs < keepDays * DAY_MS
     return position >= keepLast && !isYoung && !kept.has(backup)
   })

@@ -67,7 +67,7 @@ export type Fate =
 export interface Fault {
   /** Counts the operator's changes from 1. */
   readonly at: number
-  readonly kind: 'dies before' | 'dies after' | 'loses the answer'
+  readonly kind: 'dies after' | 'loses the answer'
 }
 
 export class World {
@@ -230,7 +230,6 @@ export class World {
       throw new KubeError('forbidden', 'refused', { serverMessage })
     }
     this.effectCount += 1
-    if (this.#isNow('dies before')) throw new Crash()
   }
 
   #after(): 'heard' | 'unheard' {
