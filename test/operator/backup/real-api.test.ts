@@ -18,7 +18,7 @@ const OURS = '/apis/raftbase.io/v1alpha1/namespaces/prod'
 const JOBS = '/apis/batch/v1/namespaces/prod/jobs'
 const PODS = '/api/v1/namespaces/prod/pods'
 const MERGE = 'application/merge-patch+json'
-const PATIENCE = { timeout: 120_000, interval: 100 }
+const PATIENCE = { timeout: 60_000, interval: 100 }
 const TEST_MS = 300_000
 const clusterRef = { name: 'demo' }
 

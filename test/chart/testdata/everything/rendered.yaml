@@ -737,6 +737,31 @@ spec:
             summary: The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is about to expire
             description: Less than a tenth of its life is left. Connections cannot be opened any more once it is over.
             runbook_url: docs/alerts.md#raftbaseclustercertificateexpiring
+        - alert: RaftbaseBackupFailed
+          expr: >-
+            max by (namespace, name, reason) (
+              raftbase_operator_cluster_backup_health_info{reason=~"BackupFailed|VerifyFailed|InvalidSchedule"}
+            ) > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: The newest backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has failed
+            description: The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the cure.
+            runbook_url: docs/alerts.md#raftbasebackupfailed
+        - alert: RaftbaseBackupLate
+          # The second part tells of a schedule that nobody serves: its status stands still.
+          expr: >-
+            max by (namespace, name) (raftbase_operator_cluster_backup_health_info{reason="Overdue"}) > 0
+            or
+            time() - min by (namespace, name) (raftbase_operator_cluster_next_backup_timestamp_seconds) > 900
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A scheduled backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late
+            description: A run was missed, or has not completed in its time. kubectl get raftbackups says what it waits for.
+            runbook_url: docs/alerts.md#raftbasebackuplate
     - name: raftbase.members
       rules:
         - alert: RaftbaseLeaderFlapping
@@ -807,7 +832,8 @@ spec:
             description: It is valid for {{ $value | humanizeDuration }} more, and should have been renewed by now.
             runbook_url: docs/alerts.md#raftbasecertificateexpiring
         - alert: RaftbaseBackupOverdue
-          # Of clusters that are backed up at all: a snapshot was read within the last week, and none for a day.
+          # Of clusters that are backed up at all: a snapshot was read within the last week, and none for a day. A schedule has its
+          # own times, and RaftbaseBackupLate.
           expr: >-
             sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[25h])
@@ -816,6 +842,8 @@ spec:
             sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[8d])
             ) > 0
+            unless on (namespace, raftbase_cluster)
+            label_replace(raftbase_operator_cluster_backup_schedule_info, "raftbase_cluster", "$1", "name", "(.+)")
           for: 60m
           labels:
             severity: warning
