@@ -55,7 +55,7 @@ export async function execute(
     case 'apply':
       return await applyChild(action, context)
     case 'create':
-      await api.create(action.resource, action.object, { signal })
+      await create(action, context)
       return []
     case 'growClaim':
       await growClaim(action, context)
@@ -93,6 +93,20 @@ export async function execute(
       return []
     default:
       return unreachable(action)
+  }
+}
+
+/** A kind that is not installed is a refusal: waiting does not help there. */
+async function create(
+  { resource, object }: Extract<Action, { type: 'create' }>,
+  { api, signal }: ExecuteContext,
+): Promise<void> {
+  try {
+    await api.create(resource, object, { signal })
+  } catch (error) {
+    if (!isKubeError(error, 'notFound')) throw error
+    const serverMessage = `the API server does not know ${resource.kind}: install the definitions of this release`
+    throw new KubeError('invalid', 'the kind is not installed', { serverMessage })
   }
 }
 

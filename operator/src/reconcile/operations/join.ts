@@ -79,7 +79,8 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
   }
   const isLeft = pod === undefined && !hasPlace
   const isUnusable = claim.phase === 'Lost' || claim.stranded !== undefined
-  const isOfLostCluster = state === 'ForeignCluster' && facts.cluster.status.recovery !== undefined
+  const isOfLostCluster =
+    state === 'ForeignCluster' && facts.cluster.status.recovery?.phase === 'Growing'
   const isOld =
     claim.uid === operation.volume || isUnusable || isOfLostCluster || SPOILED.has(state ?? '')
   if (!isLeft && !isOld) return waiting(step, 'waiting for its pod to say what it found', name)

@@ -6,6 +6,7 @@ import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
+import type { RenderContext } from '../../resources/render.ts'
 import { type Action, NOTHING, stop, type StepResult } from '../actions.ts'
 import { type Advance, asking } from './advance.ts'
 import type { Facts } from '../facts/facts.ts'
@@ -21,7 +22,7 @@ import {
   wantsWay,
 } from './replace.ts'
 import { advanceRecover } from './recover.ts'
-import { advanceResize, isRecreationNeeded, nextToDisturb } from './resize.ts'
+import { advanceResize, isRecreationNeeded, nextToDisturb, RECREATE } from './resize.ts'
 import { advanceHibernate, advanceWake, sleepNeeded } from './sleep.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
 import { advanceRollout, isRolloutNeeded } from './rollout.ts'
@@ -29,6 +30,7 @@ import { isOverdue } from './deadline.ts'
 import { isForeign } from './renderer.ts'
 import { type Versions, versionIn, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
+import { isTemplateApplied } from './wanted.ts'
 
 export interface Work {
   /** As the status shall say it; undefined: nothing is under way. */
@@ -301,8 +303,14 @@ export function laterThan(facts: Facts & { readonly work: Work }): string | unde
 }
 
 /** The pass ends with it: what it did changes everything else. */
-export function planOperation({ work }: { readonly work: Work }): StepResult {
-  const { operation, actions, ended } = work
+export function planOperation(
+  model: Facts & { readonly work: Work; readonly render: RenderContext },
+): StepResult {
+  const { operation, ended } = model.work
+  // A StatefulSet is given up only for one that the API server has accepted, but for its volumes.
+  const isUntried =
+    operation?.step === RECREATE && !isTemplateApplied(model.statefulSet, model.render)
+  const actions = isUntried ? [] : model.work.actions
   if (operation === undefined)
     return ended === undefined ? NOTHING : stop(ACTED_SECONDS, 'OperationEnded')
   return stop(actions.length > 0 ? ACTED_SECONDS : OPERATION_SECONDS, operation.step, actions)

@@ -22,6 +22,8 @@ import { isForeign } from './renderer.ts'
 import { disturb, isRolloutNeeded } from './rollout.ts'
 import { handOver, missingOf, promote, scaleNeeded } from './scale.ts'
 
+export const RECREATE = 'RecreateStatefulSet'
+
 export function planGrowth(facts: Facts): StepResult {
   const { cluster, observed, hasFormed, members } = facts
   if (!hasFormed || cluster.spec.replicas === 0 || isHeld(observed, VOLUME_SIZES)) return NOTHING
@@ -40,11 +42,12 @@ export function planGrowth(facts: Facts): StepResult {
   return NOTHING
 }
 
-/** What a newer operator has rendered cannot be made again by this one. */
+/** Only where it could be made again: not what a newer operator has rendered, and not over volumes that may be somebody else's. */
 export function isRecreationNeeded(facts: Facts): boolean {
-  return (
-    isClaimTemplateOutdated(facts) && facts.observed.isClassMissing !== true && !isForeign(facts)
-  )
+  const { observed, foreignClaims } = facts
+  const isPossible =
+    observed.isClassMissing !== true && foreignClaims.length === 0 && !isForeign(facts)
+  return isPossible && isClaimTemplateOutdated(facts)
 }
 
 /** The voter that has to be disturbed next for its volume: the leader last. */
@@ -60,7 +63,7 @@ export function nextToDisturb(facts: Facts): MemberView | undefined {
 
 export const advanceResize: Advancing = (facts, operation) => {
   const { statefulSet, cluster } = facts
-  const step = 'RecreateStatefulSet'
+  const step = RECREATE
   const message = 'the StatefulSet is made anew for spec.storage; its pods go on'
   if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined) {
     return waiting(step, message)

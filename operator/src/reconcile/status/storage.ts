@@ -1,6 +1,7 @@
 // Whether every member has its volume, and whether that is as `spec.storage` says. Pure.
 
 import type { FindingOf } from '../../api/conditions.ts'
+import { CLUSTER_UID_ANNOTATION } from '../../api/labels.ts'
 import { type MemberView, namesOf } from '../facts/members.ts'
 import { isClaimTemplateOutdated, needOf, type VolumeNeed } from '../facts/volumes.ts'
 import type { Model } from '../steps/model.ts'
@@ -48,6 +49,11 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
   const { size, storageClassName } = cluster.spec.storage
   const needing = (...needs: readonly (VolumeNeed | undefined)[]): readonly MemberView[] =>
     members.filter((member) => needs.includes(needOf(model, member)))
+  const [stranger] = model.foreignClaims
+  if (stranger !== undefined && isClaimTemplateOutdated(model)) {
+    const message = `spec.storage waits: ${stranger.name} lacks the annotation ${CLUSTER_UID_ANNOTATION}=${model.token}; add it if the volume is of this cluster`
+    return { reason: 'Resizing', message }
+  }
   const [moving, fixed] = [needing('OtherClass'), needing('NotExpandable')]
   if (moving.length > 0 && observed.isClassMissing === true) {
     const message = `StorageClass ${storageClassName} does not exist: make it, or correct spec.storage.storageClassName`

@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 66ac178832081bf0
+    raftbase.io/applied: c710bde9ba8ae9c7
 spec:
   groups:
     - name: raftbase.clusters
@@ -160,6 +160,35 @@ spec:
             description: Less than a tenth of its life is left. Connections cannot be opened
               any more once it is over.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseclustercertificateexpiring
+        - alert: RaftbaseBackupFailed
+          expr: >-
+            max by (namespace, name, reason) (
+              raftbase_operator_cluster_backup_health_info{namespace="prod",name="demo",reason=~"BackupFailed|VerifyFailed|InvalidSchedule"}
+            ) > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: The newest backup of RaftCluster {{ $labels.namespace }}/{{
+              $labels.name }} has failed
+            description: The reason is {{ $labels.reason }}. The condition BackupHealthy
+              names the cause and the cure.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasebackupfailed
+        - alert: RaftbaseBackupLate
+          expr: max by (namespace, name)
+            (raftbase_operator_cluster_backup_health_info{namespace="prod",name="demo",reason="Overdue"})
+            > 0 or time() - min by (namespace, name)
+            (raftbase_operator_cluster_next_backup_timestamp_seconds{namespace="prod",name="demo"})
+            > 900
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A scheduled backup of RaftCluster {{ $labels.namespace }}/{{
+              $labels.name }} is late
+            description: A run was missed, or has not completed in its time. kubectl get
+              raftbackups says what it waits for.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasebackuplate
     - name: raftbase.members
       rules:
         - alert: RaftbaseLeaderFlapping
@@ -248,12 +277,12 @@ spec:
               have been renewed by now.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasecertificateexpiring
         - alert: RaftbaseBackupOverdue
-          expr: >-
+          expr: |-
             sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{namespace="prod",raftbase_cluster="demo",route="/v1/snapshot",result="2xx"}[25h])
             ) == 0 and sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{namespace="prod",raftbase_cluster="demo",route="/v1/snapshot",result="2xx"}[8d])
-            ) > 0
+            ) > 0 unless on (namespace, raftbase_cluster) label_replace(raftbase_operator_cluster_backup_schedule_info{namespace="prod",name="demo"}, "raftbase_cluster", "$1", "name", "(.+)")
           for: 60m
           labels:
             severity: warning
