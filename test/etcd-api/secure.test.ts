@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSecurely, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { PREFACE } from '../support/http2-frames.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { ETCD } from './support/etcd-cluster.ts'
 import { ask } from './support/http-client.ts'
@@ -51,6 +52,16 @@ describe.each([
       const socket = await openSocket({ ALPNProtocols: offered })
       expect([offered, socket.alpnProtocol === 'h2']).toEqual([offered, isHttp2])
     }
+  })
+
+  test('a connection of HTTP/2 that asks for another handshake is ended', async () => {
+    const socket = await openSocket({ ALPNProtocols: ['h2'], maxVersion: 'TLSv1.2' })
+    socket.write(PREFACE)
+    await once(socket, 'data')
+    let hasEnded = false
+    for (const event of ['close', 'error']) socket.once(event, () => (hasEnded = true))
+    socket.renegotiate({}, () => undefined)
+    await expect.poll(() => hasEnded, { timeout: 20_000 }).toBe(true)
   })
 
   test('the JSON gateway and the endpoints answer over HTTP/1.1, under any name', async () => {

@@ -17,7 +17,7 @@ export interface Call {
   readonly commonName?: string | undefined
   /**
    * Sends one message, whose first PREFIX_BYTES are free for the connection to fill in. Returns whether the client keeps up:
-   * if not, a caller with more to send waits for `ready`.
+   * if not, a caller with more to send waits for `ready`. Several calls may be given the same message: none changes the rest of it.
    */
   send(message: Uint8Array): boolean
   /** As `send`, for some bytes of a message whose prefix is filled in. Absent where only whole messages can be carried. */

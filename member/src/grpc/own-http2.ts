@@ -61,9 +61,6 @@ export class OwnConnection {
   readonly meters: OwnOptions['meters']
   readonly #answerPlainly: AnswerPlainly
   readonly commonName: string | undefined
-  readonly #calls = new Set<OwnCall>()
-  /** Requests that are not gRPC. */
-  #plainCount = 0
   #hasRemembered = false
   #idlePings = 0
   #idleLooks = 0
@@ -90,7 +87,7 @@ export class OwnConnection {
       onPing: () => {
         this.#idleLooks = 0
         if (onPing?.() === true) return true
-        return !this.#isBusy && ++this.#idlePings > IDLE_PINGS_MAX
+        return !this.#connection.isBusy && ++this.#idlePings > IDLE_PINGS_MAX
       },
       onClose: () => onClose(this),
     })
@@ -113,8 +110,8 @@ export class OwnConnection {
   /** Ends the calls whose message was not whole at the last look either, and the connection once it is idle for long. */
   look(): void {
     this.#connection.look()
-    for (const call of this.#calls) call.endIfLate()
-    this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
+    for (const user of this.#connection.users()) if (user instanceof OwnCall) user.endIfLate()
+    this.#idleLooks = this.#connection.isBusy ? 0 : this.#idleLooks + 1
     if (this.#idleLooks > this.limits.idleLooksMax) this.#connection.close()
   }
 
@@ -126,14 +123,6 @@ export class OwnConnection {
     return FIRST_HEADERS
   }
 
-  forget(call: OwnCall): void {
-    this.#calls.delete(call)
-  }
-
-  get #isBusy(): boolean {
-    return this.#calls.size > 0 || this.#plainCount > 0
-  }
-
   #begin(stream: Http2Stream, fields: readonly Field[]): StreamUser {
     this.#idlePings = 0
     this.#idleLooks = 0
@@ -141,15 +130,12 @@ export class OwnConnection {
       return this.#beginPlain(stream, headersOf(fields))
     }
     const call = new OwnCall(this, stream, fields)
-    this.#calls.add(call)
     call.serve(this.#accept)
     return call
   }
 
   #beginPlain(stream: Http2Stream, headers: Record<string, string>): StreamUser {
     const plain = new PlainStream(stream, headers[':method'])
-    this.#plainCount++
-    plain.once('close', () => this.#plainCount--)
     // `close` follows, and says it all; a client that goes away is no failure of ours.
     plain.on('error', () => undefined)
     this.#answerPlainly(plain, headers)
@@ -276,7 +262,6 @@ class OwnCall implements Call, StreamUser {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#reader?.close()
-    this.#connection.forget(this)
     try {
       this.#handler?.closed()
     } catch (err) {

@@ -8,6 +8,7 @@ import type { ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler } from './connection.ts'
 import { CostlyReads } from './costly-reads.ts'
 import { Header } from './header.ts'
+import { LastEvents } from './last-events.ts'
 import type { Status } from './status.ts'
 
 export interface ServicesOptions {
@@ -45,6 +46,7 @@ export class Services {
   readonly requestTimeoutMs: number
   readonly txnOpsMax: number
   readonly costlyReads: CostlyReads
+  readonly lastEvents = new LastEvents()
   readonly lasting = new Set<LastingCall>()
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0

@@ -21,6 +21,7 @@ import {
   refusalStatus,
   TOO_MANY_REQUESTS,
 } from './error-map.ts'
+import type { Audience, LastEvents } from './last-events.ts'
 import { RECORD_OVERHEAD_BYTES, writeEvent } from './records.ts'
 import type { LastingCall, Services } from './services.ts'
 import { CODES, status, type Status } from './status.ts'
@@ -145,7 +146,15 @@ class WatchCall implements CallHandler, LastingCall {
   }
 
   send(message: Writer): void {
-    if (!this.#call.send(message.finish())) this.isReady = false
+    this.sendBytes(message.finish())
+  }
+
+  sendBytes(message: Uint8Array): void {
+    if (!this.#call.send(message)) this.isReady = false
+  }
+
+  get lastEvents(): LastEvents {
+    return this.#services.lastEvents
   }
 
   begun(revision: number, capacity?: number): Writer {
@@ -261,6 +270,7 @@ class OneWatch implements WatchOwner {
   readonly #id: bigint
   readonly #request: WatchCreateRequest
   readonly #rights: CallRights
+  readonly #audience: Audience
   #watcher: Watcher | undefined
   #hasHeard = false
 
@@ -276,6 +286,7 @@ class OneWatch implements WatchOwner {
     this.#id = options.id
     this.#request = options.request
     this.#rights = options.rights
+    this.#audience = { id: options.id, wantsPrevious: options.request.prevKv }
   }
 
   get watcher(): Watcher {
@@ -306,24 +317,36 @@ class OneWatch implements WatchOwner {
     this.#call.forget(this.#id)
   }
 
-  tell({ revision: changed, records, rows }: Told): void {
+  tell(told: Told): void {
     this.#hasHeard = true
-    const { watching, stateMachine } = this.#member
+    const { store } = this.#member.stateMachine
     // With the past a client learns how far the store is.
-    const revision = this.watcher.standing === 'behind' ? stateMachine.store.revision : changed
+    const revision = this.watcher.standing === 'behind' ? store.revision : told.revision
+    const { lastEvents } = this.#call
+    let message = lastEvents.find(told, revision, this.#audience)
+    if (message === undefined) {
+      message = this.#encode(told, revision)
+      lastEvents.keep(told, revision, this.#audience, message)
+    }
+    this.#call.sendBytes(message)
+  }
+
+  /** Sends the fragments of a long answer, and returns the last. */
+  #encode({ records, rows }: Told, revision: number): Uint8Array {
+    const { watching } = this.#member
     const { prevKv: wantsPrevious, fragment: isFragmented } = this.#request
     let hasEvents = false
-    let w = this.#begunEvents(revision)
+    let w = this.#begunEvents(revision, records.keyLength(rows[0]!) + records.valueLength(rows[0]!))
     for (const row of rows) {
       const main = records.modRevision(row)
       const isCreation = !records.isTombstone(row) && records.createRevision(row) === main
       const before =
         wantsPrevious && !isCreation ? watching.before(records.key(row), main) : undefined
-      const bytes = records.value(row).length + (before?.value.length ?? 0)
+      const bytes = records.valueLength(row) + (before?.value.length ?? 0)
       if (isFragmented && hasEvents && w.length + bytes > this.#call.messageBytesMax) {
         writeFlag(w, FRAGMENT)
         this.#call.send(w)
-        w = this.#begunEvents(revision)
+        w = this.#begunEvents(revision, bytes)
       }
       hasEvents = true
       w.byte(EVENTS)
@@ -331,7 +354,7 @@ class OneWatch implements WatchOwner {
       writeEvent(w, { records, row }, before)
       w.end(mark)
     }
-    this.#call.send(w)
+    return w.finish()
   }
 
   compacted(compactRevision: number): void {
@@ -353,8 +376,9 @@ class OneWatch implements WatchOwner {
     this.#call.send(w)
   }
 
-  #begunEvents(revision: number): Writer {
-    const w = this.#call.begun(revision, RECORD_OVERHEAD_BYTES)
+  /** With room for the header and for a first event with so many bytes of key and value. */
+  #begunEvents(revision: number, bytes: number): Writer {
+    const w = this.#call.begun(revision, 2 * RECORD_OVERHEAD_BYTES + bytes)
     writeId(w, this.#id)
     return w
   }

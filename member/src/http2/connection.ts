@@ -64,7 +64,7 @@ export class ServerConnection {
   readonly #guard = new FloodGuard()
   readonly #sender: Sender
   readonly #writer: FrameWriter
-  readonly #streams: ReadonlyMap<number, Http2Stream>
+  readonly #streams: Sender['streams']
   #lastStream = 0
   /** The last stream that we have promised to serve, once we have. */
   #lastServed: number | undefined
@@ -98,12 +98,21 @@ export class ServerConnection {
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('drain', () => this.#sender.drained())
     socket.on('end', () => this.#over())
-    // `close` follows, and says it all.
-    socket.on('error', () => undefined)
+    // A socket with TLS stays open after an error. `close` follows, and says it all.
+    socket.on('error', () => socket.destroy())
     socket.once('close', () => {
       this.#over()
       options.onClose()
     })
+  }
+
+  /** Whether any stream is open. */
+  get isBusy(): boolean {
+    return this.#streams.size > 0
+  }
+
+  *users(): Generator<StreamUser, void> {
+    for (const { user } of this.#streams.values()) yield user
   }
 
   /** Takes no new streams, and ends with the last of them. */
@@ -279,7 +288,7 @@ export class ServerConnection {
     const stream = new Http2Stream(sender, id, this.#streamSendWindow, limits.streamWindowBytes)
     stream.bodyBytesLeft = bodyBytes
     stream.isClientDone = isLast
-    sender.streams.set(id, stream)
+    sender.streams.add(id, stream)
     stream.user = accept(stream, fields)
     if (isLast && !stream.isClosed) stream.user.halfClosed()
   }

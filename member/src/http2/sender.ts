@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
+import { SerialTable } from '../../../lib/serial-table.ts'
 import { BOUNDS } from './failure.ts'
 import type { FloodGuard } from './flood-guard.ts'
 import { FrameWriter } from './frame-writer.ts'
@@ -13,7 +14,7 @@ import type { Http2Stream, StreamCarrier } from './stream.ts'
 export class Sender implements StreamCarrier {
   readonly writer: FrameWriter
   /** Those that are open, and those whose users have not heard of their end. */
-  readonly streams = new Map<number, Http2Stream>()
+  readonly streams = new SerialTable<Http2Stream>()
   readonly #guard: FloodGuard
   /** Streams with bytes that their own window would let through, in the order of their turns. */
   readonly #waiting = new Set<Http2Stream>()

@@ -101,7 +101,10 @@ export type NotReadyReason =
 export interface CallOptions {
   /** Milliseconds from now, 1 to 60,000. At the end: TIMEOUT (certainly not done) or OUTCOME_UNKNOWN. */
   readonly timeoutMs: number
-  readonly signal?: AbortSignal
+  readonly signal?: {
+    readonly aborted: boolean
+    addEventListener(type: 'abort', listener: () => void, options?: { once: true }): void
+  }
   /** Of auth-node.ts. While authentication is on, keys and snapshots are refused without one. */
   readonly caller?: Caller | undefined
 }

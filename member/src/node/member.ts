@@ -197,7 +197,7 @@ export class Member implements MemberRequests, MemberView, ServingMember {
   }
 
   get term(): number {
-    return this.#driver.raft.status().term
+    return this.#driver.raft.term
   }
 
   get leader(): MemberId | undefined {

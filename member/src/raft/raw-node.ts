@@ -72,6 +72,10 @@ export class RawNode {
     this.#verified = observe(state)
   }
 
+  get term(): number {
+    return this.#state.term
+  }
+
   get role(): Role {
     return this.#state.role
   }

@@ -133,3 +133,44 @@ test('a call has only so many watchers, and each that is cancelled makes room fo
   }
   handler.closed()
 })
+
+test('watchers of one change share its bytes only where they are to hear the same', () => {
+  const store = new Store()
+  const other = Buffer.from('b')
+  store.put({ key: KEY, value: Buffer.from('old') })
+  const { services, tellWatchers } = loneMember(store)
+  const heard = [{}, {}, { prevKv: true }, {}, { watchId: 7n }, {}, { key: other }].map((asked) => {
+    const messages: Uint8Array[] = []
+    const call: Call = {
+      path: '/etcdserverpb.Watch/Watch',
+      header: () => undefined,
+      send: (message) => messages.push(message) > 0,
+      end: () => undefined,
+    }
+    const value = newWatchCreateRequest({ key: KEY, ...asked })
+    const create = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
+    watch(call, services).message(create)
+    messages.length = 0
+    return messages
+  })
+  for (const key of [KEY, other, KEY]) store.put({ key, value: Buffer.from('new') })
+  tellWatchers()
+  const said = heard.map((messages) =>
+    messages.map((message) => {
+      const { watchId, events } = decodeWatchResponse(message.subarray(PREFIX_BYTES))
+      const { kv, prevKv } = events[0]!
+      return `${watchId}:${kv!.modRevision}:${Buffer.from(prevKv?.value ?? []).toString()}`
+    }),
+  )
+  const usual = ['0:3:', '0:5:']
+  expect(said).toEqual([
+    usual,
+    usual,
+    ['0:3:old', '0:5:new'],
+    usual,
+    ['7:3:', '7:5:'],
+    usual,
+    ['0:4:'],
+  ])
+  expect(new Set(heard.flat()).size).toBeLessThan(heard.flat().length)
+})

@@ -6,6 +6,8 @@
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { SerialTable } from '../../../../lib/serial-table.ts'
+import type { CallOptions } from '../member-node.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'
 import type { Term } from '../../raft/types.ts'
 
@@ -39,7 +41,7 @@ export class Proposals<Result> {
   readonly #clock: Clock
   readonly #limits: ProposalLimits
   readonly #onFailed: (() => void) | undefined
-  readonly #pending = new Map<number, PendingProposal<Result>>()
+  readonly #pending = new SerialTable<PendingProposal<Result>>()
   /** Invariant: together with `#refused`, names every unsettled proposal that is `queued`. */
   #unsent: PendingProposal<Result>[] = []
   /** Refused for now: sent again at the next tick, lest they go back and forth as fast as the network can. */
@@ -74,7 +76,7 @@ export class Proposals<Result> {
   add<Answer>(options: {
     data: Uint8Array
     timeoutMs: number
-    signal?: AbortSignal | undefined
+    signal?: CallOptions['signal']
     read: (result: Result) => Answer
   }): Promise<Answer> {
     const { data, timeoutMs, signal, read } = options
@@ -108,7 +110,7 @@ export class Proposals<Result> {
     proposal.sentTerm = undefined
     proposal.queued = true
     proposal.settled = false
-    this.#pending.set(proposal.sequence, proposal)
+    this.#pending.add(proposal.sequence, proposal)
     this.#bytes += data.length
     this.#unsent.push(proposal)
   }
@@ -127,7 +129,7 @@ export class Proposals<Result> {
     const proposed = propose(sequence)
     if (!proposed.accepted) return { refused: proposed.reason }
     const answer = new Promise<Answer>((resolve, reject) => {
-      this.#pending.set(sequence, {
+      this.#pending.add(sequence, {
         ...promised({ read, resolve, reject }),
         sequence,
         deadlineMs: this.#clock.monotonicMs() + timeoutMs,
