@@ -23,7 +23,7 @@ import {
 
 const SWITCH = ['--switch', '--quiet-period=0s']
 
-function migrate(source: Pick<Server, 'url'>, target: Server, ...flags: string[]) {
+function migrate(source: Pick<Server, 'url'>, target: Pick<Server, 'url'>, ...flags: string[]) {
   return command('migrate', '--from', source.url, '--to', target.url, ...SWITCH, ...flags)
 }
 
@@ -141,13 +141,15 @@ test.skipIf(ETCD === undefined)(
   TEST_MS,
 )
 
-test(
-  'a source with certificates is read with the files of --from-cacert, --from-cert and --from-key',
-  async () => {
-    const [source, target] = await Promise.all([ourSecureServer(), startServer('raftbase')])
+test.for(['from', 'to'])(
+  'a cluster with certificates is reached with the files of its side: %s',
+  { timeout: TEST_MS },
+  async (side) => {
+    const [secure, plain] = await Promise.all([ourSecureServer(), startServer('raftbase')])
+    const [source, target] = side === 'from' ? [secure, plain] : [plain, secure]
     const directory = await mkdtemp(join(tmpdir(), 'raftbase-migrate-'))
     onTestFinished(async () => {
-      await source.stop()
+      await secure.stop()
       await rm(directory, { recursive: true })
     })
     const flags: string[] = []
@@ -157,16 +159,19 @@ test(
       key: TRUSTED.key,
     })) {
       await writeFile(join(directory, name), pem)
-      flags.push(`--from-${name}=${join(directory, name)}`)
+      flags.push(`--${side}-${name}=${join(directory, name)}`)
     }
-    await expectRefused(source, target, 'as --from-cacert')
+    const refused = await migrate(source, target)
+    expect([refused.code, refused.stderr]).toEqual([
+      1,
+      expect.stringContaining(`as --${side}-cacert`),
+    ])
     const { code, stdout } = await migrate(source, target, ...flags, '-o', 'json')
     expect([code, JSON.parse(stdout)]).toMatchObject([
       0,
       { switched: true, keys: 0, sourceRevision: 1 },
     ])
   },
-  TEST_MS,
 )
 
 /** Users root and guest, each with its name as password; only root has a role. Resolves with what turns it off. */
