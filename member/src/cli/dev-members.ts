@@ -12,11 +12,13 @@ const LIFELINE_FD = 3
 
 /**
  * Of every member's process, here and in member/Dockerfile; docs/performance.md says what each is for. Left alone, the young
- * generation of an idle member grows by megabytes that nobody looks at, and the old one of a busy member to four times what it
- * needs; with --expose-gc a member gives back what is left when it has become quiet.
+ * generation grows by tens of megabytes, and the old one to four times what it needs. Requests are short-lived, so none is
+ * allocated as old, and one thread collects the young for less processor time. With --expose-gc a member gives back what is left when it has become quiet.
  */
 export const NODE_FLAGS = [
-  '--max-semi-space-size=2',
+  '--max-semi-space-size=8',
+  '--no-parallel-scavenge',
+  '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
   '--expose-gc',
 ] as const
