@@ -10,6 +10,7 @@ import { registerProcessMetrics } from '../lib/process-metrics.ts'
 import { registerProbeMetrics } from '../member/src/client-url/probe-metrics.ts'
 import { registerCallMetrics } from '../member/src/grpc/server.ts'
 import { NodeMetrics } from '../member/src/metrics.ts'
+import { registerBackupFigures } from '../operator/src/backup/figures.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
 import { OperatorMetrics, registerOperatorFigures } from '../operator/src/metrics.ts'
 import { registerExpiry } from '../member/src/security.ts'
@@ -41,6 +42,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => {
     new OperatorMetrics(registry, { clock: systemClock, version: '0' }).informer('Pod')
     new ClusterCounts(registry).denied('Quorum')
+    registerBackupFigures(registry, { of: unread })
     registerOperatorFigures(registry, {
       isLeader: unread,
       queueDepth: unread,
