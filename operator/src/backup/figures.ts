@@ -114,8 +114,6 @@ function registerSchedules(gauge: Gauge): void {
 
 /** Those with backups or schedules. Of a cluster that is gone only a schedule is worth an alert. */
 function clustersIn(caches: CacheSet): readonly OfCluster[] {
-  const keyOf = ({ metadata, spec }: RaftBackup | RaftBackupSchedule) =>
-    `${metadata.namespace}/${spec.clusterRef.name}`
   const allBackups = Map.groupBy(caches.of(RAFT_BACKUPS).list().map(readRaftBackup), keyOf)
   const allSchedules = Map.groupBy(
     caches.of(RAFT_BACKUP_SCHEDULES).list().map(readRaftBackupSchedule),
@@ -131,6 +129,10 @@ function clustersIn(caches: CacheSet): readonly OfCluster[] {
       { namespace, name, backups, schedules, ...backupHealth({ clusterId, backups, schedules }) },
     ]
   })
+}
+
+function keyOf({ metadata, spec }: RaftBackup | RaftBackupSchedule): string {
+  return `${metadata.namespace}/${spec.clusterRef.name}`
 }
 
 function secondsOf(time: string): number {

@@ -114,7 +114,8 @@ describe.skipIf(S3_SERVER === undefined)('backups to a bucket', { timeout: 480_0
     expect(status.clusterId).toBe(before.clusterId)
     // After an election nobody knows who led at the time.
     const { leader } = (await cluster.get())!.status!
-    if (leader?.term === before.leader?.term) expect(status.member).not.toBe(leader?.name)
+    const led = leader?.term === before.leader?.term ? leader?.name : undefined
+    expect(['demo-0', 'demo-1', 'demo-2'].filter((name) => name !== led)).toContain(status.member)
     await backupsAre('BackedUp')
   })
 

@@ -41,6 +41,10 @@ function objectOf(kind: string, name: string, spec: object, metadata: object = {
   return { apiVersion: 'raftbase.io/v1alpha1', kind, metadata: { name, ...metadata }, spec }
 }
 
+function s3(fields: object): object {
+  return { location: { s3: { ...BUCKET.s3, ...fields } } }
+}
+
 function shows(path: string, expected: object): Promise<void> {
   return vi.waitFor(async () => expect(await must('GET', path)).toMatchObject(expected), PATIENCE)
 }
@@ -151,8 +155,6 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', { timeout: TEST_M
     await shows(`${OURS}/raftbackups/early`, { status: { verdict: 'ClusterNotFound' } })
     await must('DELETE', `${OURS}/raftbackups/early`)
   })
-
-  const s3 = (fields: object) => ({ location: { s3: { ...BUCKET.s3, ...fields } } })
 
   test.each([
     ['exactly one of s3 and pvc', { location: {} }],
@@ -276,10 +278,13 @@ function specOf(plural: string): Schema['properties'] {
 test('a schedule has every field of a backup, and docs/backups.md every field of a schedule', () => {
   const fields = specOf('raftbackupschedules')
   expect(fields).toMatchObject(specOf('raftbackups'))
-  const { s3, pvc } = fields['location']!.properties
-  const names = [fields, s3!.properties, pvc!.properties, fields['retention']!.properties].flatMap(
-    Object.keys,
-  )
+  const { s3: bucket, pvc } = fields['location']!.properties
+  const names = [
+    fields,
+    bucket!.properties,
+    pvc!.properties,
+    fields['retention']!.properties,
+  ].flatMap(Object.keys)
   const text = readFileSync(`${ROOT}docs/backups.md`, 'utf8')
   expect(names.filter((name) => !new RegExp(`[\`.]${name}[\`.]`).test(text))).toEqual([])
 })
