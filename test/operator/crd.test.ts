@@ -7,6 +7,7 @@ import { parse } from 'yaml'
 import { SPEC_DEFAULTS } from '../../operator/src/api/defaults.ts'
 import { CONDITION_TYPES } from '../../operator/src/api/conditions.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
+import { plan } from '../../operator/src/reconcile/plan.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { AUTH_ACCEPTED, AUTH_CHANGES, AUTH_REFUSED } from './support/auth-specs.ts'
@@ -17,7 +18,7 @@ import {
   FIRST_START_CHANGES,
 } from './support/day-two-specs.ts'
 import { MISTYPED } from './support/mistyped-specs.ts'
-import { merge } from './support/observation.ts'
+import { merge, observationOf, type Scene } from './support/observation.ts'
 import { ACCEPTED, REFUSED } from './support/plain-specs.ts'
 import { printedTable } from './support/printed-table.ts'
 import { CHANGES } from './support/spec-changes.ts'
@@ -33,6 +34,18 @@ const CRD = parse(
 
 const MERGE = 'application/merge-patch+json'
 const PATH = '/apis/raftbase.io/v1alpha1/namespaces/default/raftclusters'
+
+/** Golden cases that between them have every field of day two in their status, and make every kind of object. */
+const DAY_TWO_SCENES = [
+  'backup-late',
+  'hibernate-2-asleep',
+  'recover-2-accepted',
+  'restore-1-check',
+  'restore-6-volume',
+  'restore-7-fill',
+  'volumes-1-first-grows',
+  'volumes-3-without-majority',
+]
 
 /** What the definition says needs no server. */
 describe('the definition of RaftCluster', () => {
@@ -230,6 +243,24 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
     await create(resource(before, name))
     await setStatus(name, isDecided ? { bootstrap: { replicas: 1 } } : { phase: 'Failed' })
     expect((await change(name, patch)).status).toBe(expected)
+  })
+
+  test.each(DAY_TWO_SCENES)('has room for what the plan of %s writes', async (scene) => {
+    const text = readFileSync(new URL(`testdata/${scene}/observed.yaml`, import.meta.url), 'utf8')
+    const { status, actions } = plan(observationOf(parse(text) as Scene))
+    const name = `planned-${(count += 1)}`
+    await create(resource({}, name))
+    const written = await setStatus(name, { ...status })
+    expect(written.body['message'] ?? written.body['status']).toEqual(status)
+    for (const action of actions) {
+      if (action.type !== 'create' || action.title === 'RaftBackup') continue
+      const { group, version, resource: plural } = action.resource
+      const root = group === '' ? `/api/${version}` : `/apis/${group}/${version}`
+      const body = merge(action.object, { metadata: { namespace: 'default' } }) as Json
+      const path = `${root}/namespaces/default/${plural}?dryRun=All&fieldValidation=Strict`
+      const answer = await server.request('POST', path, { body })
+      expect(answer.body['message'] ?? answer.status).toBe(201)
+    }
   })
 
   test('may have its version corrected until it has formed', async () => {

@@ -11,6 +11,8 @@ import {
   SECRETS,
   SERVICES,
   STATEFUL_SETS,
+  STORAGE_CLASSES,
+  VOLUME_CLAIMS,
 } from '../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
 import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
@@ -285,6 +287,36 @@ describe.skipIf(SKIPPED !== undefined)('a cluster that has formed', TOGETHER, ()
     const service = await world.get(SERVICES, 'demo-client')
     expect(JSON.stringify(service)).toContain('"app":"other"')
     await goesOn(world)
+  })
+
+  test.each([
+    [true, 'Resizing', '2Gi'],
+    [false, 'ExpansionUnsupported', '1Gi'],
+  ])('with allowVolumeExpansion %s says %s of a larger size', async (allowed, reason, storage) => {
+    const world = await formed({ storage: { size: '1Gi' } })
+    const { namespace } = world.key
+    await client.create(STORAGE_CLASSES, {
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'StorageClass',
+      metadata: { name: namespace },
+      provisioner: 'example.org/disks',
+      allowVolumeExpansion: allowed,
+    })
+    await world.makeClaims()
+    for (const name of ['data-demo-0', 'data-demo-1', 'data-demo-2']) {
+      await world.patch(VOLUME_CLAIMS, name, { spec: { storageClassName: namespace } })
+      const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}/status`
+      const body = { status: { phase: 'Bound', capacity: { storage: '1Gi' } } }
+      await server.request('PATCH', path, { body, contentType: 'application/merge-patch+json' })
+    }
+    await world.patch(RAFT_CLUSTERS, 'demo', { spec: { storage: { size: '2Gi' } } })
+    await world.passes(3)
+    const { conditions } = await world.status()
+    expect(conditionOf(conditions, 'StorageReady')?.reason).toBe(reason)
+    expect(await world.get(VOLUME_CLAIMS, 'data-demo-0')).toMatchObject({
+      spec: { resources: { requests: { storage } } },
+    })
+    expect((await world.get(STATEFUL_SETS, 'demo'))?.metadata.finalizers).toEqual(['orphan'])
   })
 })
 

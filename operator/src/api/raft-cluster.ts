@@ -192,6 +192,8 @@ export type MemberRole =
   /** Up, and not taking part, for a reason it gives. */
   | 'Parked'
   | 'Removed'
+  /** Its cluster hibernates. */
+  | 'Stopped'
   | 'Unknown'
 
 export interface MemberStatus {

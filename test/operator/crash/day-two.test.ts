@@ -226,6 +226,7 @@ describe('a hibernation', () => {
     await world.pass(20)
     expect(world.status).toMatchObject({ phase: 'Hibernated', hibernatedReplicas: 3 })
     expect(world.status.problem).toBeUndefined()
+    expect(world.status.members?.map(({ role }) => role)).toEqual(['Stopped', 'Stopped', 'Stopped'])
     world.scale(5)
     await world.until('it has woken', () => world.status.hibernatedReplicas === undefined)
     expect([world.kubernetes.pods().length, tagsOf(world.kubernetes.pods())]).toEqual([

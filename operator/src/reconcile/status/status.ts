@@ -235,7 +235,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
     raftId: report?.memberId ?? before?.raftId,
     incarnation: report?.incarnation ?? before?.incarnation,
     // It may still think so; no majority says it.
-    role: isUnconfirmed ? 'Unknown' : member.role,
+    role: absence !== undefined ? 'Stopped' : isUnconfirmed ? 'Unknown' : member.role,
     healthy,
     version: report?.version.slice(0, WORD_LENGTH_MAX),
     lagEntries: lagOf(member, leader),
@@ -292,7 +292,10 @@ function operationOf(model: Model): OperationStatus | undefined {
   }
 }
 
-function votingMembersOf({ electorate, members }: Model): number | undefined {
+/** Not while members stop or start for a hibernation: alerts would count them against the healthy ones. */
+function votingMembersOf(model: Model): number | undefined {
+  const { electorate, members, hibernatedReplicas } = model
+  if (hibernatedReplicas !== undefined && !electorate.serves) return undefined
   const source = electorate.leader?.member ?? members.find(({ report }) => report !== undefined)
   const configuration = source?.report?.configuration
   if (configuration === undefined || configuration.length === 0) return undefined
