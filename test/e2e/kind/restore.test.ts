@@ -80,7 +80,7 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
       .then(killOperators),
   ])
 
-  expect(refusal).toMatch(/damaged/i)
+  expect(refusal).toContain('BACKUP_DAMAGED')
   const refused = RaftCluster.named(NAMESPACE, 'refused', 3)
   expect(await refused.volumes()).toEqual([])
   expect(await getObject(NAMESPACE, 'statefulset', 'refused')).toBeUndefined()

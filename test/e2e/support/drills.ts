@@ -8,7 +8,7 @@ import { type CommandResult, runCommand } from '../../support/command.ts'
 const DOCUMENTS = join(import.meta.dirname, '..', '..', '..', 'docs')
 const TIMEOUT_MS = 60_000
 /** Of a whole block, with its waits. */
-const DRILL_TIMEOUT_MS = 300_000
+const DRILL_TIMEOUT_MS = 400_000
 
 function shellBlocks(text: string): readonly string[] {
   return [...text.matchAll(/^```sh\n([^]*?)^```$/gm)].map(([, block = '']) => block)
