@@ -233,7 +233,9 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       const warnings = process.log.filter(
         ({ level, waitingFor }) => level !== 'info' && waitingFor === undefined,
       )
-      expect(warnings.map(({ msg }) => msg)).toEqual(['list or watch failed'])
+      // The definitions of backups may be served a moment after that of RaftClusters.
+      const ofClusters = warnings.filter(({ kind }) => !String(kind).startsWith('RaftBackup'))
+      expect(ofClusters.map(({ msg }) => msg)).toEqual(['list or watch failed'])
     },
     TEST_MS,
   )

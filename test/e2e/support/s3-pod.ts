@@ -35,9 +35,14 @@ export async function startS3Pod(
   const request = { commonName: NAME, usages: ['server'], hosts: [host], ...validity } as const
   const { certificate, key } = issueCertificate(request, authority)
   const head = { apiVersion: 'v1', metadata: { name: NAME, labels: { app: NAME } } }
+  // The name resolves to the pod itself: the address of a Service leads there only some seconds later.
   const items = [
     { ...head, kind: 'Secret', stringData: { 'tls.crt': certificate, 'tls.key': key } },
-    { ...head, kind: 'Service', spec: { selector: { app: NAME }, ports: [{ port: S3_PORT }] } },
+    {
+      ...head,
+      kind: 'Service',
+      spec: { clusterIP: 'None', selector: { app: NAME }, ports: [{ port: S3_PORT }] },
+    },
     { ...head, kind: 'Pod', spec: podSpec() },
   ]
   await apply(namespace, { apiVersion: 'v1', kind: 'List', items })
