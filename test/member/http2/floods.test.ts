@@ -22,6 +22,8 @@ import {
 } from '../../support/http2-frames.ts'
 import { endings, FRAME_SIZE, ofType, open, serve, STATUS, STREAM_WINDOW } from './served.ts'
 
+const cancelled = (id: number) => [open(id), frame(RESET, 0, id, uint32(8))]
+
 function many(count: number, one: (index: number) => readonly Buffer[]): Buffer {
   return Buffer.concat(Array.from({ length: count }, (_, index) => one(index)).flat())
 }
@@ -111,7 +113,6 @@ test('a long answer takes turns with the others for the window of the connection
 test('a busy client may cancel as many calls as are answered, and acknowledge every frame', async () => {
   const { client, opened } = await serve()
   for (let first = 1; first < 8000; first += 1000) {
-    const cancelled = (id: number) => [open(id), frame(RESET, 0, id, uint32(8))]
     const calls = many(250, (i) => [
       ...cancelled(first + 4 * i),
       open(first + 4 * i + 2, END_STREAM),
