@@ -28,6 +28,7 @@ import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './conso
 import { methodsAt, routerPath } from './endpoints.ts'
 import { type Answer, isFault, problemAnswer } from './errors.ts'
 import { Gate, timeoutMsOf } from './gate.ts'
+import { putKey } from './kv.ts'
 import { KeyStreams } from './key-streams.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS, type RestLimits } from './limits.ts'
@@ -180,13 +181,14 @@ class RestApp {
     const listeners = server.listeners('request') as RequestListener[]
     server.removeAllListeners('request')
     const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
-      const serve = (): void => {
-        for (const listener of listeners) listener.call(server, request, response)
-      }
       this.#guard(response, () => {
         const scope = this.#scopeOf(request, response)
         // Nobody waits for an answer, and its connection is about to end.
         if (scope.standing === 'ignored') return
+        const serve = (): void => {
+          if (scope.route?.handle === putKey) void this.#handlePut(scope)
+          else for (const listener of listeners) listener.call(server, request, response)
+        }
         // Its turn may come in the midst of another request.
         this.#gate.pass(scope, () => this.#guard(response, serve))
       })
@@ -245,11 +247,9 @@ class RestApp {
     const scope = this.#scopeOf(request.raw, reply.raw)
     let answer: Answer | StreamedAnswer
     try {
-      answer = await this.#answer(request, scope)
+      answer = await this.#answer(scope, request.originalUrl)
     } catch (error) {
-      const fields = { method: request.method, route: scope.route?.path }
-      if (isFault(error)) this.#log.error({ ...fields, err: error }, 'request failed')
-      answer = withoutBasicChallenge(problemAnswer(error), request.headers)
+      answer = this.#problem(scope, error)
     }
     this.#gate.leave(scope)
     if ('stream' in answer) {
@@ -260,6 +260,34 @@ class RestApp {
     }
   }
 
+  /** Puts go past Fastify, which has nothing to add to them. Never rejects. */
+  async #handlePut(scope: RequestScope): Promise<void> {
+    let answer: Answer
+    try {
+      answer = (await this.#answer(scope, scope.target)) as Answer
+    } catch (error) {
+      answer = this.#problem(scope, error)
+    }
+    this.#guard(scope.response, () => {
+      this.#gate.leave(scope)
+      const { status, headers, body } = answer
+      scope.response.writeHead(status, {
+        'cache-control': 'no-store',
+        'x-content-type-options': 'nosniff',
+        'content-length': Buffer.byteLength(body),
+        ...headers,
+        ...(this.#isClosing ? { connection: 'close' } : undefined),
+      })
+      scope.response.end(body)
+    })
+  }
+
+  #problem({ request, route }: RequestScope, error: unknown): Answer {
+    const fields = { method: request.method, route: route?.path }
+    if (isFault(error)) this.#log.error({ ...fields, err: error }, 'request failed')
+    return withoutBasicChallenge(problemAnswer(error), request.headers)
+  }
+
   async #stream(answer: StreamedAnswer, response: ServerResponse, scope: RequestScope) {
     try {
       await answer.stream(response)
@@ -268,10 +296,10 @@ class RestApp {
     }
   }
 
-  async #answer(request: FastifyRequest, scope: RequestScope): Promise<Answer | StreamedAnswer> {
-    const { route } = scope
-    const { path, query } = parseTarget(request.originalUrl)
-    this.#refuse(request.raw, route)
+  async #answer(scope: RequestScope, target: string): Promise<Answer | StreamedAnswer> {
+    const { route, request } = scope
+    const { path, query } = parseTarget(target)
+    this.#refuse(request, route)
     if (scope.standing === 'last') return pipelinedAnswer()
     if (route === undefined) {
       const isRead = request.method === 'GET' || request.method === 'HEAD'
@@ -282,7 +310,7 @@ class RestApp {
     let parsed: ReadonlyMap<string, string> | undefined
     const parameters = (): ReadonlyMap<string, string> =>
       (parsed ??= route.parameters === undefined ? new Map() : parseQuery(query, route.parameters))
-    const asked = { rule: route.rule, request: request.raw, path, query: parameters }
+    const asked = { rule: route.rule, request, path, query: parameters }
     const access = new RequestAccess(this.#services.node, asked)
     let call: Call | undefined
     for (let attempt = 1; ; attempt++) {

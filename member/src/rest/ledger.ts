@@ -4,13 +4,20 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import type { CallOptions } from '../node/member-node.ts'
 import type { Route } from './route.ts'
 
 /** Undefined status: the client had gone before it was answered. */
 type OnLeave = (scope: RequestScope, status: number | undefined) => void
 
+/** On the request, not in a WeakMap: a scope points to its request, and V8 frees such a pair only in a full collection. */
+const SCOPE = Symbol('scope')
+
+type Scoped = IncomingMessage & { [SCOPE]?: RequestScope }
+
 interface Connection {
-  readonly active: Set<RequestScope>
+  /** Oldest first; few. */
+  readonly active: RequestScope[]
   newest: IncomingMessage
   /** Took more requests than it may leave unanswered: nothing more of it is carried out. */
   isOver: boolean
@@ -35,7 +42,7 @@ export class RequestScope {
   standing: 'answered' | 'last' | 'ignored' = 'answered'
   /** While true nothing has been asked of the cluster: whatever ends the request now, it was not applied. */
   isReading = false
-  #controller: AbortController | undefined
+  #onAbort: (() => void)[] | undefined
   #isAborted = false
 
   constructor(options: EnterOptions) {
@@ -51,18 +58,23 @@ export class RequestScope {
     return this.#isAborted
   }
 
-  /** Aborts when the client goes away. Made when first asked for: most routes never wait. */
-  get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController()
-      if (this.#isAborted) this.#controller.abort()
-    }
-    return this.#controller.signal
+  /** Aborts when the client goes away. The scope is its own signal: an AbortSignal costs as much as applying a put. */
+  get signal(): NonNullable<CallOptions['signal']> {
+    return this
+  }
+
+  get aborted(): boolean {
+    return this.#isAborted
+  }
+
+  addEventListener(_type: 'abort', listener: () => void): void {
+    this.#onAbort ??= []
+    this.#onAbort.push(listener)
   }
 
   abort(): void {
     this.#isAborted = true
-    this.#controller?.abort()
+    for (const listener of this.#onAbort?.splice(0) ?? []) listener()
   }
 }
 
@@ -77,7 +89,6 @@ export class RequestLedger {
   readonly #bodyBytesMax: number
   readonly #pipelinedMax: number
   readonly #onLeave: OnLeave
-  readonly #scopes = new WeakMap<IncomingMessage, RequestScope>()
   readonly #connections = new WeakMap<Socket, Connection>()
   #inFlightCount = 0
   #heldBytes = 0
@@ -102,23 +113,23 @@ export class RequestLedger {
 
   enter(options: EnterOptions): RequestScope {
     const scope = new RequestScope(options)
-    this.#scopes.set(options.request, scope)
+    ;(options.request as Scoped)[SCOPE] = scope
     const connection = this.#connectionOf(options.request)
     if (connection.isOver) scope.standing = 'ignored'
-    else if (connection.active.size >= this.#pipelinedMax) {
+    else if (connection.active.length >= this.#pipelinedMax) {
       connection.isOver = true
       scope.standing = 'last'
       options.request.socket.pause()
     }
-    connection.active.add(scope)
+    connection.active.push(scope)
     this.#inFlightCount++
-    options.response.once('finish', () => this.#leave(scope, options.response.statusCode))
-    options.response.once('close', () => this.#leave(scope, undefined))
+    options.response.on('finish', () => this.#leave(scope, options.response.statusCode))
+    options.response.on('close', () => this.#leave(scope, undefined))
     return scope
   }
 
   scopeOf(request: IncomingMessage): RequestScope | undefined {
-    return this.#scopes.get(request)
+    return (request as Scoped)[SCOPE]
   }
 
   /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */
@@ -143,9 +154,9 @@ export class RequestLedger {
     const connection = this.#connections.get(socket)
     if (connection === undefined) return true
     const { active, newest } = connection
-    if (active.size === 0) return newest.complete
+    if (active.length === 0) return newest.complete
     const [only] = active
-    return active.size === 1 && only!.isReading && !only!.response.headersSent
+    return active.length === 1 && only!.isReading && !only!.response.headersSent
   }
 
   #connectionOf(request: IncomingMessage): Connection {
@@ -154,14 +165,16 @@ export class RequestLedger {
       known.newest = request
       return known
     }
-    const connection: Connection = { active: new Set(), newest: request, isOver: false }
+    const connection: Connection = { active: [], newest: request, isOver: false }
     this.#connections.set(request.socket, connection)
     return connection
   }
 
   #leave(scope: RequestScope, status: number | undefined): void {
     const connection = this.#connections.get(scope.request.socket)
-    if (connection === undefined || !connection.active.delete(scope)) return
+    const at = connection?.active.indexOf(scope) ?? -1
+    if (at < 0) return
+    connection!.active.splice(at, 1)
     this.#inFlightCount--
     this.release(scope)
     if (status === undefined) scope.abort()
