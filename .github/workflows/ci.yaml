@@ -18,7 +18,7 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 35
+    timeout-minutes: 45
     strategy:
       matrix:
         node: [24, 26]
@@ -40,6 +40,7 @@ jobs:
           go run sigs.k8s.io/controller-runtime/tools/setup-envtest@release-0.22 use 1.34.x --print path --bin-dir "$RUNNER_TEMP/envtest" >assets
           echo "KUBEBUILDER_ASSETS=$(cat assets)" >>"$GITHUB_ENV"
           rm assets
+      - run: make s3-server
       - run: make test NODE=${{ matrix.node }}
       - run: make test-package NODE=${{ matrix.node }}
 
@@ -59,7 +60,7 @@ jobs:
 
   kind:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 50
     steps:
       - uses: actions/checkout@v5
         with:
@@ -78,6 +79,7 @@ jobs:
           version: v4.3.1
       - run: make install
       - run: make chart
+      - run: make s3-server
       - run: make test-e2e-kind
 
   image:
