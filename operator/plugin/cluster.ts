@@ -14,8 +14,7 @@ export const MEMBER_CONTAINER = 'member'
 
 export interface MemberPod {
   readonly name: string
-  /** Another one whenever its container starts anew. */
-  readonly life: string
+  readonly uid: string | undefined
   readonly node: string | undefined
   readonly restarts: number
   readonly isRunning: boolean
@@ -103,7 +102,7 @@ function memberPodOf({ metadata, spec, status }: Pod): MemberPod {
   const isEnding = metadata.deletionTimestamp !== undefined
   return {
     name: metadata.name,
-    life: `${metadata.uid}/${restarts}`,
+    uid: metadata.uid,
     node: spec.nodeName,
     restarts,
     isRunning: container?.state?.['running'] !== undefined,

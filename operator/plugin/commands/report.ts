@@ -58,8 +58,8 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
     pictureOf({ cluster, members, advice, nowMs }),
     collector.versions(),
     collector.objects(),
-    collector.operator(flags.text('operator-namespace')),
   ])
+  await collector.operator(flags.text('operator-namespace'))
   await collector.members(members, picture)
   const screen = screenOf(picture, {
     cluster,

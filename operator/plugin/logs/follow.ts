@@ -22,10 +22,11 @@ interface FollowOptions {
   readonly warn: (message: string) => void
 }
 
-/** How far the log of one container has been read. */
+/** How far the log of one pod has been read. Its containers share a clock, so the time holds over restarts. */
 interface Position {
-  readonly life: string
+  readonly uid: string | undefined
   readonly query: LogQuery
+  restarts: number
   time?: string
   /** Lines that have this very time. */
   count: number
@@ -41,8 +42,9 @@ export class Follower {
 
   constructor(options: FollowOptions) {
     this.#options = options
-    for (const { name, life } of options.first) {
-      this.#positions.set(name, { life, query: options.query, count: 0, isOpen: false })
+    for (const { name, uid, restarts, isRunning } of options.first) {
+      const query = isRunning ? options.query : {}
+      this.#positions.set(name, { uid, query, restarts, count: 0, isOpen: false })
     }
   }
 
@@ -67,13 +69,14 @@ export class Follower {
     }
   }
 
-  #attend({ name, life, isRunning, restarts }: MemberPod): void {
+  #attend({ name, uid, isRunning, restarts }: MemberPod): void {
     const known = this.#positions.get(name)
     if (known?.isOpen === true) return
-    const isNew = known?.life !== life
+    const fresh = { uid, query: {}, restarts: 0, count: 0, isOpen: false }
+    const position = known !== undefined && known.uid === uid ? known : fresh
     // A container that crashes at once is never seen running, and its last words matter most.
-    if (!isRunning && !(isNew && restarts > 0)) return
-    const position = isNew ? { life, query: {}, count: 0, isOpen: true } : known
+    if (!isRunning && restarts === position.restarts) return
+    position.restarts = restarts
     position.isOpen = true
     this.#positions.set(name, position)
     this.#follow(name, position).catch(this.#ended.reject)

@@ -46,6 +46,8 @@ export class Collector {
   readonly missing: string[] = []
   readonly #api: KubeApi
   readonly #cluster: RaftCluster
+  /** Of the objects that were collected. */
+  readonly #names = new Set<unknown>()
 
   constructor(api: KubeApi, cluster: RaftCluster) {
     this.#api = api
@@ -73,9 +75,9 @@ export class Collector {
       ),
       ...LABELLED.map((type) => this.#listed(type, this.#api.list(type, { labelSelector }))),
     ])
-    const names = new Set(lists.flat().map(({ metadata }) => metadata.name))
+    for (const { metadata } of lists.flat()) this.#names.add(metadata.name)
     const isOurs = (event: KubeObject) =>
-      names.has((event['involvedObject'] as { name: string }).name)
+      this.#names.has((event['involvedObject'] as { name: string }).name)
     await this.#listed(
       CORE_EVENTS,
       this.#api.list(CORE_EVENTS).then((events) => events.filter(isOurs)),
@@ -104,7 +106,7 @@ export class Collector {
     }
   }
 
-  /** Of its log, lines about other RaftClusters are left out. */
+  /** After `objects`. Of its log, lines about other RaftClusters are left out. */
   async operator(given: string | undefined): Promise<void> {
     const list = (namespace: string) =>
       this.#api.list<Pod>(kinds.PODS, { labelSelector: OPERATOR_SELECTOR }, namespace)
@@ -119,13 +121,11 @@ export class Collector {
     const pods = await this.#tried('the operator', some)
     if (pods === undefined) return
     this.#add('operator/pods.yaml', pods)
-    const { name, namespace } = this.#cluster.metadata
+    const { namespace } = this.#cluster.metadata
     const isRelevant = (line: string) => {
       const fields = objectIn(line) ?? {}
       const isOfOne = fields['namespace'] !== undefined && fields['name'] !== undefined
-      return (
-        !isOfOne || (fields['namespace'] === namespace && String(fields['name']).startsWith(name))
-      )
+      return !isOfOne || (fields['namespace'] === namespace && this.#names.has(fields['name']))
     }
     for (const pod of pods.slice(0, LOGGED_PODS_MAX)) await this.#logs('operator', pod, isRelevant)
   }

@@ -16,8 +16,7 @@ const KEPT_ANNOTATION =
   /^(?:raftbase\.io|(?:pv|volume|volume\.beta|deployment|batch)\.kubernetes\.io)\//
 const KEPT_VARIABLES: readonly unknown[] = ['NODE_OPTIONS']
 const OWN_CONTAINERS: readonly unknown[] = ['member', 'operator']
-const KEPT_URL_PATH =
-  /^\/?$|\.md(?:#[\w-]+)?$|^\/(?:apis?|cluster|readyz|livez|startupz|v1\/status)\b/
+const KEPT_URL_PATH = /^\/?$|\.md(?:#[\w-]+)?$|^\/(?:readyz|livez|startupz|v1\/status)\W*$/
 const VALUE = String.raw`(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s,;&]+)`
 
 const TEXT_RULES: readonly (readonly [RegExp, string])[] = [
@@ -35,7 +34,7 @@ export function redacted(value: unknown): unknown {
 
 export function redactedText(text: string): string {
   const plain = text.replaceAll(
-    /\b(https?:\/\/)([^\s/?#"]*@)?([^\s/?#")]*)([^\s?")]*)(\?[^\s")]*)?/g,
+    /\b(https?:\/\/)([^\s/?#"]*@)?([^\s/?#")]*)([^\s?")]*)(\?[^\s"]*)?/g,
     shortUrl,
   )
   return TEXT_RULES.reduce((rest, [pattern, instead]) => rest.replaceAll(pattern, instead), plain)
