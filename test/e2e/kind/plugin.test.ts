@@ -69,7 +69,7 @@ test('each command of the plugin does its work through the API server', async ()
   const { leader } = JSON.parse(await plugin.must(`transfer-leader ${IN} -o json`)) as {
     leader: string
   }
-  await follow.prints(new RegExp(` ${leader} INFO .*leader`))
+  await follow.prints(new RegExp(` ${leader} INFO .*leader.* term=(?!1\\b)`))
   const times = (await plugin.must(`logs ${IN}`))
     .trim()
     .split('\n')

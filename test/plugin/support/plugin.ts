@@ -73,7 +73,7 @@ export class Running {
   #hasEnded = false
 
   constructor(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
-    this.#child = spawn(program, args, { env })
+    this.#child = spawn(program, args, { env: { ...process.env, ...env } })
     this.#child.stdout!.setEncoding('utf8').on('data', (text: string) => (this.stdout += text))
     this.#child.stderr!.setEncoding('utf8').on('data', (text: string) => (this.stderr += text))
     this.ended = once(this.#child, 'close').then(([code]) => {
