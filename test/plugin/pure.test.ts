@@ -129,6 +129,11 @@ describe('the verdict', () => {
       'Ready=False/Hibernated QuorumAvailable=False/Hibernated',
       { phase: 'Hibernated' },
     ],
+    [
+      'NeedsAttention Overdue',
+      'QuorumAvailable=False/Hibernated MembersHealthy=False/Hibernated BackupHealthy=False/Overdue',
+      { phase: 'Hibernated', problem: 'Overdue' },
+    ],
     ['Unknown NoOperator', `${serves} Ready=True/Healthy`, { checkedAt: '2026-03-01T09:57:00Z' }],
   ])('is %s for %s', (expected, conditions, status) => {
     const { verdict, findings } = judge({

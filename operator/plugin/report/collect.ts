@@ -2,7 +2,7 @@
 
 import { BACKUP_LABEL } from '../../src/api/backup.ts'
 import type { KubeObject, ResourceType } from '../../src/api/kube-object.ts'
-import { CLUSTER_LABEL } from '../../src/api/labels.ts'
+import { CLUSTER_LABEL, RESTORE_JOB_LABEL } from '../../src/api/labels.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import * as kinds from '../../src/api/resource-types.ts'
 import { VERSION } from '../../src/version.ts'
@@ -18,7 +18,6 @@ import { redacted, redactedLogLine, redactedText } from './redact.ts'
 
 const LABELLED: readonly ResourceType[] = [
   kinds.STATEFUL_SETS,
-  kinds.PODS,
   kinds.VOLUME_CLAIMS,
   kinds.SERVICES,
   kinds.CONFIG_MAPS,
@@ -65,7 +64,19 @@ export class Collector {
   async objects(): Promise<void> {
     const { name } = this.#cluster.metadata
     const labelSelector = `${CLUSTER_LABEL}=${name}`
+    // Pods of Jobs lack the label of members.
+    const selectors = [
+      `app.kubernetes.io/part-of=raftbase,app.kubernetes.io/instance=${name}`,
+      `${RESTORE_JOB_LABEL}=${name}`,
+    ]
+    const found = selectors.map((selector) =>
+      this.#api.list(kinds.PODS, { labelSelector: selector }),
+    )
     const lists = await Promise.all([
+      this.#listed(
+        kinds.PODS,
+        Promise.all(found).then((pods) => pods.flat()),
+      ),
       this.#listed(
         kinds.RAFT_CLUSTERS,
         this.#api.get(kinds.RAFT_CLUSTERS, name).then((one) => [one]),
@@ -82,7 +93,7 @@ export class Collector {
       CORE_EVENTS,
       this.#api.list(CORE_EVENTS).then((events) => events.filter(isOurs)),
     )
-    const pods = lists[3 + LABELLED.indexOf(kinds.PODS)] as readonly Pod[]
+    const pods = lists[0] as readonly Pod[]
     // Members first, then the Jobs of restores, then those of backups, of which there may be many.
     const rank = ({ metadata, spec }: Pod) =>
       Number(spec.containers[0]?.name !== MEMBER_CONTAINER) +

@@ -1,5 +1,6 @@
 // The screen of `status`: the verdict, what to do, the facts, the members. Pure.
 
+import { conditionOf } from '../../src/api/conditions.ts'
 import { plain } from '../../src/api/pointers.ts'
 import { bytesText } from '../../src/api/quantity.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
@@ -96,7 +97,7 @@ function nextSteps(
       steps.push(`kubectl raftbase logs ${name} ${where} --level warn --since 1h`)
     if (status.survivors?.length)
       steps.push(`kubectl raftbase recover ${name} ${where}   # only shows`)
-    if (status.conditions?.find(({ type }) => type === 'BackupHealthy')?.status === 'False') {
+    if (conditionOf(status.conditions, 'BackupHealthy')?.status === 'False') {
       steps.push(`kubectl get raftbackupschedules,raftbackups ${where}`)
     }
   }

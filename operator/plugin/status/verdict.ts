@@ -38,13 +38,26 @@ const CHECKED_AGE_MS_MAX = 120_000
 const BAD_WHEN_TRUE: readonly string[] = ['Degraded', 'RecoveryRequired', 'Conflict']
 /** These are False for a while in the course of things; `status.problem` tells when that is a problem. */
 const IN_FLUX: readonly string[] = ['Ready', 'Progressing', 'UpToDate', 'Bootstrapped']
-/** They only point to other conditions. */
-const POINTERS: readonly string[] = [
-  'RedundancyReduced',
-  'RecoveryRequired',
-  'NotBootstrapped',
+/** Reasons of other conditions that are False while the operator works on them. */
+const ON_THEIR_WAY: readonly string[] = [
+  'Issuing',
+  'NotInForce',
+  'RotationInProgress',
+  'Enabling',
+  'ChangingPassword',
+  'Disabling',
+  'Applying',
   'Updating',
+  'Resizing',
+  'FileSystemResizePending',
+  'ExpansionUnsupported',
+  'ClassChanging',
+  'Hibernated',
+  'Waking',
+  'Recovering',
 ]
+/** They only point to other conditions. */
+const POINTERS: readonly string[] = ['RedundancyReduced', 'RecoveryRequired', 'NotBootstrapped']
 const OF_QUORUM: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
 const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=raftbase-operator'
 
@@ -74,12 +87,10 @@ export function judge(seen: Seen): Judgement {
     }
   }
   const isUnderWay =
-    operation !== undefined ||
-    String(phase) === 'Hibernated' ||
-    phase === 'Deleting' ||
-    phase === 'Pending'
-  const isExpected =
-    isUnderWay && problem === undefined && phase !== 'Failed' && phase !== 'NoQuorum'
+    operation !== undefined || phase === 'Hibernated' || phase === 'Deleting' || phase === 'Pending'
+  const isSound =
+    problem === undefined || problem === conditionOf(conditions, 'BackupHealthy')?.reason
+  const isExpected = isUnderWay && isSound && phase !== 'Failed' && phase !== 'NoQuorum'
   const troubles = conditions
     .filter((one) => isTrouble(one, problem) && (!isExpected || one.type === 'BackupHealthy'))
     .toSorted((left, right) => Number(right.reason === problem) - Number(left.reason === problem))
@@ -92,12 +103,11 @@ export function judge(seen: Seen): Judgement {
   const findings = (told.length > 0 ? told : troubles).map((one) => findingOf(one, advice))
   const isServing = conditionOf(conditions, 'QuorumAvailable')?.status !== 'False'
   if (findings.length > 0) {
-    const isDown = !isServing && String(phase) !== 'Hibernated'
+    const isDown = !isServing && phase !== 'Hibernated'
     const summary = isDown ? 'it takes no writes' : marginOf(cluster)
     return { verdict: isDown ? 'NotServing' : 'NeedsAttention', summary, findings }
   }
-  if (String(phase) === 'Hibernated')
-    return { verdict: 'Hibernated', summary: marginOf(cluster), findings }
+  if (phase === 'Hibernated') return { verdict: 'Hibernated', summary: marginOf(cluster), findings }
   const ready = conditionOf(conditions, 'Ready')
   if (ready?.status !== 'True' || cluster.spec.paused) return judgeUnready(seen, isUnderWay)
   const late = answers.filter((one) => !one.ready || one.alarms.length > 0).map(lateFindingOf)
@@ -135,15 +145,15 @@ function judgeUnready({ cluster, advice }: Seen, isUnderWay: boolean): Judgement
     }
   }
   const message = (isUnderWay ? operation?.message : undefined) ?? ready?.message ?? phase ?? ''
-  return { verdict: 'Busy', summary: plain(message), findings: [] }
+  const isDown = conditionOf(conditions, 'QuorumAvailable')?.status === 'False'
+  const summary = `${plain(message)}${isDown ? '; it takes no writes meanwhile' : ''}`
+  return { verdict: 'Busy', summary, findings: [] }
 }
 
 function isTrouble({ type, status, reason }: Condition, problem: string | undefined): boolean {
   if (reason === problem) return true
   if (BAD_WHEN_TRUE.includes(type)) return status === 'True'
-  if (IN_FLUX.includes(type) || status !== 'False') return false
-  // Certificates, users and volumes that are on their way are False too.
-  return problem !== undefined || !/ing$|^(NotInForce|RotationInProgress|Hibernated)$/.test(reason)
+  return status === 'False' && !IN_FLUX.includes(type) && !ON_THEIR_WAY.includes(reason)
 }
 
 function findingOf({ reason, message }: Condition, advice: Advice): Finding {
@@ -161,7 +171,7 @@ function lateFindingOf({ name, notReadyReason, alarms }: Status): Finding {
 }
 
 function marginOf({ status }: RaftCluster): string {
-  if (String(status.phase) === 'Hibernated') return 'no pods run, and the data is kept'
+  if (status.phase === 'Hibernated') return 'no pods run, and the data is kept'
   if (conditionOf(status.conditions, 'QuorumAvailable')?.status !== 'True')
     return 'whether it serves is not known'
   const voters = status.votingMembers ?? 0

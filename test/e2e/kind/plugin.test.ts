@@ -87,7 +87,14 @@ test('each command of the plugin does its work through the API server', async ()
     `report demo ${IN} -f report.tar.gz --operator-namespace ${RUN.operatorNamespace}`,
   )
   const report = gunzipSync(await readFile(join(plugin.folder, 'report.tar.gz'))).toString()
-  const marks = ['demo-2.log', 'demo-2.metrics', 'verdict: Verified', 'CANARY', 'PRIVATE KEY']
-  expect(marks.filter((mark) => report.includes(mark))).toEqual(marks.slice(0, 3))
+  const marks = [
+    'demo-2.log',
+    '"result":"taken"',
+    'demo-2.metrics',
+    'verdict: Verified',
+    'CANARY',
+    'PRIVATE KEY',
+  ]
+  expect(marks.filter((mark) => report.includes(mark))).toEqual(marks.slice(0, 4))
   await kubectl(['delete', 'raftclusters', '--all', IN, '--wait=false'])
 })

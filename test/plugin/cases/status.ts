@@ -19,14 +19,14 @@ export const FORWARDS = {
 }
 
 /** On a busy machine a member may be unwell for a moment. */
-export function succeeds(scene: Scene, args: string): Promise<string> {
+export function succeeds(scene: Scene, args: string | readonly string[]): Promise<string> {
   let said = ''
   const probe = async () => {
     const { code, stdout, stderr } = await scene.plugin.run(args)
     said = stdout + stderr
     return code === 0 ? stdout : undefined
   }
-  return eventually(args, probe, { ...WAIT, explain: () => said })
+  return eventually(String(args), probe, { ...WAIT, explain: () => said })
 }
 
 export function statusCases(scene: Scene): void {
