@@ -3,6 +3,7 @@
 import { BACKUP_LABEL } from '../../src/api/backup.ts'
 import type { KubeObject, ResourceType } from '../../src/api/kube-object.ts'
 import { CLUSTER_LABEL, RESTORE_JOB_LABEL } from '../../src/api/labels.ts'
+import { restoreCheckName, restoreJobName } from '../../src/api/names.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import * as kinds from '../../src/api/resource-types.ts'
 import { VERSION } from '../../src/version.ts'
@@ -67,7 +68,7 @@ export class Collector {
     // Pods of Jobs lack the label of members.
     const selectors = [
       `app.kubernetes.io/part-of=raftbase,app.kubernetes.io/instance=${name}`,
-      `${RESTORE_JOB_LABEL}=${name}`,
+      `${RESTORE_JOB_LABEL} in (${restoreCheckName(name)},${restoreJobName(name)})`,
     ]
     const found = selectors.map((selector) =>
       this.#api.list(kinds.PODS, { labelSelector: selector }),

@@ -4,6 +4,8 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
+import { RESTORE_JOB_LABEL } from '../../../operator/src/api/labels.ts'
+import { restoreCheckName } from '../../../operator/src/api/names.ts'
 import { runCommand } from '../../support/command.ts'
 import { pathOf, ROOT_PASSWORD, type Scene, WAIT } from '../support/scene.ts'
 import { READS_CLUSTERS } from './status.ts'
@@ -38,11 +40,21 @@ async function plant(scene: Scene): Promise<void> {
     }),
     JSON.stringify({ msg: `cannot fetch ${link}` }),
     JSON.stringify({ msg: `of another tenant: ${CANARY}`, namespace: 'other', name: 'demo' }),
+    JSON.stringify({ msg: `of a neighbour: ${CANARY}`, namespace: 'secure', name: 'demo2' }),
     `  { key: '${CANARY}', authorization: Bearer token-${CANARY} }`,
   ]
   scene.kubelet.pods.set('secure/operator-1', {
     log: () => lines.map((line) => `2026-01-01T00:00:00Z ${line}`),
   })
+  const ofJobs = {
+    'backup-run': { 'app.kubernetes.io/part-of': 'raftbase', 'app.kubernetes.io/instance': 'demo' },
+    'restore-check': { [RESTORE_JOB_LABEL]: restoreCheckName('demo') },
+  }
+  for (const [name, labels] of Object.entries(ofJobs)) {
+    const spec = { nodeName: 'node-1', containers: [container] }
+    await scene.create('secure', 'pods', name, { metadata: { labels }, spec })
+    scene.kubelet.pods.set(`secure/${name}`, { log: () => [`2026-01-01T00:00:00Z ${lines[1]}`] })
+  }
   await scene.create('secure', 'events', 'fetch', {
     involvedObject: { kind: 'RaftCluster', name: 'demo', namespace: 'secure' },
     message: `the file ${link} is refused`,
@@ -66,6 +78,8 @@ export function reportCases(scene: Scene): void {
         'status.txt',
         'versions.yaml',
         'logs/demo-0.log',
+        'logs/backup-run.log',
+        'logs/restore-check.log',
         'operator/operator-1.log',
         'members/demo-0.yaml',
         'members/demo-0.metrics',
