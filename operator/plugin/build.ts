@@ -14,8 +14,8 @@ const ROOT = join(import.meta.dirname, '../..')
 const PROGRAM = 'kubectl-raftbase'
 const ENTRY = '\0entry'
 const BUNDLED_PACKAGES = ['ws', 'yaml']
-/** Those with a paragraph for each reason. The first that has one counts. */
-const PAGES = ['docs/operator.md']
+/** It has a paragraph for each reason. */
+const REASONS_PAGE = 'docs/operator.md'
 
 const OPENING = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < 24) {
@@ -64,8 +64,7 @@ export function adviceIn(page: string, markdown: string): Advice {
 }
 
 async function bundle(): Promise<string> {
-  const advice = {}
-  for (const page of PAGES.toReversed()) Object.assign(advice, adviceIn(page, await read(page)))
+  const advice = adviceIn(REASONS_PAGE, await read(REASONS_PAGE))
   const main = JSON.stringify(join(import.meta.dirname, 'main.ts'))
   const entry = `import { main } from ${main}\nvoid main(${JSON.stringify(advice)})`
   const notices = await Promise.all(
