@@ -350,7 +350,7 @@ async function untilUsable(parts: Parts, signal: AbortSignal): Promise<void> {
   let told = ''
   // A pass over a RaftCluster must not take backups that are still being listed for none.
   while (!(controller.isUsable && backupController.hasTried) && !signal.aborted) {
-    const waitingFor = controller.obstacles
+    const waitingFor = (controller.isUsable ? backupController : controller).obstacles
     const isLong = systemClock.monotonicMs() - startMs >= WAIT_TOLD_AFTER_MS
     if (isLong && waitingFor.join() !== told) {
       told = waitingFor.join()

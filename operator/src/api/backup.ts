@@ -174,9 +174,16 @@ export function isGood(backup: RaftBackup): boolean {
   return backup.status.phase === 'Completed' && !isDiscarded(backup)
 }
 
-/** When it began, or else was asked for. An object that a tool has put back with its status is older than its creation. */
+/**
+ * When it was asked for, by the API server's clock: one operator whose clock is ahead makes no backup the newest for ever. An
+ * object that a tool has put back with its status began before it was created.
+ */
 export function takenMs({ metadata, status }: RaftBackup): number {
-  return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '')
+  const createdMs = Date.parse(metadata.creationTimestamp ?? '')
+  return Math.min(
+    createdMs,
+    status.startTime === undefined ? Infinity : Date.parse(status.startTime),
+  )
 }
 
 export function newestFirst(backups: readonly RaftBackup[]): readonly RaftBackup[] {

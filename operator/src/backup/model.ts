@@ -24,10 +24,12 @@ export interface Observed {
   readonly options: BackupOptions
   /** The one that they name; undefined where there is none. */
   readonly cluster: RaftCluster | undefined
+  /** Of all RaftClusters of the namespace. */
+  readonly clusterNames: readonly string[]
   readonly backups: readonly RaftBackup[]
   readonly schedules: readonly RaftBackupSchedule[]
   readonly jobs: readonly JobFacts[]
-  /** What RaftClusters of the namespace are about to be restored from: names of RaftBackups, and of files. */
+  /** What RaftClusters of the namespace are about to be restored from: names of RaftBackups, and of files without their folders. */
   readonly restoring: ReadonlySet<string>
   /** Why the API server did not create an object in this pass, by `refusalKey`. */
   readonly refusals: ReadonlyMap<string, string>

@@ -48,7 +48,9 @@ function latch(backup: RaftBackup, observed: Observed): readonly Action[] {
 }
 
 export function isRestoring({ metadata, status }: RaftBackup, { restoring }: Observed): boolean {
-  return restoring.has(metadata.name) || restoring.has(status.object ?? '')
+  return (
+    restoring.has(metadata.name) || restoring.has(status.object?.split('/').at(-1) ?? metadata.name)
+  )
 }
 
 function follow(

@@ -32,6 +32,8 @@ import { expired } from './retention.ts'
 
 /** For what no watch of ours reports: a cluster that wakes, a refusal that ends. */
 const SLOW_POLL_MS = 30_000
+/** By how much the clocks of two operators may differ. */
+const SKEW_MS_MAX = 5 * 60_000
 /** In these states no backup is owed. */
 const RESTING: ReadonlySet<string | undefined> = new Set(['SchedulePaused', 'ClusterHibernated'])
 
@@ -84,7 +86,9 @@ function courseOf(
   observed: Observed,
 ): Course {
   const { spec, status } = schedule
-  const runs = [msOf(status.lastScheduleTime), ...own.map(runMsOf)].filter((ms) => ms !== undefined)
+  const runs = [msOf(status.lastScheduleTime), ...own.map(runMsOf)].filter((ms) =>
+    isPast(ms, observed.nowMs),
+  )
   const lastMs = runs.length === 0 ? undefined : runs.reduce((left, right) => Math.max(left, right))
   const timetable = readTimetable(spec, observed.nowMs)
   if ('problem' in timetable) {
@@ -114,10 +118,10 @@ interface Active {
 function activeCourse(active: Active, observed: Observed): Course {
   const { schedule, own, timetable } = active
   const { nowMs } = observed
-  const due = dueOf(active, nowMs)
-  const answers = answersTo(active, observed)
   const activeMs = activeSince(schedule, nowMs)
-  const owedMs = owedSince(active, { due, answers, activeMs })
+  const due = dueOf(active, { nowMs, activeMs })
+  const answers = answersTo(active, observed)
+  const owedMs = owedSince(active, { due, answers, nowMs })
   const lateMs = Math.max(owedMs ?? Infinity, activeMs ?? 0) + schedule.spec.timeoutSeconds * 1000
   const isBusy = own.some(isUnderWay)
   const toRun = due === undefined || due.isMissed || isBusy ? undefined : due.newestMs
@@ -150,13 +154,18 @@ interface Due {
   readonly isMissed: boolean
 }
 
-function dueOf({ schedule, timetable, lastMs }: Active, nowMs: number): Due | undefined {
+function dueOf(
+  { schedule, timetable, lastMs }: Active,
+  { nowMs, activeMs = 0 }: { readonly nowMs: number; readonly activeMs: number | undefined },
+): Due | undefined {
   const createdMs = msOf(schedule.metadata.creationTimestamp) ?? nowMs
   const oldestMs = timetable.after(Math.max(lastMs ?? 0, createdMs))
   if (oldestMs === undefined || oldestMs > nowMs) return undefined
   const newestMs = Math.max(oldestMs, timetable.upTo(nowMs) ?? oldestMs)
   const { startingDeadlineSeconds = Infinity } = schedule.spec
-  return { oldestMs, newestMs, isMissed: nowMs - newestMs > startingDeadlineSeconds * 1000 }
+  // A cluster that sleeps through every run would never be backed up otherwise.
+  const lateMs = nowMs - Math.max(newestMs, activeMs)
+  return { oldestMs, newestMs, isMissed: lateMs > startingDeadlineSeconds * 1000 }
 }
 
 /** Its own backups, and good ones that somebody took to the same place: after a repair nobody has to wait for the next run. */
@@ -176,7 +185,8 @@ function answersTo({ schedule, own }: Active, observed: Observed): readonly Raft
 function activeSince({ metadata, status }: RaftBackupSchedule, nowMs: number): number | undefined {
   if (status.observedGeneration === undefined) return undefined
   const isNew = RESTING.has(status.verdict) || status.observedGeneration !== metadata.generation
-  return isNew ? nowMs - (nowMs % 1000) : msOf(status.activeSince)
+  if (isNew) return nowMs - (nowMs % 1000)
+  return [msOf(status.activeSince)].find((ms) => isPast(ms, nowMs))
 }
 
 /** The time of the oldest run that no good backup has answered. */
@@ -185,22 +195,19 @@ function owedSince(
   seen: {
     readonly due: Due | undefined
     readonly answers: readonly RaftBackup[]
-    readonly activeMs: number | undefined
+    readonly nowMs: number
   },
 ): number | undefined {
-  const { due, answers, activeMs = 0 } = seen
-  const isGivenUp = due?.isMissed === true && due.newestMs < activeMs
-  const runs = [
-    msOf(schedule.status.owedSince),
-    ...own.filter(isUnderWay).map(runMsOf),
-    isGivenUp ? undefined : due?.oldestMs,
-    isGivenUp ? undefined : due?.newestMs,
-  ]
-  // The clock of the operator that took a backup may be behind that of the one that asked for it.
+  const { due, answers, nowMs } = seen
+  const begun = own.filter(isUnderWay).map(runMsOf)
+  const runs = [msOf(schedule.status.owedSince), ...begun, due?.oldestMs, due?.newestMs]
+  // The times of runs are by the operator's clock, those of backups by the API server's.
   const answeredMs = answers
     .filter(isGood)
-    .reduce((newest, one) => Math.max(newest, takenMs(one), runMsOf(one) ?? 0), 0)
-  return runs.find((ms) => ms !== undefined && ms > answeredMs)
+    .flatMap((one) => [takenMs(one), runMsOf(one)])
+    .filter((ms) => isPast(ms, nowMs))
+    .reduce((newest, ms) => Math.max(newest, ms), 0)
+  return runs.find((ms) => isPast(ms, nowMs) && ms > answeredMs)
 }
 
 function findingOf(seen: {
@@ -277,6 +284,11 @@ function eventsOf({ reason, message }: Finding, before: string | undefined): Bac
   if (reason === 'InvalidSchedule') return [{ type: 'Warning', reason, message }]
   const hasFailed = reason === 'BackupFailed' || reason === 'VerifyFailed'
   return hasFailed ? [{ type: 'Warning', reason: 'BackupFailed', message }] : []
+}
+
+/** A time that lies ahead is of a wrong clock or of a name made by hand. It must not hold back the runs until then. */
+function isPast(ms: number | undefined, nowMs: number): ms is number {
+  return ms !== undefined && ms <= nowMs + SKEW_MS_MAX
 }
 
 function runMsOf({ metadata }: RaftBackup): number | undefined {

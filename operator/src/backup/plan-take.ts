@@ -7,11 +7,10 @@ import {
   isDiscarded,
   newestFirst,
   type RaftBackup,
-  takenMs,
   urlIn,
 } from '../api/backup.ts'
 import { conditionOf } from '../api/conditions.ts'
-import { ordinalOf } from '../api/names.ts'
+import { DATA_VOLUME, ordinalOf } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import {
   changing,
@@ -61,7 +60,7 @@ interface Start {
 }
 
 /** What it begins with, or what keeps it from beginning. */
-function startOf({ spec }: RaftBackup, { cluster }: Observed): Start | Verdict {
+function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Start | Verdict {
   const { name } = spec.clusterRef
   if (cluster === undefined) {
     const message = `there is no RaftCluster ${name} in this namespace: check spec.clusterRef`
@@ -72,9 +71,12 @@ function startOf({ spec }: RaftBackup, { cluster }: Observed): Start | Verdict {
     const message = `it has no spec.location, and RaftCluster ${name} has no spec.backup: set one of them`
     return { verdict: 'LocationMissing', message }
   }
-  const claim = location.pvc?.claimName
-  if (claim?.startsWith('data-') === true && ordinalOf(name, claim) !== undefined) {
-    const message = `${claim} is the volume of a member and is lost with it: name another claim`
+  const claim = location.pvc?.claimName ?? ''
+  const owner = clusterNames.find(
+    (one) => claim.startsWith(`${DATA_VOLUME}-${one}-`) && ordinalOf(one, claim) !== undefined,
+  )
+  if (owner !== undefined) {
+    const message = `${claim} is the volume of a member of ${owner} and is lost with it: name another claim`
     return { verdict: 'LocationInvalid', message }
   }
   return unavailable(cluster) ?? { cluster, location }
@@ -93,7 +95,7 @@ function unavailable(cluster: RaftCluster): Verdict | undefined {
 
 function wait(backup: RaftBackup, why: Verdict, observed: Observed): readonly Action[] {
   const { phase = 'Pending' } = backup.status
-  const isOver = observed.nowMs >= takenMs(backup) + backup.spec.timeoutSeconds * 1000
+  const isOver = observed.nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
   if (isOver) return failing(backup, why, observed.nowMs)
   return changing(backup, { phase, ...why }, observed)
 }
@@ -145,7 +147,7 @@ function follow(backup: RaftBackup, observed: Observed): readonly Action[] {
     return failing(backup, job.isOverdue ? overdue(backup) : failureOf(job), nowMs)
   }
   // A Job whose time is up deletes its pods before it says that it has failed: what they last said stays.
-  const isTimeUp = nowMs >= takenMs(backup) + backup.spec.timeoutSeconds * 1000
+  const isTimeUp = nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
   return isTimeUp ? [] : changing(backup, { phase: 'Running', ...progress(backup, job) }, observed)
 }
 
@@ -163,7 +165,7 @@ function overdue({ spec, status }: RaftBackup): Verdict {
 
 /** Its pod is gone, or was ended before it began. Another Job takes the backup, or finds the file and tells the result again. */
 function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
-  const isInTime = nowMs < takenMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
+  const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
   if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
   const message = `Job ${job.name} has ended and left no result: take another backup`
   return failing(backup, { verdict: 'ResultLost', message }, nowMs)
@@ -185,4 +187,9 @@ function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {
     refusal === undefined ? unavailable(cluster) : { verdict: 'JobRefused', message: refusal }
   if (why !== undefined) return wait(backup, why, observed)
   return [{ type: 'createJob', of: backup, object: buildRunJob(backup, destination, cluster) }]
+}
+
+/** When it began, or else began to wait. */
+function startMs({ metadata, status }: RaftBackup): number {
+  return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '')
 }

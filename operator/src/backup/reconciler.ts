@@ -101,6 +101,7 @@ export class BackupReconciler implements Reconciler {
       nowMs: clock.wallMs(),
       options: { memberRepository, version },
       cluster: clusters.find(({ metadata }) => metadata.name === key.name),
+      clusterNames: clusters.map(({ metadata }) => metadata.name),
       backups,
       schedules,
       jobs: facts,
@@ -220,9 +221,10 @@ export class BackupReconciler implements Reconciler {
 
 /** The RaftBackup or the file that a cluster still has to read. */
 function sourcesOfRestore({ spec, status }: RaftCluster): readonly string[] {
-  const { backupRef, object } = spec.bootstrap?.restore ?? {}
+  const { backupRef, object, url } = spec.bootstrap?.restore ?? {}
   if (status.bootstrap?.completedAt !== undefined) return []
-  return [backupRef?.name, object].filter((source) => source !== undefined)
+  const files = [object, url?.split('?')[0]].map((path) => path?.split('/').at(-1))
+  return [backupRef?.name, ...files].filter((source) => source !== undefined)
 }
 
 function resultOf(afterMs: number | undefined): ReconcileResult {

@@ -1,5 +1,5 @@
 // Which backups of a schedule are no longer wanted. Age is counted from the newest good backup, not from now: while backups fail,
-// or after a clock has jumped, nothing grows old. Pure.
+// nothing grows old. Pure.
 
 import {
   isDiscarded,
@@ -8,6 +8,7 @@ import {
   type RaftBackup,
   type Retention,
   takenMs,
+  urlIn,
 } from '../api/backup.ts'
 
 /** Enough to see what goes wrong. */
@@ -21,17 +22,25 @@ export function expired(
 ): readonly RaftBackup[] {
   const all = newestFirst(backups).filter((backup) => !isDiscarded(backup))
   const failed = all.filter(({ status }) => status.phase === 'Failed').slice(FAILED_KEPT)
-  const good = all.filter(isGood)
-  const [newest] = good
-  if (retention === undefined || newest === undefined) return failed
+  if (retention === undefined) return failed
+  const places = Map.groupBy(all.filter(isGood), placeOf)
+  return [...[...places.values()].flatMap((good) => oldOnes(good, retention)), ...failed]
+}
+
+/** Backups that lie elsewhere replace none of this place. The Secrets that lead there may change. */
+function placeOf({ status: { location = {} } }: RaftBackup): string {
+  return `${location.s3?.endpoint ?? ''} ${urlIn(location, '')}`
+}
+
+/** `good`: newest first. */
+function oldOnes(good: readonly RaftBackup[], retention: Retention): readonly RaftBackup[] {
   const { keepLast = 0, keepDays } = retention
   const kept = lastGoodOnes(good)
-  const old = good.filter((backup, position) => {
-    const ageMs = takenMs(newest) - takenMs(backup)
+  return good.filter((backup, position) => {
+    const ageMs = takenMs(good[0]!) - takenMs(backup)
     const isYoung = keepDays !== undefined && ageMs < keepDays * DAY_MS
     return position >= keepLast && !isYoung && !kept.has(backup)
   })
-  return [...old, ...failed]
 }
 
 /**

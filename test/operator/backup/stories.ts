@@ -6,7 +6,7 @@ import {
   RAFT_BACKUPS,
   RAFT_CLUSTERS,
 } from '../../../operator/src/api/resource-types.ts'
-import { type Fate, servingStatus, type World } from './world.ts'
+import { BUCKET, type Fate, servingStatus, type World } from './world.ts'
 
 export interface Story {
   /** Of its golden file. */
@@ -63,11 +63,21 @@ const BACKUPS: readonly Story[] = [
   {
     name: 'no-cluster',
     title: 'a backup waits for a majority and for a location, and fails when its time is up',
-    leaves: ['late ClusterUnavailable', 'own LocationInvalid', 'patient Verified'],
+    leaves: [
+      'late ClusterUnavailable',
+      'own LocationInvalid',
+      'patient Verified',
+      'theirs LocationInvalid',
+    ],
     async play(world) {
       world.patch(RAFT_CLUSTERS, 'demo', { status: { phase: 'NoQuorum', conditions: [] } })
       world.backup('late', { timeoutSeconds: 60 })
       world.backup('own', { timeoutSeconds: 60, location: { pvc: { claimName: 'data-demo-0' } } })
+      world.make(RAFT_CLUSTERS, 'other', { spec: { version: '0.2.0' } })
+      world.backup('theirs', {
+        timeoutSeconds: 60,
+        location: { pvc: { claimName: 'data-other-2' } },
+      })
       world.backup('patient')
       await world.run()
       world.at('2027-01-01T12:01:00Z')
@@ -193,14 +203,38 @@ const SCHEDULES: readonly Story[] = [
   },
   {
     name: 'being-restored',
-    title: 'a backup does not expire while a cluster is restored from it',
-    leaves: [night(2), night(4)],
+    title:
+      'a backup does not expire while a cluster is restored from it, by its name or by its file',
+    leaves: [night(2), night(3), night(5)],
     async play(world) {
       world.schedule({ retention: { keepLast: 1 } })
       await nights(world, [2])
       const bootstrap = { restore: { backupRef: { name: 'nightly-20270102-0230' } } }
       world.make(RAFT_CLUSTERS, 'restored', { spec: { version: '0.2.0', bootstrap } })
-      await nights(world, [3, 4])
+      await nights(world, [3])
+      const restore = { location: BUCKET, object: `a-prefix/${world.backups[1]!.status.object}` }
+      world.make(RAFT_CLUSTERS, 'by-file', { spec: { version: '0.2.0', bootstrap: { restore } } })
+      await nights(world, [4, 5])
+    },
+  },
+  {
+    name: 'elsewhere-and-ahead',
+    title:
+      'a backup in the name of a schedule that lies elsewhere and is dated ahead replaces none and stops no run',
+    leaves: [night(3), 'nightly-20990101-0230 Verified'],
+    async play(world) {
+      world.schedule({ retention: { keepLast: 1 } })
+      await nights(world, [2])
+      world.at('2027-01-02T09:00:00Z')
+      const annotations = { 'raftbase.io/scheduled-at': '2099-01-01T02:30:00Z' }
+      const metadata = { labels: { 'raftbase.io/schedule': 'nightly' }, annotations }
+      world.backup(
+        'nightly-20990101-0230',
+        { location: { pvc: { claimName: 'backups' } } },
+        metadata,
+      )
+      await world.run()
+      await nights(world, [3])
     },
   },
   {
@@ -256,7 +290,7 @@ const SCHEDULES: readonly Story[] = [
     title: 'no backup is owed for a pause or a hibernation, and the newest run follows each',
     leaves: [night(4), night(6)],
     async play(world) {
-      world.schedule({ paused: true })
+      world.schedule({ paused: true, startingDeadlineSeconds: 600 })
       await nights(world, [2, 4])
       world.at('2027-01-04T09:00:00Z')
       world.patch(RAFT_BACKUP_SCHEDULES, 'nightly', { spec: { paused: false } })

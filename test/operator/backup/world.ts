@@ -257,13 +257,13 @@ export class World {
     if (!this.backups.some(({ status }) => status.url === url))
       this.breaches.push(`nobody knows ${url}`)
     this.files.set(url, id)
-    const [cluster] = this.all(RAFT_CLUSTERS)
+    const cluster = this.store.get(targetOf(RAFT_CLUSTERS, 'demo'))
     const taken = {
       result: 'taken',
       location: url,
       sizeBytes: 5_000_000,
       sha256: 'ab'.repeat(32),
-      clusterId: (cluster!['status'] as { clusterId: string }).clusterId,
+      clusterId: (cluster['status'] as { clusterId: string }).clusterId,
       raftIndex: 1000,
       raftTerm: 2,
       revision: (this.#revision += 100),
