@@ -43,7 +43,7 @@ const DAY_TWO_SCENES = [
   'restore-1-check',
   'restore-6-volume',
   'restore-7-fill',
-  'volumes-1-first-grows',
+  'volumes-2-statefulset-anew',
   'volumes-3-without-majority',
 ]
 

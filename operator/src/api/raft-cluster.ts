@@ -251,7 +251,7 @@ export interface OperationStatus {
   readonly message?: string
   /** Replace: uid of the volume claim that the lost member had. */
   readonly volume?: string
-  /** ResizeStorage: the version that the StatefulSet names, for the moment in which there is none. */
+  /** The version that the StatefulSet names, where that may be made anew: for the moment in which there is none. */
   readonly version?: string
 }
 

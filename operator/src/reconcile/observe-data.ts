@@ -141,7 +141,10 @@ async function isClassMissing(
   { api, signal }: Look,
 ): Promise<boolean> {
   const name = spec.storage.storageClassName
-  if (name === undefined || claims.every((claim) => claim.storageClassName === name)) return false
+  const mayMove = claims.some(
+    (claim) => claim.storageClassName !== name || claim.isNotExpandable === true,
+  )
+  if (name === undefined || !mayMove) return false
   try {
     return (await api.get(STORAGE_CLASSES, { namespace: '', name }, { signal })) === undefined
   } catch (error) {

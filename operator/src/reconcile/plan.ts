@@ -19,7 +19,7 @@ import { planOwners } from './steps/owners.ts'
 import { planLabels, planStuckPods } from './steps/pods.ts'
 import { planRenderer } from './operations/renderer.ts'
 import { planBackupBefore } from './operations/backup-before.ts'
-import { planGrowth } from './operations/resize.ts'
+import { planGrowth, planRecreation, planUnboundClaims } from './operations/resize.ts'
 import { planRestore } from './steps/restore.ts'
 import { deriveStatus } from './status/status.ts'
 import { planFormerRequest, planTls } from './tls/tls.ts'
@@ -45,6 +45,8 @@ const WORK: readonly Step[] = [
   planStuckPods,
   planLabels,
   planFormerRequest,
+  planRecreation,
+  planUnboundClaims,
   planBootstrap,
   planGrowth,
   planBackupBefore,

@@ -125,7 +125,10 @@ export class SimData {
       return { result: 'failed', code: 'BACKUP_DAMAGED', ...cause }
     }
     if (job.endsWith('-check')) return { result: 'verified', ...STATE, durationMs: 1 }
-    const volume = this.#members.volumeOf('demo-0')
+    const isBound = this.#kubernetes
+      .claims()
+      .some((claim) => (claim as unknown as Claim).status?.phase === 'Bound')
+    const volume = isBound ? this.#members.volumeOf('demo-0') : undefined
     if (volume === undefined) return undefined
     const { clusterId } = volume
     if (clusterId !== undefined) return { result: 'skipped', reason: 'HasData', clusterId }

@@ -31,6 +31,8 @@ export class SimKubernetes {
   readonly #revisions = new WeakMap<object, string>()
   /** Pods by name whose container must not run: no node has room. */
   readonly unschedulable = new Set<string>()
+  /** Whether a claim gets no volume. */
+  isUnprovisioned: (claim: StoredObject) => boolean = () => false
   /** Tags of images that do not start. */
   readonly brokenTags = new Set<string>()
   /** StatefulSets by name that no controller looks after. */
@@ -191,6 +193,7 @@ export class SimKubernetes {
       } else if (
         ((claim['status'] as { phase?: string } | undefined)?.phase ?? 'Pending') === 'Pending'
       ) {
+        if (this.isUnprovisioned(claim)) continue
         this.#bind(claim)
         this.#store.patch(target, { status: { phase: 'Bound' } }, 'status')
       }

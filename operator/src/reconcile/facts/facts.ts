@@ -167,14 +167,14 @@ function identityOf(
   return { token, founders, clusterId: known ?? expected, isIdKnown: known !== undefined }
 }
 
-/** The volume that a restore fills is made before anything else, and says nothing of a history. An adoption that has begun does. */
+/** A claim that was never bound says nothing of a history, nor does the one that a restore makes first. An adoption that has begun does. */
 function hasUsedClaims({ cluster, claims }: Observed, token: string): boolean {
   const { restore, adopt } = cluster.spec.bootstrap ?? {}
   if (adopt !== undefined && cluster.status.bootstrap !== undefined) return true
-  return claims.some(
-    ({ clusterUid, restoredFrom }) =>
-      clusterUid === token && (restore === undefined || restoredFrom === undefined),
-  )
+  return claims.some(({ clusterUid, restoredFrom, phase, volume }) => {
+    const isUsed = adopt !== undefined || phase !== 'Pending' || volume !== undefined
+    return clusterUid === token && isUsed && (restore === undefined || restoredFrom === undefined)
+  })
 }
 
 function isCurrent({ epoch }: Roster, { leader }: Electorate): boolean {

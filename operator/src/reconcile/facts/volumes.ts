@@ -85,6 +85,8 @@ export function needOf(
   if (isLess(claim.request, size)) return 'Enlarge'
   // Some provisioners give a little less than a claim asks for.
   if (claim.isEnlarged !== true) return undefined
+  // A size that the driver refused has been taken back.
+  if (!isSameQuantity(claim.request, size)) return 'Enlarge'
   const since = Date.parse(claim.fileSystemPendingSince ?? '')
   const isLate = Date.parse(facts.observed.now) - since >= ONLINE_RESIZE_SECONDS * 1000
   const isSameMount = pod?.isTerminating === false && Date.parse(pod.createdAt ?? '') < since
@@ -94,6 +96,21 @@ export function needOf(
 export function needsNewVolume(facts: Facts, member: Pick<MemberView, 'claim' | 'pod'>): boolean {
   const need = needOf(facts, member)
   return need === 'OtherClass' || need === 'NotExpandable'
+}
+
+/** It has never had a volume, so there is no data to lose with it. */
+export function isUnbound({ phase, volume }: ClaimFacts): boolean {
+  return phase === 'Pending' && volume === undefined
+}
+
+/** It waits for a volume that the spec does not ask for any more. */
+export function waitsInVain(facts: Facts, claim: ClaimFacts): boolean {
+  const { size, storageClassName = claim.storageClassName } = facts.cluster.spec.storage
+  if (!isUnbound(claim) || claim.clusterUid !== facts.token || claim.request === undefined)
+    return false
+  const differs =
+    !isSameQuantity(claim.request, size) || claim.storageClassName !== storageClassName
+  return differs && isOfEarlierTemplate(facts, claim)
 }
 
 /** A claim that the present template has made is never given up: an admission policy would make the next one the same. */

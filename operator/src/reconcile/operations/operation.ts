@@ -6,7 +6,6 @@ import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
-import type { RenderContext } from '../../resources/render.ts'
 import { type Action, NOTHING, stop, type StepResult } from '../actions.ts'
 import { type Advance, asking } from './advance.ts'
 import type { Facts } from '../facts/facts.ts'
@@ -22,7 +21,7 @@ import {
   wantsWay,
 } from './replace.ts'
 import { advanceRecover } from './recover.ts'
-import { advanceResize, isRecreationNeeded, nextToDisturb, RECREATE } from './resize.ts'
+import { advanceResize, isRecreationNeeded, nextToDisturb } from './resize.ts'
 import { advanceHibernate, advanceWake, sleepNeeded } from './sleep.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
 import { advanceRollout, isRolloutNeeded } from './rollout.ts'
@@ -30,7 +29,6 @@ import { isOverdue } from './deadline.ts'
 import { isForeign } from './renderer.ts'
 import { type Versions, versionIn, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
-import { isTemplateApplied } from './wanted.ts'
 
 export interface Work {
   /** As the status shall say it; undefined: nothing is under way. */
@@ -145,9 +143,15 @@ function goOn(facts: Facts, latched: OperationStatus): Work {
 
 /** The same object when nothing of what is on record has to change. */
 function updated(facts: Facts, latched: OperationStatus): OperationStatus {
-  if (latched.type === 'ScaleUp' || latched.type === 'ScaleDown') return retargeted(facts, latched)
-  const version = latched.type === 'ResizeStorage' ? versionIn(facts.statefulSet) : undefined
-  return version === undefined || version === latched.version ? latched : { ...latched, version }
+  const isScale = latched.type === 'ScaleUp' || latched.type === 'ScaleDown'
+  const operation = isScale ? retargeted(facts, latched) : latched
+  // A member that joins may be waiting for a volume that only another claim template gives it.
+  const isJoin = operation.type === 'ScaleUp' || operation.type === 'Replace'
+  const mayRecreate = operation.version !== undefined || (isJoin && isRecreationNeeded(facts))
+  const version = mayRecreate ? versionIn(facts.statefulSet) : undefined
+  return version === undefined || version === operation.version
+    ? operation
+    : { ...operation, version }
 }
 
 function deferredOf(
@@ -303,14 +307,8 @@ export function laterThan(facts: Facts & { readonly work: Work }): string | unde
 }
 
 /** The pass ends with it: what it did changes everything else. */
-export function planOperation(
-  model: Facts & { readonly work: Work; readonly render: RenderContext },
-): StepResult {
-  const { operation, ended } = model.work
-  // A StatefulSet is given up only for one that the API server has accepted, but for its volumes.
-  const isUntried =
-    operation?.step === RECREATE && !isTemplateApplied(model.statefulSet, model.render)
-  const actions = isUntried ? [] : model.work.actions
+export function planOperation({ work }: { readonly work: Work }): StepResult {
+  const { operation, actions, ended } = work
   if (operation === undefined)
     return ended === undefined ? NOTHING : stop(ACTED_SECONDS, 'OperationEnded')
   return stop(actions.length > 0 ? ACTED_SECONDS : OPERATION_SECONDS, operation.step, actions)

@@ -4,12 +4,23 @@
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { STATEFUL_SET } from '../../resources/children.ts'
-import { act, isHeld, NOTHING, type StepResult, VOLUME_SIZES } from '../actions.ts'
+import type { RenderContext } from '../../resources/render.ts'
+import {
+  act,
+  type Action,
+  isHeld,
+  NOTHING,
+  type StepResult,
+  stop,
+  VOLUME_SIZES,
+} from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { votersOf } from '../facts/roster.ts'
 import {
   isClaimTemplateOutdated,
+  isUnbound,
+  waitsInVain,
   mayMove,
   needOf,
   needsNewVolume,
@@ -21,8 +32,48 @@ import { joinOf } from './join.ts'
 import { isForeign } from './renderer.ts'
 import { disturb, isRolloutNeeded } from './rollout.ts'
 import { handOver, missingOf, promote, scaleNeeded } from './scale.ts'
+import { isTemplateApplied } from './wanted.ts'
 
-export const RECREATE = 'RecreateStatefulSet'
+const SOON_SECONDS = 0.25
+
+interface Planned extends Facts {
+  readonly work: { readonly operation: OperationStatus | undefined }
+  readonly render: RenderContext
+}
+
+/**
+ * Under an operation that has its version on record, or while no volume of a new cluster is bound. It is given up only for one that
+ * the API server has accepted, but for its volumes.
+ */
+export function planRecreation(model: Planned): StepResult {
+  const { statefulSet, observed, history, work, render } = model
+  if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined)
+    return NOTHING
+  const isNew = history === 'bootstrapping' && observed.claims.every(isUnbound)
+  if (!isNew && work.operation?.version === undefined) return NOTHING
+  if (!isRecreationNeeded(model) || !isTemplateApplied(statefulSet, render)) return NOTHING
+  const { name, uid = '' } = statefulSet.metadata
+  const { title, type: resource } = STATEFUL_SET
+  return stop(SOON_SECONDS, 'RecreateStatefulSet', [
+    { type: 'deleteChild', title, resource, name, uid, propagation: 'Orphan' },
+  ])
+}
+
+/** Claims that never got a volume are made anew from the new template, and their pods with them. Never from a cache. */
+export function planUnboundClaims(model: Facts): StepResult {
+  const { cluster, observed } = model
+  const isFresh = cluster.status.clusterId === undefined || cluster.status.operation !== undefined
+  const claim = observed.claims.find((one) => waitsInVain(model, one))
+  if (claim === undefined || !isFresh || !mayMove(model)) return NOTHING
+  const pod = observed.pods.find(({ ordinal }) => ordinal === claim.ordinal)
+  const reason = 'its volume claim is made anew for spec.storage'
+  const actions: Action[] = claim.isTerminating
+    ? []
+    : [{ type: 'deleteClaim', name: claim.name, uid: claim.uid }]
+  if (pod?.isTerminating === false && !pod.hasStarted)
+    actions.push({ type: 'replacePod', name: pod.name, uid: pod.uid, reason })
+  return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'ReplacingClaim', actions)
+}
 
 export function planGrowth(facts: Facts): StepResult {
   const { cluster, observed, hasFormed, members } = facts
@@ -63,19 +114,12 @@ export function nextToDisturb(facts: Facts): MemberView | undefined {
 
 export const advanceResize: Advancing = (facts, operation) => {
   const { statefulSet, cluster } = facts
-  const step = RECREATE
-  const message = 'the StatefulSet is made anew for spec.storage; its pods go on'
-  if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined) {
-    return waiting(step, message)
-  }
-  if (isRecreationNeeded(facts)) {
-    const { name, uid = '' } = statefulSet.metadata
-    const { title, type: resource } = STATEFUL_SET
-    return {
-      step,
-      message,
-      actions: [{ type: 'deleteChild', title, resource, name, uid, propagation: 'Orphan' }],
-    }
+  const isGone = statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined
+  if (isGone || isRecreationNeeded(facts)) {
+    return waiting(
+      'RecreateStatefulSet',
+      'the StatefulSet is made anew for spec.storage; its pods go on',
+    )
   }
   const [moving] = missingOf(facts, operation.toReplicas ?? 0)
   if (moving !== undefined) return moveIn(facts, moving, operation)

@@ -15,7 +15,7 @@ import type {
 import { isOpenAgainstSpec } from '../steps/auth.ts'
 import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
-import { deletionStep } from '../steps/deletion.ts'
+import { deletionStep, isRecreating } from '../steps/deletion.ts'
 import { absenceOf } from './absence.ts'
 import { lastBackupOf } from './backups.ts'
 import { RESIZE_REASONS } from './storage.ts'
@@ -265,6 +265,7 @@ function operationOf(model: Model): OperationStatus | undefined {
     return defined({
       type: 'Delete' as const,
       step: deletion.step,
+      version: isRecreating(model) ? cluster.status.operation?.version : undefined,
       startedAt,
       message: deletion.message.slice(0, MESSAGE_LENGTH_MAX),
     })

@@ -55,7 +55,7 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
     return { reason: 'Resizing', message }
   }
   const [moving, fixed] = [needing('OtherClass'), needing('NotExpandable')]
-  if (moving.length > 0 && observed.isClassMissing === true) {
+  if (moving.length + fixed.length > 0 && observed.isClassMissing === true) {
     const message = `StorageClass ${storageClassName} does not exist: make it, or correct spec.storage.storageClassName`
     return { reason: 'ClassMissing', message }
   }

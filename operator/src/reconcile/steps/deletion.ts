@@ -3,9 +3,10 @@
 // cluster has lost. Pure.
 
 import { FOREGROUND_FINALIZER, isOwnerless, ORPHAN_FINALIZER } from '../../api/labels.ts'
-import { desired, SERVICE_ACCOUNT } from '../../resources/children.ts'
+import { desired, MEMBERSHIP, SERVICE_ACCOUNT, STATEFUL_SET } from '../../resources/children.ts'
 import type { Action, StepResult } from '../actions.ts'
 import { NOTHING, stop } from '../actions.ts'
+import { actionsFor } from './foundations.ts'
 import type { Model } from './model.ts'
 import { ownUnowned } from './owners.ts'
 import { jobDeletions } from './restore.ts'
@@ -14,12 +15,24 @@ import { jobDeletions } from './restore.ts'
  * A protected cluster stays as it is. Once its StatefulSet goes, its namespace is being deleted, and holding on would
  * protect nothing: then only the volumes are left alone.
  */
-export function isDeletionHeld({ cluster, isDeleting, statefulSet }: Model): boolean {
+export function isDeletionHeld(model: Model): boolean {
+  const { cluster, isDeleting } = model
   return (
-    isDeleting &&
-    cluster.spec.deletionProtection &&
-    statefulSet !== undefined &&
-    statefulSet.metadata.deletionTimestamp === undefined
+    isDeleting && cluster.spec.deletionProtection && (hasStatefulSet(model) || isRecreating(model))
+  )
+}
+
+function hasStatefulSet({ statefulSet }: Model): boolean {
+  return statefulSet !== undefined && statefulSet.metadata.deletionTimestamp === undefined
+}
+
+/** The operator itself has given up the StatefulSet for another one. A namespace that goes takes the membership too. */
+export function isRecreating(model: Model): boolean {
+  const { cluster, ours } = model
+  return (
+    cluster.status.operation?.version !== undefined &&
+    !hasStatefulSet(model) &&
+    ours.has(MEMBERSHIP.title)
   )
 }
 
@@ -78,7 +91,10 @@ export function planDeletion(model: Model): StepResult {
   const { isDeleting, hasFinalizer, statefulSet, observed } = model
   if (!isDeleting) return NOTHING
   if (!hasFinalizer) return { actions: [], stop: { kind: 'done' } }
-  if (isDeletionHeld(model)) return stop(10, 'Held', restored(model))
+  if (isDeletionHeld(model)) {
+    const anew = isRecreating(model) ? actionsFor(STATEFUL_SET, model) : []
+    return stop(10, 'Held', [...restored(model), ...anew])
+  }
   if (isOrphaning(model)) return RELEASE
   // Protected until now, it would leave behind what nobody owns.
   const unowned = model.cluster.spec.deletionProtection ? [] : ownUnowned(model)

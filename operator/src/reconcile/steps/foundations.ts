@@ -60,7 +60,7 @@ const HEAVY: ReadonlySet<string> = new Set([MEMBERSHIP.title, STATEFUL_SET.title
 /** Written only over the version that was seen: what it says follows from that. */
 const VERSIONED: ReadonlySet<string> = new Set([...HEAVY, CONFIGURATION.title])
 
-function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
+export function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
   const { cluster, observed, ours, render, renderer } = model
   const live = ours.get(kind.title)
   const isLeft = renderer.isForeign && (kind === STATEFUL_SET || kind === CONFIGURATION)

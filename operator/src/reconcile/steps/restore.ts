@@ -18,6 +18,7 @@ import {
 } from '../../resources/restore.ts'
 import { act, type Action, isHeld, type StepResult, stop } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
+import { waitsInVain } from '../facts/volumes.ts'
 import type { JobFacts, JobResult } from '../observed.ts'
 import { scaleNeeded } from '../operations/scale.ts'
 
@@ -186,6 +187,18 @@ function fill(facts: Facts, file: RestoreSource, { sha256 }: Checked): Progress 
       phase: 'Restoring',
       message: `${object.metadata.name} is made`,
       actions: [...jobDeletions(facts), ...actions],
+    }
+  }
+  if (waitsInVain(facts, claim) && claim.restoredFrom !== undefined) {
+    const { name, uid, isTerminating } = claim
+    const actions = [
+      ...jobDeletions(facts),
+      ...(isTerminating ? [] : [{ type: 'deleteClaim', name, uid } as const]),
+    ]
+    return {
+      phase: 'Restoring',
+      message: `${name} has no volume, and is made anew for spec.storage`,
+      actions,
     }
   }
   if (claim.restoredFrom !== sha256 || claim.isTerminating) {

@@ -1,4 +1,4 @@
-story: the StatefulSet is deleted without its pods, while the next claim waits for the first
+story: the StatefulSet is deleted without its pods for a new claim template
 edit: { storage: { size: 16Gi } }
 everyClaim: { request: 8Gi, capacity: 8Gi, createdAt: '2026-03-01T08:00:00Z' }
 claim: { 0: { request: 16Gi, isEnlarged: true } }

@@ -1,0 +1,86 @@
+// A `spec.storage` that no volume comes of is corrected, whatever waits for that volume.
+
+import { expect, test } from 'vitest'
+import { STATEFUL_SET } from './scene.ts'
+import { bootstrap, isOfSize } from './suite.ts'
+import { World } from './world.ts'
+
+const RETIRED = { storage: { size: '8Gi', storageClassName: 'retired' } }
+const QUICK = { update: { minHealthySeconds: 1 } }
+
+function retire(world: World, word: string): void {
+  world.kubernetes.isUnprovisioned = (claim) => JSON.stringify(claim['spec']).includes(word)
+}
+
+async function correct(
+  world: World,
+  storage: Record<string, string>,
+  volume: string,
+): Promise<void> {
+  await world.until('a claim waits', () => world.data.volumes().join().includes('undefined'))
+  await world.pass(20)
+  world.change('a correction', { storage })
+  const isDone = () => world.data.volumes().join() === [volume, volume, volume].join()
+  await world.until('the volumes are as asked', () => isDone() && isOfSize(world, 3)())
+}
+
+test.each([
+  ['a first start', {}],
+  ['a restore', { bootstrap: { restore: { url: 'https://example.org/demo.snap' } } }],
+])('%s goes on with another class', async (_what, spec) => {
+  const world = new World({ seed: 1, spec: { ...RETIRED, ...spec } })
+  world.data.addClass('fast')
+  retire(world, 'retired')
+  world.createCluster()
+  await correct(world, { storageClassName: 'fast' }, '8Gi fast')
+  expect(world.members.formedCount).toBe(1)
+})
+
+test('a replacement goes on with another class', async () => {
+  const world = new World({ seed: 2, spec: { ...RETIRED, ...QUICK } })
+  world.data.addClass('fast')
+  await bootstrap(world)
+  retire(world, 'retired')
+  world.members.damage('demo-1')
+  await world.until('it is replaced', () => world.status.operation?.type === 'Replace')
+  await correct(world, { storageClassName: 'fast' }, '8Gi fast')
+  expect(world.members.raft?.voters).toHaveLength(3)
+})
+
+test('a move goes on with a smaller size', async () => {
+  const world = new World({ seed: 3, spec: QUICK })
+  world.data.isExpandable = false
+  await bootstrap(world)
+  retire(world, '1000Gi')
+  world.change('far too much', { storage: { size: '1000Gi' } })
+  await correct(world, { size: '20Gi' }, '20Gi default')
+  expect(world.members.raft?.voters).toHaveLength(3)
+})
+
+test('nobody moves to a larger volume of a class that is gone', async () => {
+  const world = new World({ seed: 4, spec: { ...RETIRED, ...QUICK } })
+  world.data.isExpandable = false
+  await bootstrap(world)
+  world.change('more', { storage: { size: '20Gi' } })
+  await world.until('it is said', () => world.status.problem === 'ClassMissing')
+  await world.pass(60)
+  expect(world.members.raft?.configuration.epoch).toBe(0)
+})
+
+test('a protected cluster that is deleted while it has no StatefulSet gets one, and goes on', async () => {
+  const world = new World({ seed: 5, spec: { deletionProtection: true } })
+  await bootstrap(world)
+  const pods = world.kubernetes.pods().map(({ metadata }) => metadata.uid)
+  const { uid } = world.store.get(STATEFUL_SET).metadata
+  world.change('more', { storage: { size: '20Gi' } })
+  const isThere = () => {
+    const metadata = world.store.find(STATEFUL_SET)?.metadata
+    return metadata !== undefined && metadata.deletionTimestamp === undefined
+  }
+  await world.until('it is given up', () => !isThere())
+  world.deleteCluster()
+  await world.pass(40)
+  expect([world.status.operation?.step, isThere()]).toEqual(['Held', true])
+  expect(world.store.get(STATEFUL_SET).metadata.uid).not.toBe(uid)
+  expect(world.kubernetes.pods().map(({ metadata }) => metadata.uid)).toEqual(pods)
+})
