@@ -105,6 +105,8 @@ function podSpec(): object {
         readinessProbe: { tcpSocket: { port: S3_PORT }, periodSeconds: 1 },
         securityContext: LOCKED,
         volumeMounts: [
+          // The server keeps its locks beside the buckets.
+          { name: 'data', mountPath: '/data' },
           { name: 'bucket', mountPath: `/data/${S3_BUCKET}` },
           { name: 'meta', mountPath: '/meta' },
           { name: 'tls', mountPath: '/tls' },
@@ -121,6 +123,7 @@ function podSpec(): object {
       },
     ],
     volumes: [
+      { name: 'data', emptyDir: {} },
       { name: 'bucket', emptyDir: {} },
       { name: 'meta', emptyDir: {} },
       { name: 'tls', secret: { secretName: NAME } },
