@@ -50,11 +50,21 @@ const FORMING_MAX = 60
 /** Of ten passes each: within them nothing is left to write. */
 const ROUNDS_MAX = 6
 
-const SCHEMA = (
+const WHOLE_SCHEMA = (
   parse(readFileSync(DEFINITION, 'utf8')) as {
     spec: { versions: { schema: { openAPIV3Schema: Schema } }[] }
   }
 ).spec.versions[0]!.schema.openAPIV3Schema.properties!['spec']!
+
+/** Of a cluster that begins empty and has members. What needs Jobs or volumes to settle is in crash/day-two.test.ts. */
+const SCHEMA: Schema = {
+  ...WHOLE_SCHEMA,
+  properties: Object.fromEntries(
+    Object.entries({ ...WHOLE_SCHEMA.properties, replicas: { enum: [1, 3, 5, 7, 9] } }).filter(
+      ([name]) => !['backup', 'bootstrap', 'recovery'].includes(name),
+    ),
+  ),
+}
 
 describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
   let server: ApiServer
