@@ -78,7 +78,7 @@ export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stor
   if (ending.message?.result === 'failed') {
     const { code, detail, cure, stored } = ending.message
     const verdict = stored === undefined ? camelCase(code) : 'VerifyFailed'
-    return defined({ verdict, message: `${detail.replace(/\.$/, '')}: ${cure}`, stored })
+    return defined({ verdict, message: `${detail.replace(/\.$/, '')}: ${inFields(cure)}`, stored })
   }
   if (ending.isOutOfMemory) {
     const cure = 'raise spec.resources.limits.memory, or set spec.verify to false'
@@ -86,6 +86,13 @@ export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stor
   }
   const said = ending.text === '' ? '' : `: ${ending.text.slice(-500)}`
   return { verdict: 'JobFailed', message: `Job ${name} ended with code ${ending.exitCode}${said}` }
+}
+
+/** The command names its flags; users of the operator set fields. */
+function inFields(cure: string): string {
+  return cure
+    .replace('(-storage-cacert)', '(s3.caSecretRef)')
+    .replace('(-s3-region)', '(s3.region)')
 }
 
 /** Undefined for a backup that never began. */

@@ -128,6 +128,7 @@ describe.skipIf(S3_SERVER === undefined)('backups to a bucket', { timeout: 480_0
     await backUp({ name: 'untrusted' }, { location: { s3 } })
     const { status } = await reaches('untrusted', 'Completed', 'Failed')
     expect(status.verdict).toBe('StorageUntrusted')
+    expect(status.message).toContain('s3.caSecretRef')
     await backupsAre('BackupFailed')
   })
 
