@@ -6,9 +6,11 @@ import { VERSION } from '../../../member/src/version.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
+import { kubectl } from '../support/kubectl.ts'
 import { killOperators, operatorRolledOut } from '../support/operator-release.ts'
 import { identities, RaftCluster, type RaftClusterObject } from '../support/raft-cluster.ts'
 import { namespaceOf, RUN } from '../support/run.ts'
+import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('day-two')
 const LONG = { timeout: 420_000 }
@@ -63,6 +65,40 @@ test('volumes that cannot expand grow by replacement', LONG, async ({ skip }) =>
   expect(await cluster.volumeKinds()).toEqual(Array(3).fill(`2Gi ${RUN.otherClass}`))
   expect(after.status!.clusterId).toBe(before.status!.clusterId)
   await writer!.settle('grown')
+})
+
+function patch(what: string, change: object): Promise<string> {
+  const how = ['--namespace', NAMESPACE, '--type=merge', `--patch=${JSON.stringify(change)}`]
+  return kubectl(['patch', ...what.split(' '), ...how])
+}
+
+/** kind has no driver that expands volumes. This plays its part, and sees that one claim asks at a time. */
+async function expandClaims(size: string): Promise<void> {
+  const each = '{range .items[*]}{.spec.resources.requests.storage}{" "}{end}'
+  for (const ordinal of [0, 1, 2]) {
+    const what = `the claim of demo-${ordinal} to ask for ${size}`
+    const asking = await waitFor({ what, timeoutMs: STEP_MS_MAX, periodMs: 500 }, async () => {
+      const text = await kubectl(['get', 'pvc', '--namespace', NAMESPACE, `-ojsonpath=${each}`])
+      const sizes = text.trim().split(' ')
+      return sizes[ordinal] === size ? sizes.filter((one) => one === size) : { notYet: sizes }
+    })
+    expect(asking).toHaveLength(ordinal + 1)
+    if (ordinal === 1) await killOperators()
+    const status = { capacity: { storage: size } }
+    await patch(`pvc data-demo-${ordinal} --subresource=status`, { status })
+  }
+}
+
+test('volumes that can expand grow one by one, and no member restarts', LONG, async ({ skip }) => {
+  skip(RUN.cluster !== 'kind', 'it changes a storage class')
+  const [lives, volumes] = [await cluster.lives(), await cluster.volumes()]
+  await patch(`storageclass ${RUN.otherClass}`, { allowVolumeExpansion: true })
+  await Promise.all([
+    drill(NAMESPACE, 'Grow the volumes', { others: { '2Gi': '3Gi' } }),
+    expandClaims('3Gi'),
+  ])
+  await isAsBefore('expanded')
+  expect([await cluster.lives(), await cluster.volumes()]).toEqual([lives, volumes])
 })
 
 test('a cluster without replicas keeps its data, and comes back with it', LONG, async () => {

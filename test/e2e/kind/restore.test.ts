@@ -11,6 +11,7 @@ import { getObject, kubectl, listObjects } from '../support/kubectl.ts'
 import { killOperators, operatorRolledOut } from '../support/operator-release.ts'
 import { RaftCluster } from '../support/raft-cluster.ts'
 import { namespaceOf, RUN } from '../support/run.ts'
+import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('restore')
 const LONG = { timeout: 420_000 }
@@ -101,7 +102,13 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
 
 test('an upgrade takes its backup before it changes a pod', LONG, async () => {
   const others = { '0.2.1': RUN.nextVersion }
-  await drill(NAMESPACE, 'Back up before an upgrade', { others })
+  await Promise.all([
+    drill(NAMESPACE, 'Back up before an upgrade', { others }),
+    waitFor({ what: 'a second backup', timeoutMs: STEP_MS_MAX, periodMs: 500 }, async () => {
+      const { length } = await listObjects(NAMESPACE, 'raftbackups')
+      return length > 1 || { notYet: length }
+    }).then(killOperators),
+  ])
   await cluster.hasSize(3)
   const backups = await listObjects<Backup>(NAMESPACE, 'raftbackups')
   const taken = backups.filter(({ metadata }) => metadata.name !== 'drill')
@@ -122,7 +129,12 @@ test('an upgrade takes its backup before it changes a pod', LONG, async () => {
 test('a cluster moves to another storage class', LONG, async ({ skip }) => {
   skip(RUN.otherClass === undefined, 'E2E_STORAGE_CLASS names no other class')
   const before = await cluster.hasSize(3)
-  await drill(NAMESPACE, 'Move to another storage class', { others: { fast: RUN.otherClass! } })
+  await Promise.all([
+    drill(NAMESPACE, 'Move to another storage class', { others: { fast: RUN.otherClass! } }),
+    cluster
+      .shows('a move', STEP_MS_MAX, ({ status }) => status?.operation?.type === 'ResizeStorage')
+      .then(killOperators),
+  ])
   const after = await cluster.hasSize(3)
   expect(await cluster.volumeKinds()).toEqual(Array(3).fill(`256Mi ${RUN.otherClass}`))
   expect(after.status!.clusterId).toBe(before.status!.clusterId)
