@@ -60,7 +60,10 @@ test('F44: certificates that a user gives of another authority are taken in phas
       await allSay(secure, { members: [member], as, what }, (status) => {
         const said = inForceOf(status)
         if (said?.peer?.certificate !== sha256 || !status.ready) return false
-        if (said.peer.trusts.toSorted().join() !== trusts.toSorted().join()) return false
+        const wanted = trusts.toSorted().join()
+        const uses = [said.peer, said.client]
+        if (uses.some((use) => use.certificate !== sha256)) return false
+        if (uses.some((use) => use.trusts.toSorted().join() !== wanted)) return false
         terms.add(status.term)
         scene.said.set(ordinal, said)
         return true

@@ -1478,8 +1478,8 @@ spec:
                         description: How often it was started on a blank volume.
                       role:
                         type: string
-                        enum: [Leader, Follower, Candidate, Learner, Joining, Parked, Removed, Unknown]
-                        description: What it is in Raft; Unknown while it does not answer.
+                        enum: [Leader, Follower, Candidate, Learner, Joining, Parked, Removed, Stopped, Unknown]
+                        description: What it is in Raft; Unknown while it does not answer, Stopped while the cluster hibernates.
                       healthy:
                         type: boolean
                         description: Whether it answers and serves.

@@ -66,17 +66,18 @@ test('the members are those that the leader has, whoever was asked', async () =>
 
 test('a snapshot is asked of a follower first, which has less to do', async () => {
   const order: string[] = []
-  const asked = (status: string) => () => {
+  const asked = (status: string, path: string): Reply => {
+    if (path === '/v1/status') return { json: { clusterId: 'a'.repeat(16) } }
     order.push(status)
     return problem(503, 'OVERLOADED')
   }
   const nodes: object[] = []
   for (const status of ['leader', 'follower', 'unreachable']) {
-    const { url } = await fakeMember(asked(status))
+    const { url } = await fakeMember(({ path }) => asked(status, path))
     nodes.push({ id: status, name: status, status, apiUrls: [url] })
   }
   const { url } = await fakeMember(({ path }) => {
-    return path === '/cluster/nodes' ? { json: { nodes } } : asked('endpoint')()
+    return path === '/cluster/nodes' ? { json: { nodes } } : asked('endpoint', path)
   })
   const { code } = await command('snapshot', 'save', '/tmp/never', '--endpoints', url)
   expect([code, order]).toEqual([1, ['follower', 'endpoint']])
