@@ -67,7 +67,7 @@ test('the members are those that the leader has, whoever was asked', async () =>
 test('a snapshot is asked of a follower first, which has less to do', async () => {
   const order: string[] = []
   const asked = (status: string, path: string): Reply => {
-    if (path === '/v1/status') return { json: { clusterId: 'a'.repeat(16) } }
+    if (path === '/v1/status') return { json: { clusterId: 'a'.repeat(16), dataDirectory: {} } }
     order.push(status)
     return problem(503, 'OVERLOADED')
   }
