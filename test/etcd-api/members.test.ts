@@ -120,8 +120,8 @@ describe.each([
     cluster.join(m3, listOf([m1, m2, m3]))
     const code = await m3.ended
     // A removed etcd that is started again ends with 0 or 1, from run to run.
-    const isAsWanted = code === 0 && m3.output.includes(REMOVED)
-    expect(isAsWanted || system === 'etcd' ? 'ended' : m3.output).toBe('ended')
+    expect(system === 'etcd' ? [0, 1] : [0]).toContain(code)
+    expect(code === 1 ? REMOVED : m3.output).toContain(REMOVED)
 
     // `kubeadm reset` on the leader. etcd may stop before it has answered.
     const leader = await cluster.leaderOf([m1, m2])
