@@ -27,9 +27,6 @@ OPERATOR_IMAGE ?= raftbase/operator:$(VERSION)
 INSTALLED := node_modules/.install-stamp
 # Clients in other languages, prepared for their test.
 CLIENTS := node_modules/.cache/raftbase-clients
-# The sources as Node.js compiled them. A member that has to erase the types itself starts slower and stays larger.
-COMPILED := node_modules/.cache/raftbase/stamp
-SOURCES := $(shell find lib member/src -name '*.ts' 2>/dev/null)
 
 # Refused before anything is installed or started.
 ifneq ($(filter run,$(MAKECMDGOALS)),)
@@ -43,7 +40,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 .PHONY: install
-install: $(INSTALLED) $(COMPILED) ## install Node.js 24 and the dependencies (only when the lock file has changed)
+install: bundle ## install Node.js 24 and the dependencies (only when the lock file has changed)
 
 $(INSTALLED): package-lock.json
 	@command -v npm >/dev/null || { echo 'npm is missing: install any Node.js from version 20' >&2; exit 1; }
@@ -63,19 +60,13 @@ $(OTHER_NODE): $(INSTALLED)
 	@touch $@
 endif
 
-# What is compiled under one set of flags is nothing to a process under another: once as a command, once as a member.
-$(COMPILED): $(INSTALLED) $(SOURCES)
-	@mkdir -p $(@D)
-	@flags=$$($(LOCKED_NODE) --print "require('./member/src/cli/dev-members.ts').NODE_FLAGS.join(' ')") && \
-	  for with in '' "$$flags"; do \
-	    $(LOCKED_NODE) $$with --eval "const m = require('node:module'); m.enableCompileCache('$(@D)'); \
-	      Promise.all(['main', 'server', 'cli/member', 'cli/dev', 'cli/status', 'cli/help'] \
-	        .map((name) => import('./member/src/' + name + '.ts'))).then(() => m.flushCompileCache())" || exit 1; \
-	  done
-	@touch $@
+# It finds out by itself whether a source has changed. Without a current bundle a member starts slower and stays larger.
+.PHONY: bundle
+bundle: $(INSTALLED)
+	@$(LOCKED_NODE) member/bundle/build.js
 
 .PHONY: run
-run: $(INSTALLED) $(COMPILED) ## start a cluster on this machine; MEMBERS=1, 3 or 5
+run: bundle ## start a cluster on this machine; MEMBERS=1, 3 or 5
 	@exec $(LOCKED_NODE) member/raftbase.js dev --members $(MEMBERS)
 
 .PHONY: build
@@ -84,7 +75,7 @@ build: $(INSTALLED) ## compile to dist/
 	@tsc -p tsconfig.build.json
 
 .PHONY: test
-test: $(INSTALLED) $(OTHER_NODE) ## every test that needs no container engine and no cluster; TESTS="NAME ..." for some
+test: bundle $(OTHER_NODE) ## every test that needs no container engine and no cluster; TESTS="NAME ..." for some
 	@vitest run $(TESTS)
 
 .PHONY: test-unit
@@ -92,7 +83,7 @@ test-unit: $(INSTALLED) $(OTHER_NODE) ## the tests that start no process of thei
 	@vitest run --config vitest.units.config.ts
 
 .PHONY: test-faults
-test-faults: $(INSTALLED) $(COMPILED) ## every fault scenario with real members, as long as it should last, and every crash point
+test-faults: bundle ## every fault scenario with real members, as long as it should last, and every crash point
 	@summary=$$(mktemp); RAFTBASE_FAULTS=long RAFTBASE_FAULT_SUMMARY=$$summary vitest run --project processes --project timed-processes; \
 	  status=$$?; sort -V $$summary; rm -f $$summary; exit $$status
 	@RAFTBASE_FAULTS=long SIM_TEETH=wide vitest run --project modules test/operator/crash test/operator/interrupted \
@@ -100,7 +91,7 @@ test-faults: $(INSTALLED) $(COMPILED) ## every fault scenario with real members,
 	@RAFTBASE_FAULTS=long vitest run --project modules test/etcd-api/timing
 
 .PHONY: test-soak
-test-soak: $(INSTALLED) $(COMPILED) ## kube-apiserver on three members under random faults; MINUTES=60; needs KUBEBUILDER_ASSETS
+test-soak: bundle ## kube-apiserver on three members under random faults; MINUTES=60; needs KUBEBUILDER_ASSETS
 	@RAFTBASE_SOAK_MINUTES=$(or $(MINUTES),60) vitest run --project processes test/faults/kubernetes -t soak
 
 .PHONY: test-package
@@ -117,7 +108,7 @@ test-clients: $(INSTALLED) ## etcd's clients in Python, Go and Java against memb
 	  RAFTBASE_TEST_JAVA_LIBRARIES=$(CURDIR)/$(CLIENTS)/java vitest run --project modules test/clients
 
 .PHONY: test-node-http2
-test-node-http2: $(INSTALLED) ## the tests of etcd's API on members with -client-http2=node; TESTS="NAME ..." for some
+test-node-http2: bundle ## the tests of etcd's API on members with -client-http2=node; TESTS="NAME ..." for some
 	@RAFTBASE_TEST_FLAGS=-client-http2=node vitest run $(or $(TESTS),test/etcd-api test/clients)
 
 .PHONY: s3-server
@@ -192,12 +183,12 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
 .PHONY: bench
-bench: $(INSTALLED) $(COMPILED) ## compare with etcd and write docs/benchmarks.md; ONLY=P1,P12, PAIRS, SECONDS, MINUTES, ETCD
+bench: bundle ## compare with etcd and write docs/benchmarks.md; ONLY=P1,P12, PAIRS, SECONDS, MINUTES, ETCD
 	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)' \
 	  --minutes='$(MINUTES)'
 
 .PHONY: bench-parts
-bench-parts: $(INSTALLED) $(COMPILED) ## measure speed and memory of raftbase's parts and of the operator
+bench-parts: bundle ## measure speed and memory of raftbase's parts and of the operator
 	@$(LOCKED_NODE) test/bench/run.ts
 
 .PHONY: sim

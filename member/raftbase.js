@@ -1,16 +1,20 @@
 #!/usr/bin/env node
 // Starts raftbase on a Node.js that can run it. Plain JavaScript that old versions understand: in a clone they hand over to
-// the one that `make install` put beside it. The npm package has compiled sources, a clone runs the TypeScript ones as they
-// are.
+// the one that `make install` put beside it. The npm package has compiled sources, a clone runs the bundle that make has
+// built, or the TypeScript sources as they are if one of them has changed since.
 
-import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import module from 'node:module'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
+// An import of these would load more of Node.js than a member needs.
+const require = module.createRequire(import.meta.url)
+const { existsSync } = require('node:fs')
+
 const NODE_MAJOR_MIN = 24
 const LIFELINE_FD = 3
+/** Flags of Node.js for hooks, debuggers and profilers, which want each source as a module of its own. */
+const WANTS_SOURCES = /(^|\s)(-r\b|--(import|require|(experimental-)?loader|inspect|\S*prof))/
 const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MIN
 const source = new URL('src/main.ts', import.meta.url)
 const compiled = new URL('../dist/member/src/main.js', import.meta.url)
@@ -19,13 +23,10 @@ const isWorkingCopy = existsSync(source)
 const argv = [...(basename(process.argv[1]) === 'etcd' ? ['etcd'] : []), ...process.argv.slice(2)]
 
 if (isRightNode) {
-  const hasFailpoints = isWorkingCopy && process.env.RAFTBASE_FAILPOINTS !== undefined
-  if (isWorkingCopy) enableCompileCache(hasFailpoints ? 'raftbase-failpoints' : 'raftbase')
-  if (hasFailpoints) await installFailpoints()
   if (!isWorkingCopy && !existsSync(compiled)) {
     fail('npm has not compiled it; install it again with --ignore-scripts=false')
   }
-  const { main } = await import(isWorkingCopy ? source.href : compiled.href)
+  const { main } = await (isWorkingCopy ? loadWorkingCopy() : import(compiled.href))
   process.exit(await main(argv))
 } else {
   const bundled = fileURLToPath(new URL('../node_modules/.bin/node', import.meta.url))
@@ -36,6 +37,24 @@ if (isRightNode) {
   }
 }
 
+/** Failpoints are only here, for tests. A release does not have them. */
+async function loadWorkingCopy() {
+  const hasFailpoints = process.env.RAFTBASE_FAILPOINTS !== undefined
+  const { currentEntries, openBundle, workingBundle } = await import('./bundle/load.js')
+  const root = fileURLToPath(new URL('..', import.meta.url))
+  const directory = workingBundle(root, { hasFailpoints })
+  const nodeFlags = [...process.execArgv, process.env.NODE_OPTIONS].join(' ')
+  const entries = WANTS_SOURCES.test(nodeFlags) ? undefined : currentEntries(root, directory)
+  if (entries !== undefined) {
+    const load = openBundle(root, directory)
+    if (hasFailpoints) load(entries.failpoints).installFailpoints(process.env)
+    return load(entries.main)
+  }
+  enableCompileCache(hasFailpoints ? 'raftbase-failpoints' : 'raftbase')
+  if (hasFailpoints) (await import('../lib/failpoints.ts')).installFailpoints(process.env)
+  return import(source.href)
+}
+
 /** Keeps what was compiled for the next start. Only beside the sources: a shared directory could be tampered with. */
 function enableCompileCache(name) {
   const directory = new URL(`../node_modules/.cache/${name}`, import.meta.url)
@@ -44,14 +63,9 @@ function enableCompileCache(name) {
   }
 }
 
-/** Only in a working copy, for tests. A release does not have them. */
-async function installFailpoints() {
-  const failpoints = await import('../lib/failpoints.ts')
-  failpoints.installFailpoints(process.env)
-}
-
 /** Runs this program again under another Node.js, which ends when this process does, however that happens. */
 function runUnder(node) {
+  const { spawn } = require('node:child_process')
   const child = spawn(node, [fileURLToPath(import.meta.url), ...argv], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: { ...process.env, RAFTBASE_LIFELINE_FD: String(LIFELINE_FD) },

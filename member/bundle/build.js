@@ -1,0 +1,119 @@
+// Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
+// modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
+// Run as a program, it brings the two bundles of a working copy up to date: without failpoints, and with them. Plain
+// JavaScript, as load.js has to be.
+
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { activateFailpoints } from '../../lib/failpoints.ts'
+import { currentEntries, MANIFEST, stampOf, workingBundle, writeAtomically } from './load.js'
+
+const ROOT = join(import.meta.dirname, '../..')
+/** What few members use stays in node_modules. Fastify's compilers and `inject` are never loaded. */
+const EXTERNAL = [
+  /^@aws-sdk\//,
+  /^@fastify\/(ajv|fast-json-stringify)-compiler$/,
+  /^(light-my-request|typebox|yaml)$/,
+]
+/** A change of these outdates a bundle, as one of its sources does. */
+const TOOLS = ['member/bundle/build.js', 'member/bundle/load.js', 'lib/failpoints.ts']
+
+/**
+ * `root` is the folder above `member/`. Below it lie the `entries`, by the names under which they are loaded, and the `tools`.
+ * Processes may run from `directory` meanwhile, and others may build into it: names follow contents, and the manifest is last.
+ */
+export async function buildBundle(options) {
+  const { root, directory, tools = [] } = options
+  const sources = new Map(tools.map((path) => [path, readFileSync(join(root, path), 'utf8')]))
+  const { rolldown } = await import('rolldown')
+  const build = await rolldown({
+    input: options.entries,
+    cwd: root,
+    platform: 'node',
+    external: EXTERNAL,
+    tsconfig: false,
+    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
+    preserveEntrySignatures: 'allow-extension',
+    transform: { define: { 'import.meta.main': 'false' } },
+    plugins: [readSources(options, sources)],
+  })
+  const { output } = await build.generate({
+    format: 'cjs',
+    strict: true,
+    comments: false,
+    dynamicImportInCjs: false,
+    entryFileNames: '[name]-[hash].cjs',
+    chunkFileNames: '[name]-[hash].cjs',
+    // Each takes along what it imports. Commands need only the first.
+    codeSplitting: {
+      groups: [
+        { name: 'common', test: /member\/src\/(main|config)\.[jt]s$/, priority: 2 },
+        { name: 'member', test: /member\/src\/(server|cli\/member)\.[jt]s$/, priority: 1 },
+      ],
+    },
+  })
+  await build.close()
+  mkdirSync(directory, { recursive: true })
+  const entries = {}
+  for (const chunk of output.filter((file) => file.type === 'chunk')) {
+    writeAtomically(join(directory, chunk.fileName), toAscii(chunk.code))
+    if (chunk.isEntry) entries[chunk.name] = chunk.fileName
+  }
+  const stamps = Array.from(sources, ([path, text]) => [path, stampIfSame(join(root, path), text)])
+  writeAtomically(join(directory, MANIFEST), JSON.stringify({ entries, stamps }))
+  removeOld(directory, new Set(output.map(({ fileName }) => fileName)))
+}
+
+/** Keeps in `sources` what it has read. Each of our modules keeps its own `import.meta.url`, to find files beside it. */
+function readSources({ root, hasFailpoints }, sources) {
+  return {
+    name: 'sources',
+    load(id) {
+      if (!existsSync(id)) return null
+      const path = relative(root, id)
+      const text = readFileSync(id, 'utf8')
+      sources.set(path, text)
+      if (path.includes('node_modules/')) return text
+      const url = `new URL(${JSON.stringify(path)}, rootUrl).href`
+      return (hasFailpoints ? activateFailpoints(text) : text).replaceAll('import.meta.url', url)
+    },
+  }
+}
+
+/** A file that was edited during the build gets a stamp that no file has. */
+function stampIfSame(path, text) {
+  const stamp = stampOf(path)
+  return readFileSync(path, 'utf8') === text ? stamp : 'edited'
+}
+
+/** V8 keeps the source, in two bytes a character if one of them is not ASCII. */
+function toAscii(code) {
+  return code.replaceAll(/[\u0080-\uffff]/g, (character) => {
+    return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+  })
+}
+
+const KEEP_MS = 24 * 60 * 60 * 1000
+
+/** A process that runs an earlier bundle may still load a part of it, so those stay for a day after their last build. */
+function removeOld(directory, current) {
+  for (const name of readdirSync(directory)) {
+    if (name === MANIFEST || current.has(name.replace(/(?<=\.cjs)\..*/, ''))) continue
+    const path = join(directory, name)
+    const writtenMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
+    if (writtenMs < Date.now() - KEEP_MS) rmSync(path, { force: true })
+  }
+}
+
+/** Costs a few milliseconds where nothing has changed. */
+export async function updateWorkingBundles() {
+  for (const hasFailpoints of [false, true]) {
+    const directory = workingBundle(ROOT, { hasFailpoints })
+    if (currentEntries(ROOT, directory) !== undefined) continue
+    const failpoints = hasFailpoints ? { failpoints: 'lib/failpoints.ts' } : {}
+    const entries = { main: 'member/src/main.ts', ...failpoints }
+    await buildBundle({ root: ROOT, directory, entries, hasFailpoints, tools: TOOLS })
+  }
+}
+
+if (import.meta.main) await updateWorkingBundles()

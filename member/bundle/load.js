@@ -1,0 +1,124 @@
+// Runs a bundle that build.js has made, and keeps the bytecode of what a start has used for the next start. Node.js' own
+// compile cache keeps only the top level of a file. Plain JavaScript, and no `import`: one of node:fs loads all its streams.
+
+const fs = process.getBuiltinModule('node:fs')
+const { createRequire } = process.getBuiltinModule('node:module')
+const { join } = process.getBuiltinModule('node:path')
+const { pathToFileURL } = process.getBuiltinModule('node:url')
+const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
+const { Script } = process.getBuiltinModule('node:vm')
+const { crc32 } = process.getBuiltinModule('node:zlib')
+
+export const MANIFEST = 'manifest.json'
+/** By then a member has been elected or follows, and has served. */
+const KEEP_AFTER_MS = 2000
+const CHECKSUM_BYTES = 4
+
+/** Only beside the sources: a shared directory could be tampered with. */
+export function workingBundle(root, { hasFailpoints }) {
+  return join(root, 'node_modules/.cache', `raftbase-bundle${hasFailpoints ? '-failpoints' : ''}`)
+}
+
+/** Differs after every change of the file: no program can set the time of the last change of an inode. */
+export function stampOf(path) {
+  const stats = fs.statSync(path, { throwIfNoEntry: false })
+  return stats === undefined ? 'missing' : `${stats.ino} ${stats.size} ${stats.ctimeMs}`
+}
+
+/** The files of the entries by their names. Undefined without a bundle, or if a source has changed since its build. */
+export function currentEntries(root, directory) {
+  const text = readIfThere(join(directory, MANIFEST))
+  if (text === undefined) return undefined
+  const { entries, stamps } = JSON.parse(text.toString())
+  return stamps.every(([path, stamp]) => stampOf(`${root}/${path}`) === stamp) ? entries : undefined
+}
+
+/** Returns a function that runs a file of the bundle, once, and returns its exports. */
+export function openBundle(root, directory) {
+  const rootUrl = pathToFileURL(join(root, '/'))
+  const requirePackage = packagesAt(rootUrl)
+  // V8 takes bytecode only from its own version with the same flags.
+  const tag = cachedDataVersionTag()
+  const modules = new Map()
+  const uncached = []
+  const require = (name) => (name.startsWith('./') ? load(name.slice(2)) : requirePackage(name))
+
+  function load(name) {
+    if (modules.has(name)) return modules.get(name).exports
+    const filename = join(directory, name)
+    const source = fs.readFileSync(filename, 'latin1')
+    const cache = { path: `${filename}.${tag}`, sourceChecksum: crc32(source) }
+    const cachedData = readBytecode(cache)
+    const wrapped = `(function (exports, require, module, __dirname, rootUrl) {${source}\n})`
+    const script = new Script(wrapped, { filename, cachedData })
+    if (script.cachedDataRejected !== false) uncached.push({ ...cache, script })
+    const module = { exports: {} }
+    modules.set(name, module)
+    try {
+      script.runInThisContext()(module.exports, require, module, directory, rootUrl)
+    } catch (error) {
+      modules.delete(name)
+      throw error
+    }
+    return module.exports
+  }
+
+  setTimeout(() => uncached.splice(0).forEach(writeBytecode), KEEP_AFTER_MS).unref()
+  return load
+}
+
+/** The sources import their packages, and know a missing one by the code that `import` gives. */
+function packagesAt(url) {
+  const require = createRequire(url)
+  return (name) => {
+    try {
+      return require(name)
+    } catch (error) {
+      if (error.code === 'MODULE_NOT_FOUND') error.code = 'ERR_MODULE_NOT_FOUND'
+      throw error
+    }
+  }
+}
+
+/** V8 checks neither the bytecode nor that it is of this source, so a checksum covers both. */
+function readBytecode({ path, sourceChecksum }) {
+  const bytes = readIfThere(path)
+  if (bytes === undefined || bytes.length <= CHECKSUM_BYTES) return undefined
+  const bytecode = bytes.subarray(0, -CHECKSUM_BYTES)
+  const isIntact = crc32(bytecode, sourceChecksum) === bytes.readUInt32LE(bytecode.length)
+  return isIntact ? bytecode : undefined
+}
+
+function writeBytecode({ path, sourceChecksum, script }) {
+  try {
+    fs.accessSync(join(path, '..'), fs.constants.W_OK)
+    const bytecode = script.createCachedData()
+    const checksum = Buffer.alloc(CHECKSUM_BYTES)
+    checksum.writeUInt32LE(crc32(bytecode, sourceChecksum))
+    writeAtomically(path, Buffer.concat([bytecode, checksum]))
+  } catch (error) {
+    // On a disk that is read-only or full the next start compiles again.
+    if (error.syscall === undefined) throw error
+  }
+}
+
+/** A reader finds the whole file or none, also after a power cut. */
+export function writeAtomically(path, contents) {
+  const temporary = `${path}.${process.pid}.tmp`
+  try {
+    fs.writeFileSync(temporary, contents, { flush: typeof contents === 'string' })
+    fs.renameSync(temporary, path)
+  } finally {
+    fs.rmSync(temporary, { force: true })
+  }
+}
+
+function readIfThere(path) {
+  try {
+    return fs.readFileSync(path)
+  } catch (error) {
+    // A cache of another user is as good as none.
+    if (error.code === 'ENOENT' || error.code === 'EACCES') return undefined
+    throw error
+  }
+}
