@@ -2,17 +2,9 @@
 // only the status of RaftBackups and schedules, so it needs no clock. Pure.
 
 import { isGood, newestFirst, type RaftBackup, type RaftBackupSchedule } from './backup.ts'
+import { CONDITION_REASONS } from './conditions.ts'
 
-export const BACKUP_HEALTH_REASONS = [
-  'BackedUp',
-  'NotConfigured',
-  'NoBackupYet',
-  'SchedulePaused',
-  'InvalidSchedule',
-  'BackupFailed',
-  'VerifyFailed',
-  'Overdue',
-] as const
+export const BACKUP_HEALTH_REASONS = CONDITION_REASONS.BackupHealthy
 export type BackupHealthReason = (typeof BACKUP_HEALTH_REASONS)[number]
 
 export interface BackupFinding {

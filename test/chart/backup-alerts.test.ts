@@ -1,0 +1,60 @@
+// Prometheus' own engine evaluates the chart's rules: the alerts on backups fire when they should, and only then.
+// Needs promtool on the PATH.
+
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { parse } from 'yaml'
+import { CHART } from '../support/helm.ts'
+
+const IS_MISSING = spawnSync('promtool', ['--version']).error !== undefined
+if (IS_MISSING) console.warn('!!! SKIPPED: the alerts on backups: no promtool on the PATH')
+
+const CLUSTER = 'namespace="prod",name="demo"'
+const MINUTES = 30
+
+function health(reason: string): string {
+  return `raftbase_operator_cluster_backup_health_info{${CLUSTER},reason="${reason}"}`
+}
+
+const NEXT_RUN = `raftbase_operator_cluster_next_backup_timestamp_seconds{${CLUSTER},schedule="nightly"}`
+
+/** Time begins at 0, and the series keeps its value for half an hour. */
+const CASES = [
+  { series: health('BackedUp'), value: 1, firing: [] },
+  { series: health('SchedulePaused'), value: 1, firing: [] },
+  { series: health('BackupFailed'), value: 1, firing: ['RaftbaseBackupFailed'] },
+  { series: health('VerifyFailed'), value: 1, firing: ['RaftbaseBackupFailed'] },
+  { series: health('InvalidSchedule'), value: 1, firing: ['RaftbaseBackupFailed'] },
+  { series: health('Overdue'), value: 1, firing: ['RaftbaseBackupLate'] },
+  { series: NEXT_RUN, value: 3600, firing: [] },
+  { series: NEXT_RUN, value: 60, firing: ['RaftbaseBackupLate'] },
+]
+
+describe.skipIf(IS_MISSING)('after half an hour', () => {
+  test.each(CASES)('$series at $value fires $firing', ({ series, value, firing }) => {
+    const directory = mkdtempSync(join(tmpdir(), 'raftbase-alerts-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const groups: unknown = parse(readFileSync(join(CHART, 'files/alerts.yaml'), 'utf8'))
+    const query = {
+      expr: `count by (alertname) (ALERTS{alertstate="firing",${CLUSTER}})`,
+      eval_time: `${MINUTES}m`,
+      exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+    }
+    const input_series = [{ series, values: `${value}+0x${MINUTES}` }]
+    const tests = [{ interval: '1m', input_series, promql_expr_test: [query] }]
+    writeFileSync(join(directory, 'rules.json'), JSON.stringify({ groups }))
+    writeFileSync(
+      join(directory, 'test.json'),
+      JSON.stringify({ rule_files: ['rules.json'], tests }),
+    )
+    const ran = spawnSync('promtool', ['test', 'rules', 'test.json'], {
+      cwd: directory,
+      encoding: 'utf8',
+      timeout: 25_000,
+    })
+    expect(ran.status, ran.stdout + ran.stderr).toBe(0)
+  })
+})
