@@ -32,6 +32,8 @@ async function leftBy(policy: string): Promise<readonly string[]> {
   console.info(`${await writer.verify()} writes there`)
   expect((await cluster.volumes()).length).toBe(3)
 
+  // Only kind's nodes are fenced. Elsewhere, writes to a deleted Service would leave the cluster.
+  if (RUN.cluster === 'current') await writer.stop()
   await cluster.delete()
   await writer.stop()
   await waitFor({ what: 'everything of it to be gone', timeoutMs: 60_000 }, async () => {

@@ -11,7 +11,7 @@ export interface WriterReport {
   readonly acknowledged: number
   readonly failures: number
   readonly lastFailure: string
-  /** Answers that no member gave: not counted as answers, but told. */
+  /** Answers that no member gave. After the first, the writer sends nothing more. */
   readonly strangers: number
   readonly lastStranger: string
   readonly staleReads: readonly string[]
@@ -89,7 +89,7 @@ export class ClusterWriter {
     const { verified, missingCount, missing } = await this.#ask<Verification>('verify', 240_000)
     const { staleReads, strangers, lastStranger } = await this.report()
     if (strangers > 0)
-      console.warn(`${strangers} answers came from outside of the cluster, last: ${lastStranger}`)
+      throw new Error(`${strangers} requests have left the cluster, last answer: ${lastStranger}`)
     if (missingCount > 0)
       throw new Error(
         `${missingCount} of ${verified} ACKNOWLEDGED WRITES LOST: ${missing.join(', ')}`,

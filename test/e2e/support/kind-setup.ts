@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
 import { printOperator } from './diagnostics.ts'
 import { apply, kubectl } from './kubectl.ts'
+import { fence, SUBNETS } from './nodes.ts'
 import { applyCrd, installOperator, uninstallOperator } from './operator-release.ts'
 import { namespaceOf, RUN, SCENARIOS } from './run.ts'
 
@@ -24,8 +25,7 @@ const KIND_CONFIG = JSON.stringify({
   kind: 'Cluster',
   apiVersion: 'kind.x-k8s.io/v1alpha4',
   nodes: [{ role: 'control-plane' }, { role: 'worker' }, { role: 'worker' }, { role: 'worker' }],
-  // Apart from the defaults, which another cluster on this machine may have.
-  networking: { podSubnet: '10.112.0.0/16', serviceSubnet: '10.113.0.0/16' },
+  networking: SUBNETS,
   // Instead of a minute: scenarios wait for changed Secrets and ConfigMaps to arrive.
   kubeadmConfigPatches: [JSON.stringify({ kind: 'KubeletConfiguration', syncFrequency: '10s' })],
 })
@@ -149,6 +149,8 @@ async function createKindCluster(undo: Undo[]): Promise<string> {
     await kubectl(['wait', 'nodes', '--all', '--for=condition=Ready', '--timeout=120s'], {
       timeoutMs: 130_000,
     })
+    const nodes = await run('kind', ['get', 'nodes', '--name', name], 20_000)
+    await Promise.all(nodes.trim().split('\n').map(fence))
   })
   return name
 }

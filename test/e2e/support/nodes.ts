@@ -3,6 +3,10 @@
 import { runCommand } from '../../support/command.ts'
 import { kubectl, tryKubectl } from './kubectl.ts'
 import { RUN } from './run.ts'
+import { waitFor } from './wait.ts'
+
+/** Apart from kind's defaults, which another cluster on this machine may have. */
+export const SUBNETS = { podSubnet: '10.112.0.0/16', serviceSubnet: '10.113.0.0/16' } as const
 
 interface NodeObject {
   readonly metadata: { readonly name: string }
@@ -72,7 +76,26 @@ export async function stopWorker(node: string): Promise<void> {
 }
 
 export async function startWorker(node: string): Promise<void> {
+  const since = new Date().toISOString()
   await engine(['start', node])
+  // A command that enters the node before its init runs can spoil its control groups.
+  await waitFor({ what: `${node} to boot`, timeoutMs: 90_000, periodMs: 250 }, async () => {
+    const log = await engine(['logs', '--since', since, node])
+    return /Reached target .*Multi-User/i.test(log) || { notYet: log.slice(-300) }
+  })
+  await fence(node)
+}
+
+/**
+ * Keeps the cluster's traffic inside. A packet for a pod or Service that is gone would take the node's default route, to whatever
+ * has that address outside. Filters see a packet after the address of a Service is translated. A restart of the node undoes this.
+ */
+export async function fence(node: string): Promise<void> {
+  await onNode(node, ['ip', 'route', 'replace', 'unreachable', SUBNETS.podSubnet])
+  const reject = ['--destination', SUBNETS.serviceSubnet, '--jump', 'REJECT']
+  for (const chain of ['FORWARD', 'OUTPUT']) {
+    await onNode(node, ['iptables', '--wait', '--insert', chain, ...reject])
+  }
 }
 
 /** Gone for good, disks and all, and Kubernetes is told so. */

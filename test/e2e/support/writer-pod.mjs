@@ -42,10 +42,11 @@ if (isSecure) {
 
 /**
  * Only a member's answer is one. A connection to a Service that its node does not translate (yet) leaves the cluster, and
- * whatever it meets there goes on answering for as long as it is kept open: it is closed, and that is a failure to ask.
+ * whatever it meets there is not ours to write to: nothing is sent after such an answer.
  */
 function request(key, { method = 'GET', body } = {}) {
   return new Promise((resolve, reject) => {
+    if (strangers > 0) throw new Error(`stopped, since no member gave this answer: ${lastStranger}`)
     const options = { method, agent, ...credentials, signal: AbortSignal.timeout(TIMEOUT_MS) }
     const sent = (isSecure ? https : http).request(`${base}/v1/kv/${key}`, options, (answer) => {
       if (!isOfMember(answer)) {
@@ -102,7 +103,7 @@ async function run(lane) {
 /** Keys whose acknowledged value is not what the cluster answers; what cannot be read is tried again for a while. */
 async function verify() {
   const missing = []
-  const entries = [...acknowledged]
+  const entries = strangers > 0 ? [] : [...acknowledged]
   let next = 0
   async function reader() {
     for (;;) {
