@@ -1,7 +1,8 @@
 // `console`: its port serves the members' page to the holder of the link, and to nobody else.
 
 import { type OutgoingHttpHeaders, request } from 'node:http'
-import { expect, type TestContext, test } from 'vitest'
+import { expect, type TestContext, test, vi } from 'vitest'
+import { CHROMIUM, expectText, launch, PATIENCE_MS, screenshot } from '../../console/browser.ts'
 import type { Scene } from '../support/scene.ts'
 
 interface Asked {
@@ -74,6 +75,29 @@ export function consoleCases(scene: Scene): void {
         body: expect.stringContaining('only the console'),
       })
     }
+  })
+
+  test('a browser without a client certificate sees the leader and reads a key', async (context) => {
+    context.skip(CHROMIUM === undefined, 'no chromium')
+    const { port, prefix, ask } = await open(scene, '-n secure', context)
+    await ask(`${prefix}/v1/kv/browsed`, { method: 'PUT', body: '<b>seen</b>' })
+    const browser = await launch()
+    context.onTestFinished(() => browser.close())
+    const page = await browser.newPage()
+    page.setDefaultTimeout(PATIENCE_MS)
+    const link = `http://127.0.0.1:${port}${prefix}/console/`
+    await page.goto(link)
+    await expectText(page.getByRole('row'), /demo-0[^]*Leader/)
+    await screenshot(page, 'through-the-plugin')
+    await page.goto(`${link}#keys`)
+    await page.getByLabel('Prefix').fill('browsed')
+    await page.keyboard.press('Enter')
+    await page
+      .getByRole('list', { name: 'Keys' })
+      .getByRole('button', { name: /^browsed/ })
+      .click()
+    const value = page.getByLabel('Value', { exact: true })
+    await vi.waitFor(async () => expect(await value.inputValue()).toBe('<b>seen</b>'), PATIENCE_MS)
   })
 
   test('with --read-only reads keys and changes none', async (context) => {
