@@ -24,6 +24,8 @@ export interface MemberOptions {
    * Absent where nobody ever loses a disk, as in a benchmark: then nobody is asked.
    */
   readonly askFounder?: (founder: Founder) => Promise<KnownBy | undefined>
+  /** Whether the founders of a new cluster campaign as soon as they meet, and not after an election timeout. */
+  readonly electsAtOnce?: boolean
   /** What this member tells the others about itself. */
   readonly attributes: {
     readonly peerUrls: readonly string[]

@@ -13,6 +13,7 @@ export class Ticker {
   /** While they are held: how many ticks are due at the release, at most. */
   #heldMax: number | undefined
   #held = 0
+  #ahead = 0
 
   /**
    * @param options.followerTicksMax how many missed ticks a member that does not lead makes up for at once: fewer than
@@ -44,12 +45,23 @@ export class Ticker {
     this.#heldMax = undefined
   }
 
+  /** So many ticks are due at once, for a member that does not lead. Not while ticks are held. */
+  skipAhead(ticks: number): void {
+    this.#ahead = ticks
+  }
+
   stop(): void {
     this.#timer?.cancel()
   }
 
   /** Whole ticks since the last call; 0 when less than one has passed. */
   due(leads: boolean): number {
+    if (this.#ahead > 0) {
+      const ahead = this.#ahead
+      this.#ahead = 0
+      this.#held = 0
+      if (!leads && this.#heldMax === undefined) return ahead
+    }
     const ticks = Math.floor((this.#clock.monotonicMs() - this.#lastMs) / this.#tickMs)
     if (ticks <= 0) return 0
     this.#lastMs += ticks * this.#tickMs
