@@ -57,8 +57,11 @@ export const TARGETS: readonly Measure[] = [
   lower('P17-1m', 'memory, 1,000,000 keys', 'MB', [1, 0.6, 0.4]),
   { ...lower('P18', 'bytes to disk a put', 'B', [1, 0.6, 0.45]), isPooled: true },
   lower('P19', 'write gap in snapshot and compaction, 1 GB', 'ms', [1, 0.3, 0.1]),
-  higher('P20-etcd', 'share of the peak kept in overload', '%', [1]),
-  { ...higher('P20-own', 'the same, by itself', '%', [undefined, 85, 95]), isOwn: true },
+  higher('P20-etcd', 'puts in overload', '/s', [1]),
+  {
+    ...higher('P20-own', 'share of the own peak kept in overload', '%', [undefined, 85, 95]),
+    isOwn: true,
+  },
 ]
 
 export const OTHERS: readonly Measure[] = [

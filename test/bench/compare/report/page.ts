@@ -56,7 +56,7 @@ const METHOD = `* **Clusters.** Three members of each system and the generator s
 | P15, restarts | A follower is stopped with SIGTERM. The time runs from its start to a linearizable read through it |
 | P16, P17 | The mean of the members of a fresh cluster, 8 s after the last write. The last 100,000 keys come in single puts, any before them 16 at a time |
 | P19 | 100,000 values of 10,000 bytes, with the quota raised on both sides. 55 % are overwritten, which makes raftbase write a snapshot of its own; a client reads a snapshot from the leader; the history is compacted. The figure is the longest gap between answers to 500 small puts a second meanwhile |
-| P20 | Each system is offered three times the peak that it showed just before, for twice as long, with at most 16,384 calls in flight. Every acknowledged put counts, however late |
+| P20 | Each system is offered three times the peak that it showed just before, for twice as long, with at most 16,384 calls in flight. Every acknowledged put counts, however late. The peak is that of 256 calls in flight, so a share can exceed 100 % |
 | rest | 256 connections of HTTP/1.1 with one put each. The hash covers 200 keys |
 | idle-watchers, unmatched | The leader has the watchers, 100 on a stream, each for a key that nobody writes |
 | history | 300 puts and 300 reads a second on 5,000 keys for 11 minutes, with 5 minutes of history kept and no memory limit. Both systems run at the same time, once |

@@ -159,8 +159,8 @@ const overload: Scene = {
             dropsWhenFull: true,
             mayFail: true,
           })
-          const kept = { value: (100 * run.perSecond) / peak.perSecond, run }
-          return { 'P20-etcd': kept, 'P20-own': kept }
+          const share = { value: (100 * run.perSecond) / peak.perSecond, run }
+          return { 'P20-etcd': { value: run.perSecond, run }, 'P20-own': share }
         },
       }),
     ),
