@@ -5,6 +5,7 @@
 import { defineConfig } from 'vitest/config'
 import { LongestFirst } from './test/support/longest-first.ts'
 import { processWideTests } from './test/support/process-wide.ts'
+import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
 /** Scenarios with real members whose verdicts need the processors for themselves. */
@@ -21,6 +22,7 @@ const TIMED = [
 const ISOLATED = processWideTests()
 
 const shared = {
+  ...NATIVE_MODULES,
   globalSetup: ['test/support/global-setup.ts'],
   testTimeout: 30_000,
   hookTimeout: 30_000,
@@ -41,6 +43,7 @@ export default defineConfig({
           ...shared,
           ...together,
           name: 'modules',
+          execArgv: QUICK_FLAGS,
           include: ['test/**/*.test.ts'],
           exclude: ['test/e2e/**', 'test/bench/**', 'test/faults/**', ...ISOLATED],
         },
@@ -51,6 +54,7 @@ export default defineConfig({
           ...shared,
           ...together,
           name: 'processes',
+          execArgv: QUICK_FLAGS,
           include: ['test/faults/**/*.test.ts'],
           exclude: TIMED,
         },

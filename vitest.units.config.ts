@@ -4,12 +4,14 @@
 import { defineConfig } from 'vitest/config'
 import { processFreeTests } from './test/support/process-free.ts'
 import { processWideTests } from './test/support/process-wide.ts'
+import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
 const UNITS = processFreeTests()
 const ISOLATED = processWideTests().filter((path) => UNITS.includes(path))
 
 const shared = {
+  ...NATIVE_MODULES,
   globalSetup: ['test/support/global-setup.ts'],
   setupFiles: ['test/support/no-processes.ts'],
   maxWorkers: 2,
@@ -25,6 +27,7 @@ export default defineConfig({
         test: {
           ...shared,
           name: 'modules',
+          execArgv: QUICK_FLAGS,
           include: UNITS,
           exclude: ['test/operator/crash/**', ...ISOLATED],
           // One process runs many files: it loads and compiles the sources once. A test takes back what it changes.

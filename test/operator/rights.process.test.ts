@@ -9,6 +9,7 @@ import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { CHART, helm, missingHelm } from '../support/helm.ts'
 import { company, givenData, memberLeaf } from './support/given-certificates.ts'
 import { until } from './support.ts'
+import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 
 const WHAT = "the operator's rights on a real API server"
@@ -23,7 +24,11 @@ const DAY_MS = 24 * 3_600_000
 const NARROW = ['rbac.scope=Namespaces', 'rbac.namespaces={prod}'] as const
 const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
 
+type Condition = Readonly<Record<'type' | 'status' | 'reason' | 'message', string>>
+
 let server: ApiServer
+/** The served namespace. */
+let prod: NamespaceObjects
 const processes: OperatorProcess[] = []
 
 async function install(values: readonly string[]): Promise<void> {
@@ -51,16 +56,6 @@ async function refusals(process: OperatorProcess): Promise<string[]> {
   return [...requests.keys()].filter((labels) => /code="(401|403)"/.test(labels))
 }
 
-/** A field of an object in the served namespace; empty when there is no such object. */
-function read(kind: string, name: string, path: string): Promise<string> {
-  const args = ['get', kind, name, '-n', 'prod', '--ignore-not-found', '-o', `jsonpath={${path}}`]
-  return server.mustKubectl(args)
-}
-
-async function exists(kind: string, name: string): Promise<boolean> {
-  return (await read(kind, name, '.metadata.name')) !== ''
-}
-
 async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + 60_000
   while (!(await condition())) {
@@ -72,10 +67,10 @@ async function eventually(what: string, condition: () => Promise<boolean>): Prom
 /** What the StatefulSet's controller and a kubelet would have made. */
 async function playPod(cluster: string, ordinal: number): Promise<void> {
   const labels = { 'raftbase.io/cluster': cluster, 'app.kubernetes.io/name': 'raftbase' }
-  const uid = await read('statefulset', cluster, '.metadata.uid')
+  const uid = await prod.read('StatefulSet', cluster, 'metadata', 'uid')
   const owner = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: cluster, uid, controller: true }
   const ownerReferences = [owner]
-  const clusterUid = await read('raftcluster', cluster, '.metadata.uid')
+  const clusterUid = await prod.read('RaftCluster', cluster, 'metadata', 'uid')
   const annotations = { 'raftbase.io/cluster-uid': clusterUid }
   const pod = {
     apiVersion: 'v1',
@@ -90,13 +85,12 @@ async function playPod(cluster: string, ordinal: number): Promise<void> {
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
   }
   for (const object of [pod, claim]) {
-    await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(object))
+    await prod.apply(object)
   }
 }
 
 /** A pod whose node is gone, and a claim whose volume is on another one that is gone: both are looked up. */
 async function playDeadNodes(cluster: string): Promise<void> {
-  const one = ['pod', `${cluster}-1`, '-n', 'prod']
   const target = { apiVersion: 'v1', kind: 'Node', name: 'gone-1' }
   const binding = {
     apiVersion: 'v1',
@@ -106,9 +100,7 @@ async function playDeadNodes(cluster: string): Promise<void> {
   }
   const path = `/api/v1/namespaces/prod/pods/${cluster}-1/binding`
   await server.mustKubectl(['create', '--raw', path, '-f', '-'], JSON.stringify(binding))
-  expect(await server.mustKubectl(['get', ...one, '-o', 'jsonpath={.spec.nodeName}'])).toBe(
-    'gone-1',
-  )
+  expect(await prod.read('Pod', `${cluster}-1`, 'spec', 'nodeName')).toBe('gone-1')
   const on = { key: 'kubernetes.io/hostname', operator: 'In', values: ['gone-2'] }
   const volume = {
     apiVersion: 'v1',
@@ -122,36 +114,37 @@ async function playDeadNodes(cluster: string): Promise<void> {
     },
   }
   await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(volume))
-  const claim = ['patch', 'pvc', `data-${cluster}-2`, '-n', 'prod', '--type=merge']
-  const spec = { volumeName: `of-${cluster}` }
-  await server.mustKubectl([...claim, '-p', JSON.stringify({ spec })])
-  const status = { phase: 'Bound' }
-  await server.mustKubectl([...claim, '--subresource=status', '-p', JSON.stringify({ status })])
+  const claim = `data-${cluster}-2`
+  await prod.merge('PersistentVolumeClaim', claim, { spec: { volumeName: `of-${cluster}` } })
+  await prod.merge('PersistentVolumeClaim', `${claim}/status`, { status: { phase: 'Bound' } })
 }
 
-async function memberReasons(cluster: string): Promise<string> {
-  return read('raftcluster', cluster, '.status.members[*].reason')
+/** One field of each item of a list in its status, with spaces between them. */
+async function listed(cluster: string, list: string, field: string): Promise<string> {
+  const items = await prod.read<Record<string, string>[]>('RaftCluster', cluster, 'status', list)
+  return (items ?? []).map((item) => item[field]).join(' ')
+}
+
+async function conditionOf(name: string, type: string): Promise<Condition | undefined> {
+  const all = await prod.read<Condition[]>('RaftCluster', name, 'status', 'conditions')
+  return all?.find((one) => one.type === type)
 }
 
 /** What it says of its certificates. */
-function tlsReady(name: string): Promise<string> {
-  const condition = '.status.conditions[?(@.type=="TLSReady")]'
-  return read('raftcluster', name, `${condition}.reason}: {${condition}.message`)
+async function tlsReady(name: string): Promise<string> {
+  const condition = await conditionOf(name, 'TLSReady')
+  return condition === undefined ? '' : `${condition.reason}: ${condition.message}`
 }
 
-function monitoring(): Promise<string> {
-  const condition = '.status.conditions[?(@.type=="MonitoringReady")]'
-  return read('raftcluster', 'signed', `${condition}.status} {${condition}.reason`)
+async function monitoring(): Promise<string | undefined> {
+  const condition = await conditionOf('signed', 'MonitoringReady')
+  return condition && `${condition.status} ${condition.reason}`
 }
 
-function ready(message: string): string {
-  const status = message === '' ? 'True' : 'False'
-  return JSON.stringify({ status: { conditions: [{ type: 'Ready', status, message }] } })
-}
-
-async function patchStatus(kind: string, name: string, patch: string): Promise<void> {
-  const args = ['patch', kind, name, '-n', 'prod', '--subresource=status', '--type=merge', '-p']
-  await server.mustKubectl([...args, patch])
+/** What cert-manager says of one of its objects; nothing when it is ready. */
+function tell(kind: 'Issuer' | 'Certificate', name: string, message: string): Promise<void> {
+  const conditions = [{ type: 'Ready', status: message === '' ? 'True' : 'False', message }]
+  return prod.merge(kind, `${name}/status`, { status: { conditions } })
 }
 
 function said(what: string): Promise<void> {
@@ -164,10 +157,8 @@ function said(what: string): Promise<void> {
 /** What cert-manager does with a Certificate of an issuer that is ready. */
 async function playCertManager(name: string): Promise<X509Certificate> {
   const certificate = `${name}-authority`
-  const wanted = JSON.parse(await read('certificate', certificate, '.spec')) as {
-    commonName: string
-    secretName: string
-  }
+  type Spec = { readonly commonName: string; readonly secretName: string }
+  const wanted = (await prod.read<Spec>('Certificate', certificate, 'spec'))!
   const now = Date.now()
   const validity = { notBeforeMs: now - DAY_MS, notAfterMs: now + 365 * DAY_MS }
   const pair = createAuthority({ commonName: wanted.commonName, ...validity })
@@ -178,15 +169,15 @@ async function playCertManager(name: string): Promise<X509Certificate> {
     metadata: { name: wanted.secretName, namespace: 'prod' },
     stringData: { 'tls.crt': pair.certificate, 'tls.key': pair.key, 'ca.crt': pair.certificate },
   }
-  await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(secret))
-  await patchStatus('certificate', certificate, ready(''))
+  await prod.apply(secret)
+  await tell('Certificate', certificate, '')
   return new X509Certificate(pair.certificate)
 }
 
 /** Of a Secret; undefined while there is none. */
 async function certificateIn(secret: string): Promise<X509Certificate | undefined> {
-  const text = await read('secret', secret, '.data.tls\\.crt')
-  return text === '' ? undefined : new X509Certificate(Buffer.from(text, 'base64'))
+  const text = await prod.read<string>('Secret', secret, 'data', 'tls.crt')
+  return text === undefined ? undefined : new X509Certificate(Buffer.from(text, 'base64'))
 }
 
 /** The pods are gone, and with them what protects the volumes they used. */
@@ -202,6 +193,7 @@ async function playPodsGone(cluster: string): Promise<void> {
 describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
+    prod = new NamespaceObjects(server, 'prod')
     for (const name of ['prod', 'foreign']) await server.mustKubectl(['create', 'namespace', name])
   }, TEST_MS)
 
@@ -259,29 +251,32 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
           storage: { size: '1Gi', whenDeleted: 'Delete' },
         },
       }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
-      await eventually('the StatefulSet', () => exists('statefulset', name))
+      await prod.apply(cluster)
+      await eventually('the StatefulSet', () => prod.exists('StatefulSet', name))
       for (const ordinal of ORDINALS) await playPod(name, ordinal)
       await playDeadNodes(name)
       // Only one that may look finds out.
       const reasons =
         name === 'wide' ? 'PodStarting NodeDead NodeDead' : 'PodStarting PodStarting PodStarting'
       await eventually('what is the matter with the members', async () => {
-        return (await memberReasons(name)) === reasons
+        return (await listed(name, 'members', 'reason')) === reasons
       })
       // Somebody else's hand in it is put right.
       await server.mustKubectl(['delete', 'service', `${name}-client`, '-n', 'prod'])
-      await eventually('the Service again', () => exists('service', `${name}-client`))
+      await eventually('the Service again', () => prod.exists('Service', `${name}-client`))
       await eventually('an event', async () => {
         return (await server.mustKubectl(['events', '-n', 'prod'])).includes('BootstrapStarted')
       })
       await server.mustKubectl(['delete', 'raftcluster', name, '-n', 'prod', '--wait=false'])
       await eventually('scaled down', async () => {
-        return (await read('statefulset', name, '.spec.replicas')) === '0'
+        return (await prod.read('StatefulSet', name, 'spec', 'replicas')) === 0
       })
       await playPodsGone(name)
-      await eventually('the RaftCluster is gone', async () => !(await exists('raftcluster', name)))
-      expect(await exists('pvc', `data-${name}-0`)).toBe(false)
+      await eventually(
+        'the RaftCluster is gone',
+        async () => !(await prod.exists('RaftCluster', name)),
+      )
+      expect(await prod.exists('PersistentVolumeClaim', `data-${name}-0`)).toBe(false)
       expect(await refusals(process)).toEqual([])
       expect(process.log.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([])
       process.signal('SIGTERM')
@@ -301,8 +296,8 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         metadata: { name: 'served', namespace: 'prod' },
         spec: { version: '0.1.0' },
       }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
-      await eventually('the StatefulSet', () => exists('statefulset', 'served'))
+      await prod.apply(cluster)
+      await eventually('the StatefulSet', () => prod.exists('StatefulSet', 'served'))
       expect((await process.get('/healthz')).status).toBe(200)
     },
     TEST_MS,
@@ -325,20 +320,20 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
           monitoring: { podMonitor: { enabled: true }, prometheusRule: { enabled: true } },
         },
       }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
+      await prod.apply(cluster)
       await said('IssuerNotReady: cert-manager is not installed')
       await eventually('it misses it', async () => (await monitoring()) === 'False NotInstalled')
       await server.mustKubectl(['apply', '-f', CERT_MANAGER, '-f', PROMETHEUS])
       await said('IssuerNotReady: there is no Issuer company')
       const issuer = { apiVersion: 'cert-manager.io/v1', kind: 'Issuer', spec: {} }
       const metadata = { name: 'company', namespace: 'prod' }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify({ ...issuer, metadata }))
-      await patchStatus('issuer', 'company', ready('no such vault'))
+      await prod.apply({ ...issuer, metadata })
+      await tell('Issuer', 'company', 'no such vault')
       await said('IssuerNotReady: Issuer company is not ready: no such vault')
-      await patchStatus('issuer', 'company', ready(''))
-      await patchStatus('certificate', 'signed-authority', ready('it is being issued'))
+      await tell('Issuer', 'company', '')
+      await tell('Certificate', 'signed-authority', 'it is being issued')
       await said('Certificate signed-authority is not ready: it is being issued')
-      expect(JSON.parse(await read('certificate', 'signed-authority', '.spec'))).toEqual({
+      expect(await prod.read('Certificate', 'signed-authority', 'spec')).toEqual({
         isCA: true,
         commonName: 'raftbase prod/signed',
         secretName: 'signed-authority',
@@ -348,39 +343,31 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         usages: ['digital signature', 'cert sign', 'crl sign'],
         issuerRef: { name: 'company', kind: 'Issuer', group: 'cert-manager.io' },
       })
-      expect(await exists('secret', 'signed-ca')).toBe(false)
+      expect(await prod.exists('Secret', 'signed-ca')).toBe(false)
       await eventually('monitors', async () => (await monitoring()) === 'True Applied')
-      expect(await read('podmonitor', 'signed', '.spec.selector.matchLabels')).toContain('"signed"')
-      expect(await read('prometheusrule', 'signed', '.spec.groups[0].rules[0].expr')).toContain(
+      const labels = await prod.read('PodMonitor', 'signed', 'spec', 'selector', 'matchLabels')
+      expect(JSON.stringify(labels)).toContain('"signed"')
+      const firstRule = ['spec', 'groups', '0', 'rules', '0']
+      expect(await prod.read('PrometheusRule', 'signed', ...firstRule, 'expr')).toContain(
         'raftbase_operator_cluster_quorum_margin{namespace="prod",name="signed"}',
       )
-      const off = JSON.stringify({ spec: { monitoring: null } })
-      await server.mustKubectl([
-        'patch',
-        'raftcluster',
-        'signed',
-        '-n',
-        'prod',
-        '--type=merge',
-        '-p',
-        off,
-      ])
-      await eventually('no monitors', async () => (await monitoring()) === ' ')
-      expect(await exists('podmonitor', 'signed')).toBe(false)
-      expect(await exists('prometheusrule', 'signed')).toBe(false)
+      await prod.merge('RaftCluster', 'signed', { spec: { monitoring: null } })
+      await eventually('no monitors', async () => (await monitoring()) === undefined)
+      expect(await prod.exists('PodMonitor', 'signed')).toBe(false)
+      expect(await prod.exists('PrometheusRule', 'signed')).toBe(false)
       const authority = await playCertManager('signed')
       for (const use of ['peer', 'server', 'client', 'operator']) {
-        await eventually(`the certificate for ${use}`, () => exists('secret', `signed-${use}-tls`))
+        await eventually(`the certificate for ${use}`, () =>
+          prod.exists('Secret', `signed-${use}-tls`),
+        )
         const leaf = await certificateIn(`signed-${use}-tls`)
         expect(leaf!.verify(authority.publicKey)).toBe(true)
       }
       // What it is asked for no more goes.
       const own = { source: 'SelfManaged', issuerRef: null }
-      const patch = JSON.stringify({ spec: { tls: { peer: own, client: own } } })
-      const target = ['raftcluster', 'signed', '-n', 'prod']
-      await server.mustKubectl(['patch', ...target, '--type=merge', '-p', patch])
+      await prod.merge('RaftCluster', 'signed', { spec: { tls: { peer: own, client: own } } })
       await eventually('the Certificate is gone', async () => {
-        return !(await exists('certificate', 'signed-authority'))
+        return !(await prod.exists('Certificate', 'signed-authority'))
       })
       expect(await refusals(process)).toEqual([])
       expect(process.log.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([])
@@ -403,29 +390,26 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       const apply = (data: Readonly<Record<string, string>>) => {
         const metadata = { name: 'company', namespace: 'prod' }
         const secret = { apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/tls', metadata }
-        return server.mustKubectl(['apply', '-f', '-'], JSON.stringify({ ...secret, data }))
+        return prod.apply({ ...secret, data })
       }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
+      await prod.apply(cluster)
       const says = (what: string) =>
         eventually(`it says: ${what}`, async () => (await tlsReady('demo')).includes(what))
       await says('CertificateInvalid: Secret company: there is no such Secret')
       const authority = company()
       await apply(givenData(memberLeaf(authority, { hosts: ['demo'] }), [authority]))
       await says('tls.crt is not valid for *.demo-peer.prod.svc.cluster.local')
-      expect(await exists('secret', 'demo-peer-tls')).toBe(false)
+      expect(await prod.exists('Secret', 'demo-peer-tls')).toBe(false)
       const good = memberLeaf(authority)
       await apply(givenData(good, [authority]))
       for (const use of ['peer', 'server', 'operator']) {
-        await eventually(`the copy for ${use}`, () => exists('secret', `demo-${use}-tls`))
+        await eventually(`the copy for ${use}`, () => prod.exists('Secret', `demo-${use}-tls`))
         const copy = await certificateIn(`demo-${use}-tls`)
         expect(copy!.fingerprint256).toBe(new X509Certificate(good.certificate).fingerprint256)
       }
-      expect(await exists('secret', 'demo-ca')).toBe(false)
+      expect(await prod.exists('Secret', 'demo-ca')).toBe(false)
       await eventually('until when they are good', async () => {
-        return (
-          (await read('raftcluster', 'demo', '.status.certificates[*].role')) ===
-          'peer server operator'
-        )
+        return (await listed('demo', 'certificates', 'role')) === 'peer server operator'
       })
       expect(await refusals(process)).toEqual([])
       expect(process.log.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([])
@@ -445,15 +429,15 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
           metadata: { name, namespace: 'prod' },
           spec: { version: '0.1.0', replicas: 3, ...tls },
         }
-        await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
+        await prod.apply(cluster)
       }
       await eventually('it says so', async () => (await tlsReady('closed')).startsWith('Forbidden'))
-      await eventually('the other is made', () => exists('statefulset', 'open'))
+      await eventually('the other is made', () => prod.exists('StatefulSet', 'open'))
       const refused = await refusals(process)
       expect(refused.every((labels) => labels.includes('verb="get"'))).toBe(true)
       // The right is given: it goes on by itself.
       await install(['rbac.secrets.enabled=true'])
-      await eventually('its authority is made', () => exists('secret', 'closed-ca'))
+      await eventually('its authority is made', () => prod.exists('Secret', 'closed-ca'))
     },
     TEST_MS,
   )
@@ -470,10 +454,11 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         metadata: { name: 'doomed', namespace: 'doomed' },
         spec: { version: '0.1.0', replicas: 3 },
       }
-      await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(cluster))
-      const finalizers = ['get', 'raftcluster', 'doomed', '-n', 'doomed', '--ignore-not-found']
+      const doomed = new NamespaceObjects(server, 'doomed')
+      await doomed.apply(cluster)
       await eventually('the finalizer', async () => {
-        return (await server.mustKubectl([...finalizers, '-o', 'yaml'])).includes('cluster-cleanup')
+        const finalizers = await doomed.read('RaftCluster', 'doomed', 'metadata', 'finalizers')
+        return String(finalizers).includes('cluster-cleanup')
       })
       // What the namespace's controller does, in the worst order.
       await server.mustKubectl(['delete', 'namespace', 'doomed', '--wait=false'])
@@ -481,7 +466,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       const one = ['raftcluster', 'doomed', '-n', 'doomed']
       await server.mustKubectl(['delete', ...one, '--wait=false'])
       await eventually('the RaftCluster to go', async () => {
-        return (await server.mustKubectl(['get', ...one, '--ignore-not-found'])) === ''
+        return !(await doomed.exists('RaftCluster', 'doomed'))
       })
       expect(process.log.some(({ msg }) => msg === 'let go with its namespace')).toBe(true)
     },

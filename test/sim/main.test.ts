@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
+import { QUICK_FLAGS } from '../support/quick-node.ts'
 
 const run = promisify(execFile)
 const here = import.meta.dirname
@@ -14,7 +15,7 @@ interface Ended {
 }
 
 function simulate(env: Readonly<Record<string, string>>): Promise<Ended> {
-  const args = ['--import', `${here}/mutate.ts`, `${here}/main.ts`]
+  const args = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`, `${here}/main.ts`]
   return run(process.execPath, args, { env: { ...process.env, ...env } }).catch(
     (error: unknown) => error as Ended,
   )

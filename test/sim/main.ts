@@ -10,6 +10,7 @@
 
 import { execFileSync, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
+import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { systemPrng } from '../../lib/prng.ts'
 import { describeFault } from './fault-plan.ts'
 import { planOf } from './plan.ts'
@@ -123,7 +124,8 @@ class Campaign {
   }
 
   #drive(): Promise<void> {
-    const worker = fork(import.meta.filename, { env: { ...env, SIM_WORKER: '1' } })
+    const execArgv = [...QUICK_FLAGS, ...process.execArgv]
+    const worker = fork(import.meta.filename, { execArgv, env: { ...env, SIM_WORKER: '1' } })
     return new Promise((resolve, reject) => {
       worker.on('message', (report: Report) => {
         this.#take(report)

@@ -4,6 +4,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
+import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { MUTANTS } from './mutants.ts'
 
 const run = promisify(execFile)
@@ -16,7 +17,7 @@ interface Verdict {
 }
 
 async function judge(name: string): Promise<Verdict> {
-  const args = ['--import', `${here}/mutate.ts`, `${here}/teeth.ts`]
+  const args = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`, `${here}/teeth.ts`]
   const { stdout } = await run(process.execPath, args, {
     env: { ...process.env, SIM_MUTANT: name },
   })

@@ -11,6 +11,7 @@ import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { authority, leaf } from './certificates.ts'
 import { type CommandResult, runCommand } from './command.ts'
 import { freePorts } from './free-ports.ts'
 
@@ -18,6 +19,9 @@ const ASSETS = process.env['KUBEBUILDER_ASSETS'] ?? ''
 const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl'] as const
 const START_TIMEOUT_MS = 90_000
 const COMMAND_TIMEOUT_MS = 30_000
+const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
+const DEFINITION =
+  '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/raftclusters.raftbase.io'
 
 /** What a test says when it is skipped for want of the programs; undefined when they are there. */
 export function missingApiServer(what: string): string | undefined {
@@ -39,6 +43,11 @@ export interface ApiRequest {
   /** Of the body; JSON unless given. */
   readonly contentType?: string
   readonly accept?: string
+}
+
+interface Condition {
+  readonly type: string
+  readonly status: string
 }
 
 export class ApiServer {
@@ -93,7 +102,7 @@ export class ApiServer {
 
   /** The PEM file that vouches for it. */
   get certificateAuthority(): string {
-    return join(this.#directory, 'apiserver.crt')
+    return join(this.#directory, 'authority.crt')
   }
 
   /** Whatever it ends with. */
@@ -109,14 +118,16 @@ export class ApiServer {
     return stdout
   }
 
-  /** Resolves once RaftClusters are served. A CRD that has no conditions yet is an error to `kubectl wait`. */
+  /** Resolves once RaftClusters are served. */
   async servesRaftClusters(): Promise<void> {
-    const args = ['wait', '--for=condition=Established', 'crd/raftclusters.raftbase.io']
-    for (let attempt = 0; attempt < 50; attempt++) {
-      if ((await this.kubectl(args)).code === 0) return
-      await delay(100)
+    const deadlineMs = performance.now() + COMMAND_TIMEOUT_MS
+    for (;;) {
+      const { status } = (await this.request('GET', DEFINITION)).body
+      const conditions = (status as { conditions?: Condition[] } | undefined)?.conditions ?? []
+      if (conditions.some((one) => one.type === 'Established' && one.status === 'True')) return
+      if (performance.now() > deadlineMs) throw new Error(`not served: ${JSON.stringify(status)}`)
+      await delay(50)
     }
-    await this.mustKubectl(args)
   }
 
   /** Path of a kubeconfig for the user whom `token` belongs to. */
@@ -209,13 +220,19 @@ export class ApiServer {
   }
 
   #writeCredentials(): void {
-    const { privateKey, publicKey } = generateKeyPairSync('rsa', {
-      modulusLength: 2048,
-      privateKeyEncoding: { type: 'pkcs1', format: 'pem' },
+    const { privateKey, publicKey } = generateKeyPairSync('ec', {
+      namedCurve: 'P-256',
+      privateKeyEncoding: { type: 'sec1', format: 'pem' },
       publicKeyEncoding: { type: 'spki', format: 'pem' },
     })
     const write = (name: string, content: string): void =>
       writeFileSync(join(this.#directory, name), content, { mode: 0o600 })
+    // Left to itself, kube-apiserver makes RSA keys, which takes much longer.
+    const signer = authority()
+    const { certificate, key } = leaf(signer, { usages: ['server'] })
+    write('authority.crt', signer.certificate)
+    write('apiserver.crt', certificate)
+    write('apiserver.key', key)
     write('accounts.key', privateKey)
     write('accounts.pub', publicKey)
     write('tokens.csv', `${this.token},admin,admin,system:masters\n`)
@@ -227,11 +244,19 @@ export class ApiServer {
       const dead = [this.#etcd, this.#api].find((child) => (child?.exitCode ?? null) !== null)
       if (dead !== undefined) throw new Error(`${dead.spawnfile} ended with ${dead.exitCode}`)
       // `default` is made by the API server itself, once everything it needs is there.
-      const probe = await this.kubectl(['get', 'namespace', 'default']).catch(() => undefined)
-      if (probe?.code === 0 && (await this.kubectl(['get', '--raw', '/readyz'])).code === 0) return
-      if (performance.now() > deadlineMs) throw new Error(`no answer: ${probe?.stderr ?? ''}`)
-      await delay(200)
+      const refusal = (await this.#refusal('/readyz')) ?? (await this.#refusal(DEFAULT_NAMESPACE))
+      if (refusal === undefined) return
+      if (performance.now() > deadlineMs) throw new Error(`no answer: ${refusal}`)
+      await delay(100)
     }
+  }
+
+  /** Why `path` cannot be read; undefined when it can. */
+  #refusal(path: string): Promise<string | undefined> {
+    return this.request('GET', path).then(
+      ({ status, body }) => (status === 200 ? undefined : `${status} ${JSON.stringify(body)}`),
+      (error: unknown) => String(error),
+    )
   }
 }
 
@@ -266,7 +291,8 @@ function apiServerArguments(
     `--etcd-servers=${store.join(',')}`,
     '--bind-address=127.0.0.1',
     `--secure-port=${port}`,
-    `--cert-dir=${directory}`,
+    `--tls-cert-file=${join(directory, 'apiserver.crt')}`,
+    `--tls-private-key-file=${join(directory, 'apiserver.key')}`,
     '--service-cluster-ip-range=10.0.0.0/24',
     '--authorization-mode=RBAC',
     `--token-auth-file=${join(directory, 'tokens.csv')}`,

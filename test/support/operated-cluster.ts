@@ -5,6 +5,7 @@ import { mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { clusterIdOf, describeInitialCluster } from '../../lib/identity.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
+import { pollJson } from './poll.ts'
 import { eventually, freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
 /** Of their cluster. */
@@ -91,13 +92,8 @@ export class Operated {
     for (const member of members) this.cluster.start(member, this.flags(member))
   }
 
-  async status(member: MemberProcess): Promise<Status | undefined> {
-    try {
-      const response = await fetch(`${member.api}/v1/status`, { signal: AbortSignal.timeout(1000) })
-      return (await response.json()) as Status
-    } catch {
-      return undefined // Not up yet: the caller asks again until its deadline.
-    }
+  status(member: MemberProcess): Promise<Status | undefined> {
+    return pollJson(`${member.api}/v1/status`)
   }
 
   /** The status once `condition` holds for it. */

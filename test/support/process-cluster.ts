@@ -8,8 +8,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../member/src/cli/dev-members.ts'
+import { pollJson } from './poll.ts'
 
 const MAIN = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
 
@@ -17,6 +19,8 @@ const MAIN = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
 const PORT_MIN = 15_000
 const PORT_MAX = 32_000
 const PORT_RANGES = 8
+/** Between two questions to a member that does not listen yet: it needs the processor more than the one who asks. */
+const STARTING_MS = 40
 
 /** For a whole run of tests: `RAFTBASE_TEST_FLAGS=-client-http2=node`. */
 const TEST_FLAGS = (process.env['RAFTBASE_TEST_FLAGS'] ?? '')
@@ -244,14 +248,7 @@ export class ProcessCluster {
   }
 
   async nodes(member: MemberProcess): Promise<NodeView[] | undefined> {
-    try {
-      const response = await fetch(`${member.api}/cluster/nodes`, {
-        signal: AbortSignal.timeout(1000),
-      })
-      return ((await response.json()) as { nodes: NodeView[] }).nodes
-    } catch {
-      return undefined // Not up yet, or gone: the caller asks again until its deadline.
-    }
+    return (await pollJson<{ nodes: NodeView[] }>(`${member.api}/cluster/nodes`))?.nodes
   }
 
   /** The leader all of `among` (default: all that run) agree on and that is one of them. */
@@ -263,6 +260,7 @@ export class ProcessCluster {
       async () => {
         const among = options.among ?? this.running
         const views = await Promise.all(among.map((member) => this.nodes(member)))
+        if (views.includes(undefined)) await sleep(STARTING_MS)
         const leaders = views.map((view) => view?.find((node) => node.status === 'leader')?.name)
         const first = leaders[0]
         if (first === undefined || leaders.some((name) => name !== first)) return undefined
@@ -293,8 +291,10 @@ export class ProcessCluster {
   }
 }
 
-/** This process' environment without what would configure a member. */
+/** This process' environment without what would configure a member. Members have a compile cache of their own. */
 function inherited(): NodeJS.ProcessEnv {
-  const entries = Object.entries(process.env).filter(([name]) => !name.startsWith('RAFTBASE_'))
+  const entries = Object.entries(process.env).filter(
+    ([name]) => !name.startsWith('RAFTBASE_') && name !== 'NODE_COMPILE_CACHE',
+  )
   return Object.fromEntries(entries)
 }

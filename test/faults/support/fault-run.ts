@@ -213,7 +213,7 @@ export class FaultRun {
         const response = await fetch(`${member.api}/readyz`).catch(() => undefined)
         return response?.status === 200 ? true : undefined
       },
-      { timeoutMs: PATIENCE_MS, explain: () => this.explain() },
+      { timeoutMs: PATIENCE_MS, everyMs: 25, explain: () => this.explain() },
     )
     const toMs = performance.now()
     return { ms: toMs - fromMs, fromMs, toMs }

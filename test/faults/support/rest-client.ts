@@ -42,10 +42,12 @@ function lineOf(request: Request): { method: string; query: string } {
   return { method: 'GET', query }
 }
 
-async function readBody(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  for await (const chunk of response) chunks.push(chunk as Buffer)
-  return Buffer.concat(chunks).toString()
+function readBody(response: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let body = ''
+    response.setEncoding('utf8').on('data', (chunk: string) => (body += chunk))
+    response.on('end', () => resolve(body)).on('error', reject)
+  })
 }
 
 function unknown(error: unknown): Outcome {

@@ -5,6 +5,7 @@
 
 import { type AcknowledgedChange, CheckFailure } from '../../sim/checkers/checker.ts'
 import { OneClusterRecord } from '../../sim/checkers/one-cluster.ts'
+import { pollJson } from '../../support/poll.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 
 const EVERY_MS = 25
@@ -45,13 +46,8 @@ export interface MemberStatus {
   readonly peers: readonly { readonly name: string; readonly connected: boolean }[]
 }
 
-export async function statusOf(member: MemberProcess): Promise<MemberStatus | undefined> {
-  try {
-    const response = await fetch(`${member.api}/v1/status`, { signal: AbortSignal.timeout(1000) })
-    return (await response.json()) as MemberStatus
-  } catch {
-    return undefined // Not up, frozen or gone: the caller asks again.
-  }
+export function statusOf(member: MemberProcess): Promise<MemberStatus | undefined> {
+  return pollJson(`${member.api}/v1/status`)
 }
 
 interface Seen {

@@ -6,11 +6,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { COMPILE_CACHE } from '../../support/quick-node.ts'
 import { until } from '../support.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../../..', import.meta.url))
 const NODE = process.execPath
-const SOURCES = join(REPOSITORY, 'operator/src/main.ts')
+const KEEP_COMPILED = join(import.meta.dirname, 'keep-compiled.ts')
+const SOURCES = [`--import=${KEEP_COMPILED}`, join(REPOSITORY, 'operator/src/main.ts')]
+const CACHED = { NODE_COMPILE_CACHE: COMPILE_CACHE }
 const START_MS = 60_000
 
 export interface LogLine {
@@ -35,12 +38,12 @@ export class OperatorProcess {
     readonly program?: readonly string[]
     readonly environment?: Readonly<Record<string, string>>
   }) {
-    const { name, kubeconfig, args = [], program = [SOURCES], environment = {} } = options
+    const { name, kubeconfig, args = [], program = SOURCES, environment = {} } = options
     this.name = name
     const own = ['-kubeconfig', kubeconfig, '-metrics-addr', '127.0.0.1:0', '-identity', name]
     this.#child = spawn(NODE, [...program, ...own, ...args], {
       stdio: ['ignore', 'inherit', 'pipe'],
-      env: { PATH: process.env['PATH'], HOME: process.env['HOME'], ...environment },
+      env: { PATH: process.env['PATH'], HOME: process.env['HOME'], ...CACHED, ...environment },
     })
     this.#child.stderr?.on('data', (chunk: Buffer) => this.#read(chunk))
     this.exited = new Promise((resolve) => {

@@ -1,0 +1,71 @@
+// Objects of one namespace of a real API server, read and written by plain requests. A start of kubectl costs a hundred times as
+// much, which counts where a test asks until something has happened.
+
+import type { ApiServer } from '../../support/api-server.ts'
+
+const COLLECTIONS = {
+  Certificate: 'apis/cert-manager.io/v1/certificates',
+  Issuer: 'apis/cert-manager.io/v1/issuers',
+  PersistentVolumeClaim: 'api/v1/persistentvolumeclaims',
+  Pod: 'api/v1/pods',
+  PodMonitor: 'apis/monitoring.coreos.com/v1/podmonitors',
+  PrometheusRule: 'apis/monitoring.coreos.com/v1/prometheusrules',
+  RaftCluster: 'apis/raftbase.io/v1alpha1/raftclusters',
+  Secret: 'api/v1/secrets',
+  Service: 'api/v1/services',
+  StatefulSet: 'apis/apps/v1/statefulsets',
+} as const
+
+export type Kind = keyof typeof COLLECTIONS
+
+interface Applied {
+  readonly kind: string
+  readonly metadata: { readonly name: string }
+  readonly [field: string]: unknown
+}
+
+export class NamespaceObjects {
+  readonly #server: ApiServer
+  readonly #namespace: string
+
+  constructor(server: ApiServer, namespace: string) {
+    this.#server = server
+    this.#namespace = namespace
+  }
+
+  /** What `fields` lead to, one inside the other; undefined when the object or one of them is missing. */
+  async read<Value>(kind: Kind, name: string, ...fields: string[]): Promise<Value | undefined> {
+    const { status, body } = await this.#server.request('GET', this.#pathOf(kind, name))
+    // A kind that is not served is answered with 404 too, but not with this reason.
+    if (status === 404 && body['reason'] === 'NotFound') return undefined
+    if (status !== 200) throw new Error(`${kind} ${name}: ${status} ${JSON.stringify(body)}`)
+    let value: unknown = body
+    for (const field of fields) value = (value as Record<string, unknown> | undefined)?.[field]
+    return value as Value | undefined
+  }
+
+  async exists(kind: Kind, name: string): Promise<boolean> {
+    return (await this.read(kind, name)) !== undefined
+  }
+
+  /** As `kubectl apply --server-side`. */
+  apply(object: Applied): Promise<void> {
+    const path = `${this.#pathOf(object.kind as Kind, object.metadata.name)}?fieldManager=test`
+    return this.#patch(`${path}&fieldValidation=Strict`, object, 'application/apply-patch+yaml')
+  }
+
+  /** As `kubectl patch --type=merge`. `name` may end with `/status`. */
+  merge(kind: Kind, name: string, patch: object): Promise<void> {
+    return this.#patch(this.#pathOf(kind, name), patch, 'application/merge-patch+json')
+  }
+
+  async #patch(path: string, body: object, contentType: string): Promise<void> {
+    const answer = await this.#server.request('PATCH', path, { body, contentType })
+    if (answer.status >= 300) throw new Error(`${path}: ${JSON.stringify(answer)}`)
+  }
+
+  #pathOf(kind: Kind, name: string): string {
+    const collection = COLLECTIONS[kind].replace(/\w+$/, `namespaces/${this.#namespace}/$&`)
+    return `/${collection}/${name}`
+  }
+}
