@@ -36,6 +36,7 @@ const together = { maxWorkers: 3, sequence: { groupOrder: 0 } }
 export default defineConfig({
   test: {
     ...resultReporters(),
+    globalSetup: ['test/support/bundle-setup.ts'],
     sequence: { sequencer: LongestFirst },
     projects: [
       {
