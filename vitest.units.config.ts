@@ -2,6 +2,7 @@
 // the process (test/support/no-processes.ts). The search for crash points takes as long as all others: it is for `make test`.
 
 import { defineConfig } from 'vitest/config'
+import { LongestFirst } from './test/support/longest-first.ts'
 import { processFreeTests } from './test/support/process-free.ts'
 import { processWideTests } from './test/support/process-wide.ts'
 import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
@@ -14,7 +15,8 @@ const shared = {
   ...NATIVE_MODULES,
   globalSetup: ['test/support/global-setup.ts'],
   setupFiles: ['test/support/no-processes.ts'],
-  maxWorkers: 2,
+  // One more than processors: many tests wait.
+  maxWorkers: 3,
   testTimeout: 30_000,
   hookTimeout: 30_000,
 }
@@ -22,6 +24,7 @@ const shared = {
 export default defineConfig({
   test: {
     ...resultReporters(),
+    sequence: { sequencer: LongestFirst },
     projects: [
       {
         test: {

@@ -9,7 +9,8 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { runCommand } from '../support/command.ts'
-import { type MemberProcess, PORTS_IN_DATA, ProcessCluster } from '../support/process-cluster.ts'
+import { PORTS_IN_DATA } from '../support/free-ports.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 30_000 })
 

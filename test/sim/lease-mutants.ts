@@ -13,6 +13,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     to: 'graceMs: 0',
     caughtBy: ['lease times'],
     seedsMax: 20,
+    shownBy: 2,
     with: { leases: true },
   },
   {
@@ -55,7 +56,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: ['lease times'],
     seedsMax: 60,
-    shownBy: 28,
+    shownBy: 32,
     with: { leases: true },
   },
   {

@@ -10,6 +10,7 @@ import type { PeerIdentity } from '../../member/src/transport/options.ts'
 import type { Fields, Judgement } from '../../member/src/transport/handshake.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 import { describeWire, type Parcel } from './describe.ts'
+import { PairTable } from './pair-table.ts'
 import type { SimProcess } from './process.ts'
 import type { Trace } from './trace.ts'
 import type { World } from './world.ts'
@@ -93,8 +94,12 @@ export class SimNetwork {
   readonly #trace: Trace
   readonly #nameOf: (id: MemberId) => string
   readonly #endpoints = new Map<MemberId, Endpoint>()
-  readonly #links = new Map<string, Link>()
-  readonly #connections = new Map<string, Connection>()
+  readonly #links = new PairTable<Link>(() => ({ isCut: false, lastAtMs: 0, held: [] }))
+  readonly #connections = new PairTable<Connection>(() => ({
+    isUp: false,
+    generation: 0,
+    isDialling: false,
+  }))
   profile: NetworkProfile
   /** Between these nothing is lost or doubled, and delays are the shortest. */
   clean: ReadonlySet<MemberId> | undefined
@@ -156,10 +161,7 @@ export class SimNetwork {
   }
 
   healAll(): void {
-    for (const key of this.#links.keys()) {
-      const [from, to] = key.split(' ') as [MemberId, MemberId]
-      this.heal(from, to)
-    }
+    for (const [from, to] of this.#links.pairs) this.heal(from, to)
   }
 
   /** Doubles still on their way are lost: nothing old turns up any more. */
@@ -372,23 +374,11 @@ export class SimNetwork {
   }
 
   #link(from: MemberId, to: MemberId): Link {
-    const key = `${from} ${to}`
-    let link = this.#links.get(key)
-    if (link === undefined) {
-      link = { isCut: false, lastAtMs: 0, held: [] }
-      this.#links.set(key, link)
-    }
-    return link
+    return this.#links.of(from, to)
   }
 
   #connection(a: MemberId, b: MemberId): Connection {
-    const key = a < b ? `${a} ${b}` : `${b} ${a}`
-    let connection = this.#connections.get(key)
-    if (connection === undefined) {
-      connection = { isUp: false, generation: 0, isDialling: false }
-      this.#connections.set(key, connection)
-    }
-    return connection
+    return a < b ? this.#connections.of(a, b) : this.#connections.of(b, a)
   }
 
   #delay(): number {

@@ -2,23 +2,20 @@
 // Everything they print is kept and shown when a wait fails.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../member/src/cli/dev-members.ts'
+import { freePorts } from './free-ports.ts'
 import { pollJson } from './poll.ts'
+
+export { freePorts }
 
 const MAIN = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
 
-/** Linux gives 32768 to 60999 to outgoing connections, other systems higher ones. */
-const PORT_MIN = 15_000
-const PORT_MAX = 32_000
-const PORT_RANGES = 8
 /** Between two questions to a member that does not listen yet: it needs the processor more than the one who asks. */
 const STARTING_MS = 40
 
@@ -51,39 +48,6 @@ export interface MemberProcess {
   launcher: readonly string[]
   /** Everything the current and earlier processes of this member printed. */
   output: string
-}
-
-/** Peer ports of the cluster in testdata/data-of-0.1.0.tar.gz: its members find each other there and nowhere else. */
-export const PORTS_IN_DATA: readonly number[] = [24_380, 24_382, 24_384]
-
-/** A member that is down, or has not started yet, does not hold its ports: nobody else may be given them meanwhile. */
-const handedOut = new Set<number>()
-
-/**
- * Ports that were free a moment ago, from below those that the system gives to outgoing connections: a member that is down
- * for a while must find its own free when it comes back. None is given out again before half of the range has been, and
- * processes of one run that work side by side draw from ranges of their own.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const rangeSize = Math.floor((PORT_MAX - PORT_MIN) / PORT_RANGES)
-  const rangeMin = PORT_MIN + (Number(process.env['VITEST_POOL_ID'] ?? 0) % PORT_RANGES) * rangeSize
-  const servers: Server[] = []
-  while (servers.length < count) {
-    const port = randomInt(rangeMin, rangeMin + rangeSize)
-    if (handedOut.has(port) || PORTS_IN_DATA.includes(port)) continue
-    const server = createServer().listen(port, '127.0.0.1')
-    try {
-      await once(server, 'listening')
-      handedOut.add(port)
-      if (handedOut.size > rangeSize / 2) handedOut.delete(handedOut.values().next().value!)
-      servers.push(server)
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    }
-  }
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
 }
 
 /** Resolves with the first defined result of `probe`, asked every few milliseconds; rejects at the deadline. */

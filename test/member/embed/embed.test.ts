@@ -123,8 +123,7 @@ test('a program that stands still for three seconds costs its member no leadersh
   await second!.kv.get('a')
   await expect.poll(() => second!.state!.status.leader, { timeout: 20_000 }).toBeDefined()
   const { term, leader } = second!.state!.status
-  const untilMs = performance.now() + 3000
-  while (performance.now() < untilMs);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000)
   await first.kv.put('a', '2')
   expect(second!.state!.status).toMatchObject({ term, leader })
 })

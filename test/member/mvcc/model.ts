@@ -47,6 +47,8 @@ export class Model {
   versions: ModelVersion[] = []
   /** Changes made in the open main revision. */
   #changes = 0
+  /** Keys as text. Every look at the model reads all of them. */
+  readonly #names = new WeakMap<Uint8Array, string>()
 
   get main(): number {
     return this.#changes === 0 ? this.revision : this.revision + 1
@@ -62,11 +64,17 @@ export class Model {
   live(revision: number): ModelVersion[] {
     const newest = new Map<string, ModelVersion>()
     for (const version of this.versions) {
-      if (version.modRevision <= revision) newest.set(hex(version.key), version)
+      if (version.modRevision <= revision) newest.set(this.#nameOf(version.key), version)
     }
     return [...newest.values()]
       .filter((version) => !version.isTombstone)
       .sort((a, b) => compareBytes(a.key, b.key))
+  }
+
+  #nameOf(key: Uint8Array): string {
+    let name = this.#names.get(key)
+    if (name === undefined) this.#names.set(key, (name = hex(key)))
+    return name
   }
 
   inInterval(interval: Interval, revision: number): ModelVersion[] {
