@@ -22,7 +22,7 @@ import { parseTarget } from '../../../lib/request-target.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import { RequestAccess } from './access.ts'
-import { readBody } from './body.ts'
+import { arrivedBody, readBody } from './body.ts'
 import { clientErrorText } from './client-error.ts'
 import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './console.ts'
 import { methodsAt, routerPath } from './endpoints.ts'
@@ -92,7 +92,7 @@ class RestApp {
   readonly #timers: Timers
   readonly #services: Services
   readonly #view: ClusterView | undefined
-  readonly #routes: readonly Route[]
+  readonly #routesAt: ReadonlyMap<string, readonly Route[]>
   readonly #gate: Gate
   readonly #streams: StatusStreams
   readonly #keyStreams: KeyStreams
@@ -110,7 +110,8 @@ class RestApp {
     this.#timers = options.timers ?? systemTimers
     const { node, admission, metrics, view } = options
     this.#view = view
-    this.#routes = view === undefined ? ROUTES : [...ROUTES, ...consoleRoutes(view)]
+    const routes = view === undefined ? ROUTES : [...ROUTES, ...consoleRoutes(view)]
+    this.#routesAt = Map.groupBy(routes, ({ path }) => path)
     const timers = this.#timers
     this.#streams = new StatusStreams({ node, timers, streamsMax: limits.statusStreamsMax })
     this.#keyStreams = new KeyStreams({ keys: node.keys, timers, streamsMax: limits.keyStreamsMax })
@@ -148,11 +149,11 @@ class RestApp {
       ...serverTimeouts(limits),
       clientErrorHandler: (error, socket) => this.#onClientError(error, socket),
     })
-    this.#prepareRoutes()
+    this.#prepareRoutes(routes)
     this.#prepareServer()
   }
 
-  #prepareRoutes(): void {
+  #prepareRoutes(routes: readonly Route[]): void {
     const app = this.app
     app.removeAllContentTypeParsers()
     // Bodies are read by the handlers, straight from the request.
@@ -164,7 +165,7 @@ class RestApp {
       done()
     })
     const handler = (request: FastifyRequest, reply: FastifyReply) => this.#handle(request, reply)
-    for (const route of this.#routes) {
+    for (const route of routes) {
       app.route({ url: route.path, method: [...route.methods], handler })
     }
     app.setNotFoundHandler(handler)
@@ -237,9 +238,9 @@ class RestApp {
     const known = this.#ledger.scopeOf(request)
     if (known !== undefined) return known
     const template = routerPath(parseTarget(request.url ?? '/').path)
-    const route = this.#routes.find(
-      ({ path, methods }) => path === template && methods.some((m) => m === request.method),
-    )
+    const route = this.#routesAt
+      .get(template)
+      ?.find(({ methods }) => methods.some((method) => method === request.method))
     return this.#ledger.enter({ request, response, route, nowMs: this.#clock.monotonicMs() })
   }
 
@@ -271,13 +272,11 @@ class RestApp {
     this.#guard(scope.response, () => {
       this.#gate.leave(scope)
       const { status, headers, body } = answer
-      scope.response.writeHead(status, {
-        'cache-control': 'no-store',
-        'x-content-type-options': 'nosniff',
-        'content-length': Buffer.byteLength(body),
-        ...headers,
-        ...(this.#isClosing ? { connection: 'close' } : undefined),
-      })
+      const fields = ['cache-control', 'no-store', 'x-content-type-options', 'nosniff']
+      fields.push('content-length', String(Buffer.byteLength(body)))
+      for (const name in headers) fields.push(name, headers[name]!)
+      if (this.#isClosing && !('connection' in headers)) fields.push('connection', 'close')
+      scope.response.writeHead(status, fields)
       scope.response.end(body)
     })
   }
@@ -374,6 +373,7 @@ class RestApp {
       body: async ({ limitBytes, overheadBytes }) => {
         const bodyBytesMax = limitBytes - overheadBytes
         const options = { scope, ledger: this.#ledger, bodyBytesMax, limitBytes }
+        body ??= await arrivedBody(options)
         body ??= await this.#gate.receive(scope, () => readBody(options))
         // A body may take a minute, and the right to send it may be gone by then.
         const refusal = access.refusal()

@@ -19,6 +19,23 @@ interface ReadBodyOptions {
 }
 
 /**
+ * The whole body if it has come together with the headers, as a short one does: it needs no listener and no timer then.
+ * Otherwise undefined, and nothing has been read.
+ */
+export async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
+  const { scope, ledger, bodyBytesMax } = options
+  const { request } = scope
+  const bytes = Number(request.headers['content-length'] ?? 0)
+  if (bytes === 0 || bytes > bodyBytesMax || awaitsContinue(request)) return undefined
+  scope.isReading = true
+  // Node.js tells of a request before it has looked behind the headers.
+  await Promise.resolve()
+  scope.isReading = false
+  const isThere = request.readableLength === bytes && !request.destroyed
+  return isThere && ledger.maybeHold(scope, bytes) ? (request.read() as Uint8Array) : undefined
+}
+
+/**
  * The whole body; the caller owns it. Rejects with REQUEST_TOO_LARGE, with OVERLOADED when too many bodies are held, or
  * with INVALID_ARGUMENT when it breaks off. What a refused client still sends is read and dropped, so that it gets to see
  * the answer; the request timeout bounds for how long.

@@ -24,7 +24,7 @@ export async function putKey(call: Call): Promise<Answer> {
   const { node, limits } = call.services
   const options = call.options()
   const value = await call.body({ limitBytes: limits.requestBytesMax, overheadBytes: key.length })
-  const condition = await conditionOf(call, key, options)
+  const condition = hasCondition(call) ? await conditionOf(call, key, options) : undefined
   const result = await (condition === undefined
     ? node.mustServe().put({ key, value }, options)
     : node.keys.putIf({ key, value, condition }, options))
@@ -114,6 +114,10 @@ function keyOf(call: Call): Uint8Array {
     })
   }
   return key
+}
+
+function hasCondition({ headers }: Call): boolean {
+  return headers['if-match'] !== undefined || headers['if-none-match'] !== undefined
 }
 
 /**

@@ -26,7 +26,8 @@ export function percentDecode(text: string, field: string): Uint8Array {
     bytes[length] = byte
     length++
   }
-  return bytes.subarray(0, length)
+  // A view would move a short array out of V8's heap, into memory of its own.
+  return length === bytes.length ? bytes : bytes.slice(0, length)
 }
 
 /**
