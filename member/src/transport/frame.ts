@@ -27,6 +27,8 @@ export interface Frame {
   readonly type: FrameType
   readonly crc: number
   readonly payload: Uint8Array
+  /** It is worth no write of its own, and leaves with the next frame. */
+  readonly mayWait: boolean
 }
 
 /** Bytes before the payload: length, checksum, type. */
@@ -40,8 +42,8 @@ const COPY_BYTES_MAX = 2048
 
 const TYPE_CRC: readonly number[] = [0, 1, 2, 3, 4, 5, 6].map((type) => crc32(Buffer.from([type])))
 
-export function frameOf(type: FrameType, payload: Uint8Array): Frame {
-  return { type, payload, crc: crc32(payload, TYPE_CRC[type]) }
+export function frameOf(type: FrameType, payload: Uint8Array, mayWait = false): Frame {
+  return { type, payload, crc: crc32(payload, TYPE_CRC[type]), mayWait }
 }
 
 /** Bytes of `frame` on the wire. */

@@ -34,6 +34,9 @@ interface LinkOptions {
   readonly onClosed: (closure: LinkClosure) => void
 }
 
+/** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
+const RESOLVED = Promise.resolve()
+
 const GOODBYE: Frame = frameOf(FRAME_TYPE.goodbye, new Uint8Array(0))
 
 export class Link {
@@ -148,11 +151,15 @@ export class Link {
     this.#queue.push(frame)
     this.#queueBytes += frameBytes(frame)
     if (this.#scheduled || this.#blocked) return
+    if (frame.mayWait && this.#queue.length === 1) return
     this.#scheduled = true
-    queueMicrotask(() => {
-      this.#scheduled = false
-      this.#flush()
-    })
+    // The second microtask lets the answers of this turn leave first: clients wait for those, and no peer for the commit index.
+    void RESOLVED.then().then(this.#onEndOfTurn)
+  }
+
+  readonly #onEndOfTurn = (): void => {
+    this.#scheduled = false
+    this.#flush()
   }
 
   #flush(): void {

@@ -188,7 +188,8 @@ export class PeerTransport implements Transport {
         continue
       }
       if (message.type !== 'MsgApp') {
-        this.#sendFrame(peer, frameOf(FRAME_TYPE.raft, encodePeerMessage(message)))
+        const mayWait = message.type === 'MsgAppResp' && peer.isRepeated(message)
+        this.#sendFrame(peer, frameOf(FRAME_TYPE.raft, encodePeerMessage(message), mayWait))
         continue
       }
       if (shared === undefined || !isSameAppend(shared.message, message)) {

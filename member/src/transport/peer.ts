@@ -4,6 +4,7 @@
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Prng } from '../../../lib/prng.ts'
+import type { MsgAppResp } from '../raft/message.ts'
 import { Dial, type OpenedLink } from './dialer.ts'
 import type { Frame } from './frame.ts'
 import type { KnownMembers } from './handshake.ts'
@@ -48,6 +49,8 @@ export class Peer {
   #dialled: Link | undefined
   /** Where `#dialled` leads: the list of URLs may have changed since. */
   #dialledUrl: string | undefined
+  /** The last that was sent on `#dialled`. */
+  #acknowledged: MsgAppResp | undefined
   #accepted: Link | undefined
   #redial: TimerHandle | undefined
   /** Runs from the loss of a connection of a peer that is up, until it is back or counts as down. */
@@ -149,6 +152,18 @@ export class Peer {
     return link.maybeSend(frame) ? 'queued' : 'queueFull'
   }
 
+  /**
+   * Notes an answer to an append that is about to be sent, and returns whether it is the first repetition of an acknowledgement.
+   * A follower sends one whenever it is told a new commit index. That need not wake the leader: it can leave with the next
+   * message, at the latest with the answer to a heartbeat. A leader that asks a third time is answered at once.
+   */
+  isRepeated(answer: MsgAppResp): boolean {
+    const last = this.#acknowledged
+    const isRepeated = !answer.reject && last?.index === answer.index && last.term === answer.term
+    this.#acknowledged = answer.reject || isRepeated ? undefined : answer
+    return isRepeated
+  }
+
   /** Takes over a connection that this peer opened to us; the newest replaces the one before. */
   accept(opened: OpenedLink): void {
     if (!this.#options.onContact(opened.identity)) {
@@ -244,6 +259,7 @@ export class Peer {
     this.#failure = undefined
     const link = this.#link('dialled', opened.socket)
     this.#dialled = link
+    this.#acknowledged = undefined
     const wasUp = this.#up
     this.#maybeUp()
     if (wasUp) this.#options.onReconnected()
