@@ -3,11 +3,11 @@
 // comparison comes out the same (X20). A guard this version does not know is malformed; an unknown sort is passed on and
 // refused by the store.
 
+import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type {
   Compare,
   CompareResult,
   DeleteRequest,
-  Interval,
   PutRequest,
   RangeQuery,
   SortOrder,
@@ -15,7 +15,7 @@ import type {
   TxnOp,
   TxnRequest,
 } from '../mvcc/store.ts'
-import * as wire from '../wire/kv.gen.ts'
+import type * as wire from '../wire/kv.gen.ts'
 import { malformed } from '../wire/reader.ts'
 
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascend', 'descend']
@@ -25,8 +25,6 @@ const UNKNOWN_SORT = 0x7fff_ffff
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'notEqual']
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease']
 const OPERANDS = { version: 'version', create: 'createRevision', mod: 'modRevision' } as const
-
-const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 
 export function toPut(m: wire.PutRequest): PutRequest {
   return {
@@ -55,8 +53,8 @@ export function toDelete(m: wire.DeleteRangeRequest): DeleteRequest {
 }
 
 export function fromDelete(request: DeleteRequest): wire.DeleteRangeRequest {
-  const { key, rangeEnd, prevKv } = request
-  return wire.newDeleteRangeRequest({ key, ...present(rangeEnd), prevKv: prevKv ?? false })
+  const { key, rangeEnd = EMPTY_BYTES, prevKv = false } = request
+  return { key, rangeEnd, prevKv }
 }
 
 export function toRange(m: wire.RangeRequest): RangeQuery {
@@ -77,20 +75,21 @@ export function toRange(m: wire.RangeRequest): RangeQuery {
 }
 
 function fromRange(query: RangeQuery): wire.RangeRequest {
-  return wire.newRangeRequest({
+  return {
     key: query.key,
-    ...present(query.rangeEnd),
-    limit: BigInt(query.limit ?? 0),
-    revision: BigInt(query.revision ?? 0),
+    rangeEnd: query.rangeEnd ?? EMPTY_BYTES,
+    limit: fromSafe(query.limit),
+    revision: fromSafe(query.revision),
     sortOrder: fromSort(SORT_ORDERS.indexOf(query.sortOrder ?? 'none')),
     sortTarget: fromSort(SORT_TARGETS.indexOf(query.sortTarget ?? 'key')),
+    serializable: false,
     keysOnly: query.keysOnly ?? false,
     countOnly: query.countOnly ?? false,
-    minModRevision: BigInt(query.minModRevision ?? 0),
-    maxModRevision: BigInt(query.maxModRevision ?? 0),
-    minCreateRevision: BigInt(query.minCreateRevision ?? 0),
-    maxCreateRevision: BigInt(query.maxCreateRevision ?? 0),
-  })
+    minModRevision: fromSafe(query.minModRevision),
+    maxModRevision: fromSafe(query.maxModRevision),
+    minCreateRevision: fromSafe(query.minCreateRevision),
+    maxCreateRevision: fromSafe(query.maxCreateRevision),
+  }
 }
 
 /** Throws WIRE_MALFORMED for a guard whose target or result this version does not know. */
@@ -145,31 +144,31 @@ function toCompare(m: wire.Compare): Compare {
     COMPARE_RESULTS[m.result] ?? malformed('compare result is unknown', { result: m.result })
   const target =
     COMPARE_TARGETS[m.target] ?? malformed('compare target is unknown', { target: m.target })
-  const guard = { key: m.key, rangeEnd: m.rangeEnd, result }
-  const operand = m.targetUnion
+  const { key, rangeEnd, targetUnion: operand } = m
   // An operand of another target counts as absent.
   if (target === 'value') {
     return operand?.type === 'value'
-      ? { ...guard, target, value: operand.value }
-      : { ...guard, target }
+      ? { key, rangeEnd, result, target, value: operand.value }
+      : { key, rangeEnd, result, target }
   }
   if (target === 'lease') {
     return operand?.type === 'lease'
-      ? { ...guard, target, lease: toLease(operand.value) }
-      : { ...guard, target }
+      ? { key, rangeEnd, result, target, lease: toLease(operand.value) }
+      : { key, rangeEnd, result, target }
   }
-  const isMatching = operand?.type === OPERANDS[target]
-  return isMatching ? { ...guard, target, number: toSafe(operand.value) } : { ...guard, target }
+  return operand?.type === OPERANDS[target]
+    ? { key, rangeEnd, result, target, number: toSafe(operand.value) }
+    : { key, rangeEnd, result, target }
 }
 
 function fromCompare(compare: Compare): wire.Compare {
-  return wire.newCompare({
+  return {
     result: COMPARE_RESULTS.indexOf(compare.result),
     target: COMPARE_TARGETS.indexOf(compare.target),
     key: compare.key,
-    ...present(compare.rangeEnd),
+    rangeEnd: compare.rangeEnd ?? EMPTY_BYTES,
     targetUnion: fromOperand(compare),
-  })
+  }
 }
 
 function fromOperand(compare: Compare): wire.Compare['targetUnion'] {
@@ -189,14 +188,15 @@ function fromSort(place: number): number {
   return place < 0 ? UNKNOWN_SORT : place
 }
 
-function present(rangeEnd: Interval['rangeEnd']): { rangeEnd: Uint8Array } | undefined {
-  return rangeEnd === undefined ? undefined : { rangeEnd }
+function fromSafe(value = 0): bigint {
+  return value === 0 ? 0n : BigInt(value)
 }
 
 /** The nearest safe integer. */
 export function toSafe(value: bigint): number {
-  if (value > SAFE_MAX) return Number.MAX_SAFE_INTEGER
-  return value < -SAFE_MAX ? Number.MIN_SAFE_INTEGER : Number(value)
+  if (value === 0n) return 0
+  // Rounding never takes a number that is beyond the safe ones back among them.
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Number(value)))
 }
 
 /** A lease's 64 bits as 16 hex digits; '' for none. */

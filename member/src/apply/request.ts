@@ -5,8 +5,9 @@
 import { Buffer } from 'node:buffer'
 import type { AuthChange, Caller } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import type { DeleteRequest, PutRequest, TxnRequest } from '../mvcc/store.ts'
+import type { DeleteRequest, Interval, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
+import type * as kv from '../wire/kv.gen.ts'
 import * as wire from '../wire/request.gen.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
@@ -15,7 +16,7 @@ import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
 import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
 
 export { fromPermission, toPermission } from './auth-convert.ts'
-export { fromLease, toDelete, toLease, toPut, toRange, toSafe, toTxn } from './kv-convert.ts'
+export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
 
 /**
  * The highest feature level of this version. A request that an older version would not understand, or would understand
@@ -78,10 +79,13 @@ export interface Login {
   readonly ttlSeconds: number
 }
 
+export type PutBody = { readonly type: 'put' } & PutRequest
+export type TxnBody = { readonly type: 'txn' } & TxnRequest
+
 export type RequestBody =
-  | ({ readonly type: 'put' } & PutRequest)
+  | PutBody
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
-  | ({ readonly type: 'txn' } & TxnRequest)
+  | TxnBody
   | ({ readonly type: 'compaction' } & CompactionRequest)
   | { readonly type: 'raiseRevision'; readonly revision: number }
   | ({ readonly type: 'memberAttributes' } & MemberRecord)
@@ -128,8 +132,8 @@ export interface ConfChangeContext {
   readonly moved: readonly MovedMember[]
 }
 
-/** Room for everything of a put beside key and value. */
-const PUT_OVERHEAD_BYTES = 64
+/** Room for everything of an operation beside its keys and value. */
+const OVERHEAD_BYTES = 64
 /** The same of a caller, beside a name of up to three bytes a character. */
 const CALLER_OVERHEAD_BYTES = 32
 
@@ -166,11 +170,39 @@ export class RequestEncoder {
   }
 }
 
-/** Enough for all of a put; of others nobody knows before they are written. */
+/** Enough for nearly every put and transaction: a writer that needs more moves to memory of its own. Undefined for the others. */
 function capacityFor({ request, caller }: ReplicatedRequest): number | undefined {
-  if (request.type !== 'put') return undefined
+  if (request.type !== 'put' && request.type !== 'txn') return undefined
   const callerBytes = caller === undefined ? 0 : CALLER_OVERHEAD_BYTES + 3 * caller.user.length
-  return PUT_OVERHEAD_BYTES + callerBytes + request.key.length + request.value.length
+  return callerBytes + (request.type === 'put' ? putBytes(request) : txnBytes(request))
+}
+
+function putBytes({ key, value }: PutRequest): number {
+  return OVERHEAD_BYTES + key.length + value.length
+}
+
+function txnBytes({ compares, success, failure }: TxnRequest): number {
+  let bytes = OVERHEAD_BYTES + branchBytes(success) + branchBytes(failure)
+  for (const compare of compares) {
+    bytes +=
+      intervalBytes(compare) + (compare.target === 'value' ? (compare.value?.length ?? 0) : 0)
+  }
+  return bytes
+}
+
+function branchBytes(ops: TxnRequest['success']): number {
+  let bytes = 0
+  for (const op of ops) {
+    if (op.type === 'put') bytes += putBytes(op.put)
+    else if (op.type === 'range') bytes += intervalBytes(op.range)
+    else if (op.type === 'delete') bytes += intervalBytes(op.delete)
+    else if (op.type === 'txn') bytes += txnBytes(op.txn)
+  }
+  return bytes
+}
+
+function intervalBytes({ key, rangeEnd }: Interval): number {
+  return OVERHEAD_BYTES + key.length + (rangeEnd?.length ?? 0)
 }
 
 function writeRequest(w: Writer, request: ReplicatedRequest): void {
@@ -236,27 +268,11 @@ export function decodeRequest(bytes: Uint8Array): DecodedRequest {
   }
 }
 
-const ORIGIN_TAG = (1 << 3) | 1
-const TXN_TAG = (7 << 3) | 2
-
-export interface ProposedTxn {
-  readonly txn: Extract<RequestBody, { type: 'txn' }>
-  readonly caller: DecodedRequest['caller']
-}
-
-/** The transaction in an entry's data, if there is one. Other requests are told by their first bytes, and not decoded. */
-export function txnIn(data: Uint8Array): ProposedTxn | undefined {
-  let at = data[0] === ORIGIN_TAG ? 9 : 0
-  // Only numbers stand between the origin and the operation.
-  while (at < data.length && (data[at]! & 7) === 0) {
-    at++
-    while (data[at]! >= 0x80) at++
-    at++
-  }
-  if (data[at] !== TXN_TAG) return undefined
+/** What an entry's data says; undefined where there is none, or it is malformed. */
+export function requestIn(data: Uint8Array): DecodedRequest | undefined {
+  if (data.length === 0) return undefined
   try {
-    const { request, caller } = decodeRequest(data)
-    return request?.type === 'txn' ? { txn: request, caller } : undefined
+    return decodeRequest(data)
   } catch (error) {
     if (isMalformed(error)) return undefined
     throw error
@@ -348,17 +364,26 @@ function toWire(body: RequestBody): wire.Request['op'] {
   }
 }
 
+/** Written out: spreading would cost more than all the rest of decoding a put. */
+export function toPutBody(m: kv.PutRequest): PutBody {
+  const { key, value, lease, prevKv, ignoreValue, ignoreLease } = m
+  return { type: 'put', key, value, lease: toLease(lease), prevKv, ignoreValue, ignoreLease }
+}
+
+/** Throws WIRE_MALFORMED for a guard that this version does not know. */
+export function toTxnBody(m: kv.TxnRequest): TxnBody {
+  const { compares, success, failure } = toTxn(m)
+  return { type: 'txn', compares, success, failure }
+}
+
 function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined {
   switch (op.type) {
-    case 'put': {
-      // Written out: spreading would cost more than all the rest of decoding a put.
-      const { key, value, lease, prevKv, ignoreValue, ignoreLease } = op.value
-      return { type: 'put', key, value, lease: toLease(lease), prevKv, ignoreValue, ignoreLease }
-    }
+    case 'put':
+      return toPutBody(op.value)
     case 'deleteRange':
       return { type: 'deleteRange', ...toDelete(op.value) }
     case 'txn':
-      return { type: 'txn', ...toTxn(op.value) }
+      return toTxnBody(op.value)
     case 'compaction':
       return { type: 'compaction', revision: toSafe(op.value.revision) }
     case 'raiseRevision':

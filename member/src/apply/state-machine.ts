@@ -25,8 +25,8 @@ import {
   RAISED_REVISION_MAX,
   type RequestBody,
   decodeConfChangeContext,
-  decodeRequest,
   requestCost,
+  requestIn,
 } from './request.ts'
 import { hasTooLarge, isTooLarge } from './sizes.ts'
 import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.ts'
@@ -59,6 +59,11 @@ interface RestoredPosition {
   readonly auth?: AuthState | undefined
 }
 
+export interface WorkedAhead {
+  readonly decoded: DecodedRequest | undefined
+  readonly sliced: SlicedTxn | undefined
+}
+
 /** What every snapshot carries in its header. */
 const LEASES_MAX = 1_000_000
 
@@ -79,6 +84,7 @@ export class StateMachine {
   /** Invariant: never falls, and never was above what a member of the time understood. */
   #level: number
   #isNew: boolean
+  readonly #leaseExists = (lease: string): boolean => this.#leases.has(lease)
 
   constructor(options: StateMachineOptions) {
     const { members, confState, restored, knownLevel = FEATURE_LEVEL } = options
@@ -184,22 +190,19 @@ export class StateMachine {
   /**
    * Applies the next entry; undefined for one without data, a new leader's first. Throws PROTOCOL_MISMATCH for a request
    * that the others may have applied and this version does not know: this member must not go on (it was downgraded).
-   * `sliced` is for a transaction whose guards were judged ahead.
+   * `ahead` is what the caller has worked out already: the decoded `data`, and the guards of a costly transaction.
    */
   applyNormal(
     index: number,
     term: number,
     data: Uint8Array,
-    sliced?: SlicedTxn,
+    ahead?: WorkedAhead,
   ): ApplyResult | undefined {
     this.#advance(index, term)
     if (data.length === 0) return undefined
-    let decoded: DecodedRequest
-    try {
-      decoded = decodeRequest(data)
-    } catch (error) {
-      // The bytes are the same on all members: all skip them. Nobody can be told, as nobody is known to have asked.
-      if (!isMalformed(error)) throw error
+    const decoded = ahead?.decoded ?? requestIn(data)
+    if (decoded === undefined) {
+      // Malformed bytes are the same on all members: all skip them. Nobody can be told, as nobody is known to have asked.
       this.#checkKnown(this.#level)
       return undefined
     }
@@ -211,7 +214,9 @@ export class StateMachine {
     const refusal =
       refusalOfRequest(this, caller, request) ?? this.#refuse(request, decoded.quotaBytes)
     const outcome =
-      refusal === undefined ? this.#execute(request, decoded, sliced) : this.#refused(refusal)
+      refusal === undefined
+        ? this.#execute(request, decoded, ahead?.sliced)
+        : this.#refused(refusal)
     return { origin, sequence, outcome }
   }
 
@@ -343,7 +348,7 @@ export class StateMachine {
         return deleted.ok ? { type: 'deleteRange', delete: deleted } : this.#refusedBy(deleted)
       }
       case 'txn': {
-        const leaseExists = (lease: string): boolean => this.#leases.has(lease)
+        const leaseExists = this.#leaseExists
         const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists, sliced } : { sliced })
         return txn.ok ? { type: 'txn', txn } : this.#refusedBy(txn)
       }

@@ -3,12 +3,14 @@
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import {
   levelOf,
+  type PutBody,
   type RequestBody,
+  type TxnBody,
   toDelete,
-  toPut,
+  toPutBody,
   toRange,
   toSafe,
-  toTxn,
+  toTxnBody,
 } from '../apply/request.ts'
 import type { ApplyOutcome } from '../apply/state-machine.ts'
 import {
@@ -18,12 +20,12 @@ import {
   type DeleteResult,
   isReadOnlyTxn,
   type PutResult,
+  type RangeQuery,
   type RangeResult,
   type Records,
   type Refusal,
   type Slices,
   type TxnOpResult,
-  type TxnRequest,
   type TxnResult,
   validateTxn,
 } from '../mvcc/store.ts'
@@ -36,8 +38,6 @@ import {
   decodeRangeRequest,
   decodeTxnRequest,
   type DeleteRangeRequest,
-  type PutRequest,
-  type RangeRequest,
   type TxnRequest as TxnMessage,
 } from '../wire/kv.gen.ts'
 import { tooManyOps } from './error-map.ts'
@@ -54,18 +54,26 @@ function field(number: number): number {
   return (number << 3) | LENGTH_DELIMITED
 }
 
+interface RangeCall {
+  readonly query: RangeQuery
+  readonly isSerializable: boolean
+}
+
 /** As UnaryMethod says; these are the ones of a key space that is asked. */
-export const range = unary<RangeRequest>({
-  decode: decodeRangeRequest,
+export const range = unary<RangeCall>({
+  decode(bytes) {
+    const message = decodeRangeRequest(bytes)
+    return { query: toRange(message), isSerializable: message.serializable }
+  },
   begin(call, member) {
-    const reason = checkRange(toRange(call.request))
+    const reason = checkRange(call.request.query)
     if (reason !== undefined) call.turnDown(reason)
-    else if (call.request.serializable) this.confirmed!(call, member)
+    else if (call.request.isSerializable) this.confirmed!(call, member)
     else call.read()
   },
   confirmed(call, member) {
     const { store } = member.stateMachine
-    const query = toRange(call.request)
+    const { query } = call.request
     if (!mayRead(call, member)) return
     if (store.isCostlyRange(query)) {
       call.inSlices(costlyRange(call, member))
@@ -88,10 +96,10 @@ export const range = unary<RangeRequest>({
   },
 })
 
-export const put = unary<PutRequest>({
-  decode: decodePutRequest,
+export const put = unary<PutBody>({
+  decode: (bytes) => toPutBody(decodePutRequest(bytes)),
   begin(call, member) {
-    const request = { type: 'put', ...toPut(call.request) } as const
+    const { request } = call
     const reason = checkPut(request) ?? refuseLease(request, member)
     if (reason !== undefined) call.turnDown(reason)
     else call.write(request)
@@ -125,7 +133,7 @@ export const deleteRange = unary<DeleteRangeRequest>({
 })
 
 interface TxnCall {
-  readonly txn: TxnRequest
+  readonly txn: TxnBody
   /** Nothing in it must be newer than what this member has. */
   readonly isSerializable: boolean
 }
@@ -133,10 +141,10 @@ interface TxnCall {
 export const txn = unary<TxnCall>({
   decode(bytes) {
     const message = decodeTxnRequest(bytes)
-    return { txn: toTxn(message), isSerializable: isSerializable(message) }
+    return { txn: toTxnBody(message), isSerializable: isSerializable(message) }
   },
   begin(call, member) {
-    const request = { type: 'txn', ...call.request.txn } as const
+    const request = call.request.txn
     const reason = validateTxn(request, { opsMax: call.txnOpsMax }) ?? refuseLease(request, member)
     if (reason === 'tooManyOps') call.end(tooManyOps(call.txnOpsMax))
     else if (reason !== undefined) call.turnDown(reason)
@@ -169,8 +177,8 @@ export const compact = unary<CompactionRequest>({
   },
 })
 
-function mayRead(call: UnaryCall<RangeRequest>, { access }: ServingMember): boolean {
-  const { key, rangeEnd } = call.request
+function mayRead(call: UnaryCall<RangeCall>, { access }: ServingMember): boolean {
+  const { key, rangeEnd } = call.request.query
   return !access.isEnabled || call.has({ type: 'read', key, rangeEnd })
 }
 
@@ -179,9 +187,9 @@ function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolea
 }
 
 /** It has waited in line, and so is judged again. */
-function* costlyRange(call: UnaryCall<RangeRequest>, member: ServingMember): Slices<void> {
+function* costlyRange(call: UnaryCall<RangeCall>, member: ServingMember): Slices<void> {
   if (!mayRead(call, member)) return
-  const result = yield* member.stateMachine.store.rangeInSlices(toRange(call.request))
+  const result = yield* member.stateMachine.store.rangeInSlices(call.request.query)
   if (result.ok) call.answerLong(result.revision, yield* rangeParts(result))
   else call.turnDown(result.reason, result)
 }
@@ -203,9 +211,11 @@ function refuseLease(
 
 /** Whether it has nothing but reads that may all be old: a member answers them alone. */
 function isSerializable({ success, failure }: TxnMessage): boolean {
-  return [...success, ...failure].every(
-    ({ request }) => request?.type === 'requestRange' && request.value.serializable,
-  )
+  return success.every(isSerializableRange) && failure.every(isSerializableRange)
+}
+
+function isSerializableRange({ request }: TxnMessage['success'][number]): boolean {
+  return request?.type === 'requestRange' && request.value.serializable
 }
 
 function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void {

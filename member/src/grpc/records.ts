@@ -22,9 +22,8 @@ export function writeRows(w: Writer, tag: number, records: Records): void {
   const { length } = records
   for (let row = 0; row < length; row++) {
     w.byte(tag)
-    const mark = w.begin()
+    w.uint32(rowBytes(records, row))
     writeRow(w, records, row)
-    w.end(mark)
   }
 }
 

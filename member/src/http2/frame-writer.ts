@@ -17,9 +17,12 @@ import {
   WINDOW_UPDATE,
 } from './frames.ts'
 
+/** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
+const RESOLVED = Promise.resolve()
+
 export class FrameWriter {
   readonly #socket: Duplex
-  readonly #out = new Outgoing()
+  readonly #out: Outgoing
   readonly #onFlushed: () => void
   #willFlush = false
   /** Whether the socket takes more. */
@@ -27,6 +30,9 @@ export class FrameWriter {
 
   constructor(socket: Duplex, onFlushed: () => void) {
     this.#socket = socket
+    // A socket is done with bytes once it has written them. Any other stream may have passed them on as they are.
+    const isSocket = 'setNoDelay' in socket
+    this.#out = new Outgoing(() => isSocket && socket.writableLength === 0)
     this.#onFlushed = onFlushed
   }
 
@@ -124,9 +130,12 @@ export class FrameWriter {
   wake(): void {
     if (this.#willFlush) return
     this.#willFlush = true
-    queueMicrotask(() => {
-      this.flush()
-      this.#onFlushed()
-    })
+    void RESOLVED.then(this.#onEndOfTurn)
+  }
+
+  /** A field: with a closure in it, `wake` would allocate for every frame. */
+  readonly #onEndOfTurn = (): void => {
+    this.flush()
+    this.#onFlushed()
   }
 }

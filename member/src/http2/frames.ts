@@ -48,19 +48,30 @@ export const INITIAL_WINDOW_BYTES = 65_535
 export const WINDOW_MAX = 2 ** 31 - 1
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-const BLOCK_BYTES = 16_384
+const BLOCK_BYTES_MIN = 16_384
+const BLOCK_BYTES_MAX = 65_536
 /** Longer pieces leave as they are, without a copy. */
 const COPY_MAX = 2048
 
 /** What leaves together: frames of one turn, in as few pieces as there can be. */
 export class Outgoing {
   #pieces: Uint8Array[] = []
-  #block = Buffer.allocUnsafe(BLOCK_BYTES)
+  #block = Buffer.allocUnsafeSlow(BLOCK_BYTES_MIN)
   #from = 0
   #at = 0
+  readonly #isAllWritten: () => boolean
   bytes = 0
 
+  /** `isAllWritten` says whether nobody reads what `take` has returned so far: its memory is used again then. */
+  constructor(isAllWritten: () => boolean) {
+    this.#isAllWritten = isAllWritten
+  }
+
   head(length: number, type: number, flags: number, stream: number): void {
+    if (this.bytes === 0 && this.#isAllWritten()) {
+      this.#from = 0
+      this.#at = 0
+    }
     const at = this.#room(HEAD_BYTES)
     const block = this.#block
     block[at] = length >> 16
@@ -108,7 +119,8 @@ export class Outgoing {
   #room(length: number): number {
     if (this.#at + length > this.#block.length) {
       this.#cut()
-      this.#block = Buffer.allocUnsafe(BLOCK_BYTES)
+      const bytes = Math.max(BLOCK_BYTES_MIN, Math.min(BLOCK_BYTES_MAX, 2 * this.bytes))
+      this.#block = Buffer.allocUnsafeSlow(bytes)
       this.#from = 0
       this.#at = 0
     }

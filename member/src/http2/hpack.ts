@@ -52,9 +52,7 @@ export class HeaderReader {
 
   /** Undefined for more than `listBytesMax` of fields, which changes the table all the same. Throws Unpackable. */
   read(block: Uint8Array, listBytesMax: number): readonly Field[] | undefined {
-    if (this.#last !== undefined && Buffer.compare(this.#last.block, block) === 0) {
-      return this.#last.fields
-    }
+    if (this.#last !== undefined && isSame(this.#last.block, block)) return this.#last.fields
     this.#bytes = block
     this.#at = 0
     this.#last = undefined
@@ -139,6 +137,13 @@ export class HeaderReader {
     }
     throw new Unpackable('a number of the headers is too large')
   }
+}
+
+/** Blocks are a few bytes long, which a loop compares faster than a call into the runtime. */
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
+  return true
 }
 
 function sizeOf([name, value]: Field): number {

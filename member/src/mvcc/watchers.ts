@@ -41,8 +41,8 @@ export interface Watcher {
   /** Everything of interest below has been delivered; while in step, also what the store had when it was last asked. */
   nextRevision: number
   standing: 'inStep' | 'behind' | 'paused' | 'ended'
-  /** Rows of the changes being looked at that it is to be told of. */
-  rows: number[]
+  /** Rows of the changes being looked at that it is to be told of. Watchers share a list of one row, so that one never grows. */
+  rows: number[] | undefined
 }
 
 /** How much one look at history may take: it is repeated until everybody is in step. */
@@ -73,7 +73,7 @@ export class Watchers {
   /** The watchers that the changes being looked at concern. */
   #touched: Watcher[] = []
   /** The change being looked at. */
-  #row = 0
+  #row: [number] = [0]
   #main = 0
   #isTombstone = false
 
@@ -94,7 +94,7 @@ export class Watchers {
   add(request: WatchRequest, owner: WatchOwner): Watcher {
     const { startRevision = 0 } = request
     const nextRevision = startRevision === 0 ? this.#store.revision + 1 : startRevision
-    const watcher: Watcher = { request, owner, nextRevision, standing: 'paused', rows: [] }
+    const watcher: Watcher = { request, owner, nextRevision, standing: 'paused', rows: undefined }
     this.#place(watcher)
     return watcher
   }
@@ -192,7 +192,7 @@ export class Watchers {
   /** Notes with each watcher of `index` which rows it is to be told of. */
   #match(index: IntervalIndex<Watcher>, records: Records, from: number, to: number): void {
     for (let row = from; row < to; row++) {
-      this.#row = row
+      this.#row = [row]
       this.#main = records.modRevision(row)
       this.#isTombstone = records.isTombstone(row)
       index.find(records.key(row), this.#touch)
@@ -204,15 +204,18 @@ export class Watchers {
     if (this.#main < watcher.nextRevision) return
     if (this.#isTombstone ? request.isWithoutDeletes === true : request.isWithoutPuts === true)
       return
-    if (rows.length === 0) this.#touched.push(watcher)
-    rows.push(this.#row)
+    if (rows === undefined) {
+      this.#touched.push(watcher)
+      watcher.rows = this.#row
+    } else if (rows.length === 1) watcher.rows = [rows[0]!, this.#row[0]]
+    else rows.push(this.#row[0])
   }
 
   /** Returns whether it has heard of its rows, if there are any. */
   #tell(watcher: Watcher, { revision, records }: Omit<Told, 'rows'>): boolean {
     const { rows, owner } = watcher
-    if (rows.length === 0) return true
-    watcher.rows = []
+    if (rows === undefined) return true
+    watcher.rows = undefined
     if (!owner.isReady) return false
     owner.tell({ revision, records, rows })
     return true

@@ -36,6 +36,8 @@ export class Reader {
   /** Halves of the 64-bit varint read last. */
   #low = 0
   #high = 0
+  /** Of `#bytes`, once a view was asked for: reading it is a call into the runtime. */
+  #memory: ArrayBufferLike | undefined
 
   /** Reads `[start, end)` of `bytes`. */
   constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
@@ -110,6 +112,7 @@ export class Reader {
 
   int64(): bigint {
     this.#varint()
+    if (this.#high === 0) return BigInt(this.#low)
     return (BigInt(this.#high | 0) << 32n) | BigInt(this.#low)
   }
 
@@ -150,8 +153,8 @@ export class Reader {
   /** The bytes of a length-delimited field: a view. */
   bytes(): Uint8Array {
     const length = this.length()
-    const { buffer, byteOffset } = this.#bytes
-    const view = new Uint8Array(buffer, byteOffset + this.#position, length)
+    this.#memory ??= this.#bytes.buffer
+    const view = new Uint8Array(this.#memory, this.#bytes.byteOffset + this.#position, length)
     this.#position += length
     return view
   }

@@ -2,7 +2,7 @@
 // behind it. Values come from our own code, so one that does not fit its type trips an invariant.
 
 import { Buffer } from 'node:buffer'
-import { InvariantViolation, invariant } from '../../../lib/assert.ts'
+import { InvariantViolation } from '../../../lib/assert.ts'
 
 const TWO_32 = 0x1_0000_0000
 const TWO_64 = 1n << 64n
@@ -82,6 +82,9 @@ export class Writer {
   }
 
   int64(value: bigint): void {
+    // Arithmetic on a bigint allocates, and nearly all values are small.
+    const number = Number(value)
+    if (Number.isSafeInteger(number)) return this.safeInt(number)
     if (value < -TWO_63 || value >= TWO_63) unfit(value, 'not a signed 64-bit integer')
     this.#ensure(10)
     const bits = BigInt.asUintN(64, value)
@@ -104,7 +107,7 @@ export class Writer {
 
   /** 16 lower-case hex digits as a fixed64. */
   hexId(id: string): void {
-    invariant(id.length === 16, 'identifier does not have 16 digits', { id })
+    if (id.length !== 16) throw new InvariantViolation('identifier does not have 16 digits', { id })
     this.#fixed64(hexWord(id, 8), hexWord(id, 0))
   }
 

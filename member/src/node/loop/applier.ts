@@ -3,14 +3,15 @@
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
-import { type ProposedTxn, txnIn } from '../../apply/request.ts'
+import { type DecodedRequest, requestIn, type TxnBody } from '../../apply/request.ts'
 import {
   type ApplyOutcome,
   type ApplyResult,
   refusalOfRequest,
   type StateMachine,
+  type WorkedAhead,
 } from '../../apply/state-machine.ts'
-import type { SlicedTxn, Slices, TxnRequest } from '../../mvcc/store.ts'
+import type { Slices } from '../../mvcc/store.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'
 import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
 import type { Proposals } from '../requests/proposals.ts'
@@ -167,12 +168,12 @@ export class Applier {
   /** Returns whether the entry is done with. */
   #step(entry: Entry): boolean {
     if (this.#costly === undefined) {
-      const proposed = txnIn(entry.data)
-      if (proposed === undefined || !this.#isCostly(proposed)) {
-        this.#answer(this.#apply(entry))
+      const decoded = requestIn(entry.data)
+      if (decoded?.request?.type !== 'txn' || !this.#isCostly(decoded.request, decoded)) {
+        this.#answer(this.#apply(entry, { decoded, sliced: undefined }))
         return true
       }
-      this.#costly = this.#applyInSlices(entry, proposed.txn)
+      this.#costly = this.#applyInSlices(entry, decoded.request)
     }
     if (this.#costly.next().done !== true) return false
     this.#costly = undefined
@@ -180,15 +181,15 @@ export class Applier {
   }
 
   /** A transaction that its caller may not make is refused without a look at any key. */
-  #isCostly({ txn, caller }: ProposedTxn): boolean {
+  #isCostly(txn: TxnBody, { caller }: DecodedRequest): boolean {
     const state = this.#stateMachine
     return state.store.isCostlyTxn(txn) && refusalOfRequest(state, caller, txn) === undefined
   }
 
-  *#applyInSlices(entry: Entry, txn: TxnRequest): Slices<void> {
+  *#applyInSlices(entry: Entry, txn: TxnBody): Slices<void> {
     const sliced = this.#stateMachine.store.slicedTxn()
     yield* sliced.judgeGuards(txn)
-    const result = this.#apply(entry, sliced)
+    const result = this.#apply(entry, { decoded: undefined, sliced })
     if (result?.origin === this.#options.origin) yield* sliced.readRanges()
     this.#answer(result)
   }
@@ -198,7 +199,7 @@ export class Applier {
     if (result !== undefined && result.origin === origin) proposals.applied(result.sequence, result)
   }
 
-  #apply(entry: Entry, sliced?: SlicedTxn): ApplyResult | undefined {
+  #apply(entry: Entry, ahead: WorkedAhead): ApplyResult | undefined {
     const { proposals } = this.#options
     const stateMachine = this.#stateMachine
     // failpoint: beforeApply if entry.data.length > 0
@@ -206,7 +207,7 @@ export class Applier {
     if (entry.term > stateMachine.appliedTerm) proposals.termApplied(entry.term)
     const result =
       entry.change === undefined
-        ? stateMachine.applyNormal(entry.index, entry.term, entry.data, sliced)
+        ? stateMachine.applyNormal(entry.index, entry.term, entry.data, ahead)
         : stateMachine.applyConfChange(
             entry.index,
             entry.term,

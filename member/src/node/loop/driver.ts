@@ -224,10 +224,13 @@ export class Driver implements TransportHandler {
   #schedule(): void {
     if (this.#scheduled || this.#stopped || this.#failed) return
     this.#scheduled = true
-    this.#options.timers.endOfTurn(() => {
-      this.#scheduled = false
-      this.#guard(() => this.#turn())
-    })
+    this.#options.timers.endOfTurn(this.#onEndOfTurn)
+  }
+
+  /** A field: with a closure in it, `#schedule` would allocate for every request, also where it does nothing. */
+  readonly #onEndOfTurn = (): void => {
+    this.#scheduled = false
+    this.#guard(() => this.#turn())
   }
 
   /** A process that slept must see the time that has passed before it acts on what it finds in its sockets. */

@@ -48,6 +48,8 @@ export class Proposals<Result> {
   #refused: PendingProposal<Result>[] = []
   #bytes = 0
   #sequence = 0
+  /** No deadline lies before it. */
+  #sweepAtMs = Infinity
   #closed: RaftbaseError | undefined
 
   constructor(options: { clock: Clock; limits: ProposalLimits; onFailed?: () => void }) {
@@ -111,6 +113,7 @@ export class Proposals<Result> {
     proposal.queued = true
     proposal.settled = false
     this.#pending.add(proposal.sequence, proposal)
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
     this.#bytes += data.length
     this.#unsent.push(proposal)
   }
@@ -128,11 +131,13 @@ export class Proposals<Result> {
     const sequence = ++this.#sequence
     const proposed = propose(sequence)
     if (!proposed.accepted) return { refused: proposed.reason }
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, deadlineMs)
     const answer = new Promise<Answer>((resolve, reject) => {
       this.#pending.add(sequence, {
         ...promised({ read, resolve, reject }),
         sequence,
-        deadlineMs: this.#clock.monotonicMs() + timeoutMs,
+        deadlineMs,
         isOnce: true,
         sentTerm: proposed.term,
       })
@@ -244,7 +249,10 @@ export class Proposals<Result> {
 
   /** Ends what is past its deadline. */
   sweep(nowMs: number): void {
+    if (nowMs < this.#sweepAtMs) return
+    this.#sweepAtMs = Infinity
     for (const proposal of this.#pending.values()) {
+      this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
       if (proposal.deadlineMs > nowMs) continue
       this.#giveUp(proposal)
       proposal.failed(
