@@ -27,9 +27,11 @@ export interface Frame {
   readonly type: FrameType
   readonly crc: number
   readonly payload: Uint8Array
-  /** It is worth no write of its own, and leaves with the next frame. */
-  readonly mayWait: boolean
+  readonly departure: Departure
 }
+
+/** When a frame is written: at the end of its turn, then but behind the answers to clients, or only with the next frame. */
+export type Departure = 'endOfTurn' | 'afterAnswers' | 'withNext'
 
 /** Bytes before the payload: length, checksum, type. */
 export const FRAME_HEADER_BYTES = 9
@@ -42,8 +44,12 @@ const COPY_BYTES_MAX = 2048
 
 const TYPE_CRC: readonly number[] = [0, 1, 2, 3, 4, 5, 6].map((type) => crc32(Buffer.from([type])))
 
-export function frameOf(type: FrameType, payload: Uint8Array, mayWait = false): Frame {
-  return { type, payload, crc: crc32(payload, TYPE_CRC[type]), mayWait }
+export function frameOf(
+  type: FrameType,
+  payload: Uint8Array,
+  departure: Departure = 'endOfTurn',
+): Frame {
+  return { type, payload, crc: crc32(payload, TYPE_CRC[type]), departure }
 }
 
 /** Bytes of `frame` on the wire. */

@@ -151,10 +151,11 @@ export class Link {
     this.#queue.push(frame)
     this.#queueBytes += frameBytes(frame)
     if (this.#scheduled || this.#blocked) return
-    if (frame.mayWait && this.#queue.length === 1) return
+    if (frame.departure === 'withNext' && this.#queue.length === 1) return
     this.#scheduled = true
-    // The second microtask lets the answers of this turn leave first: clients wait for those, and no peer for the commit index.
-    void RESOLVED.then().then(this.#onEndOfTurn)
+    // Answers to clients leave in a microtask as well, which is queued later than this one.
+    const due = frame.departure === 'afterAnswers' ? RESOLVED.then() : RESOLVED
+    void due.then(this.#onEndOfTurn)
   }
 
   readonly #onEndOfTurn = (): void => {

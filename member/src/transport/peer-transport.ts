@@ -188,12 +188,15 @@ export class PeerTransport implements Transport {
         continue
       }
       if (message.type !== 'MsgApp') {
-        const mayWait = message.type === 'MsgAppResp' && peer.isRepeated(message)
-        this.#sendFrame(peer, frameOf(FRAME_TYPE.raft, encodePeerMessage(message), mayWait))
+        const isRepeated = message.type === 'MsgAppResp' && peer.isRepeated(message)
+        const departure = isRepeated ? 'withNext' : 'endOfTurn'
+        this.#sendFrame(peer, frameOf(FRAME_TYPE.raft, encodePeerMessage(message), departure))
         continue
       }
       if (shared === undefined || !isSameAppend(shared.message, message)) {
-        shared = { message, frame: frameOf(FRAME_TYPE.raft, encodePeerMessage(message)) }
+        // Without entries it tells of a commit, and the clients that have waited for that come first.
+        const departure = message.entries.length === 0 ? 'afterAnswers' : 'endOfTurn'
+        shared = { message, frame: frameOf(FRAME_TYPE.raft, encodePeerMessage(message), departure) }
       }
       this.#sendFrame(peer, shared.frame)
     }
