@@ -212,9 +212,9 @@ export class ServerConnection {
     const bytes = unpadded(flags, payload)
     const isLast = (flags & END_STREAM) !== 0
     const stream = this.#streams.get(id)
-    // What was on its way when the stream ended.
     if (stream === undefined || stream.isClosed) {
-      if (bytes.length === 0) this.#guard.countReply()
+      if (!this.#mayBeOnItsWay(id)) this.#refuse(id, STREAM_CLOSED)
+      else if (bytes.length === 0) this.#guard.countReply()
       if (stream !== undefined) stream.isClientDone ||= isLast
       return
     }
@@ -262,17 +262,30 @@ export class ServerConnection {
       return
     }
     const stream = this.#streams.get(id)
-    if (stream === undefined || stream.isClosed) this.#refuse(id, STREAM_CLOSED)
+    if (stream === undefined || stream.isClosed) this.#lateHeaders(id)
     else if (stream.isClientDone) this.#break(stream, STREAM_CLOSED)
     else if (!isLast || fields?.every(isRegular) !== true || !stream.received(NO_BYTES, true)) {
       this.#break(stream, PROTOCOL_ERROR)
     }
   }
 
+  #lateHeaders(id: number): void {
+    if (this.#sender.closed.wasLeftOut(id))
+      throw new Failure(PROTOCOL_ERROR, 'a stream is out of order')
+    if (!this.#mayBeOnItsWay(id)) throw new Failure(STREAM_CLOSED, 'headers of a closed stream')
+    this.#guard.countReply()
+  }
+
+  /** Of a stream that is over: whether we have ended it, and the client may still send in good faith. */
+  #mayBeOnItsWay(id: number): boolean {
+    return this.#streams.get(id)?.isClientDone === false || this.#sender.closed.mayBeOnItsWay(id)
+  }
+
   /** Without fields where they were too large. */
   #open(id: number, fields: readonly Field[] | undefined, isLast: boolean): void {
     const { limits, accept } = this.#options
     const sender = this.#sender
+    sender.closed.opened(id, this.#lastStream)
     this.#lastStream = id
     this.#guard.allowReplies()
     const isFull = sender.openCount >= limits.streamsMax || sender.unsentBytes > limits.busyBytes
@@ -307,7 +320,7 @@ export class ServerConnection {
   }
 
   #refuse(id: number, code: number): void {
-    this.#writer.reset(id, code)
+    this.#sender.writeReset(id, code)
     this.#guard.countReset()
   }
 

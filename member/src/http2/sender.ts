@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
 import { SerialTable } from '../../../lib/serial-table.ts'
+import { ClosedStreams } from './closed-streams.ts'
 import { BOUNDS } from './failure.ts'
 import type { FloodGuard } from './flood-guard.ts'
 import { FrameWriter } from './frame-writer.ts'
@@ -15,6 +16,7 @@ export class Sender implements StreamCarrier {
   readonly writer: FrameWriter
   /** Those that are open, and those whose users have not heard of their end. */
   readonly streams = new SerialTable<Http2Stream>()
+  readonly closed = new ClosedStreams()
   readonly #guard: FloodGuard
   /** Streams with bytes that their own window would let through, in the order of their turns. */
   readonly #waiting = new Set<Http2Stream>()
@@ -67,6 +69,7 @@ export class Sender implements StreamCarrier {
 
   writeReset(stream: number, code: number): void {
     this.writer.reset(stream, code)
+    this.closed.reset(stream)
   }
 
   wait(stream: Http2Stream): void {

@@ -195,7 +195,7 @@ describe('a request', () => {
       ['1:5'],
     ],
     ['a second head that is not its end', [open(1), open(1)], ['1:1']],
-    ['the number of an earlier one', [open(3), open(1)], ['1:5']],
+    ['the number of an earlier one', [open(3), open(1)], ['end:1']],
     ['a window that grows by nothing', [open(1), frame(WINDOW_UPDATE, 0, 1, uint32(0))], ['1:1']],
     [
       'a window that grows beyond its end',

@@ -1,0 +1,46 @@
+// Frames on streams that are over: a mistake of the client is answered, and what was on its way is not (RFC 9113 §5.1).
+
+import { Buffer } from 'node:buffer'
+import { expect, test } from 'vitest'
+import {
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  frame,
+  HEADERS,
+  RESET,
+  uint32,
+} from '../../support/http2-frames.ts'
+import { endings, open, serve, STATUS, TRAILERS } from './served.ts'
+
+const data = (id: number) => frame(DATA, 0, id, Buffer.of(1))
+const trailers = (id: number) => frame(HEADERS, END_HEADERS | END_STREAM, id, TRAILERS)
+const cancel = frame(RESET, 0, 1, uint32(8))
+
+test.each<[string, Buffer, readonly string[]]>([
+  ['data', data(1), ['1:5']],
+  ['headers', open(1), ['end:5']],
+])('%s behind a request and its answer are refused', async (_, late, expected) => {
+  const { client, opened } = await serve()
+  await client.say(open(1, END_STREAM))
+  opened[0]!.stream.headers(STATUS, true)
+  await client.say()
+  expect(endings(await client.say(late))).toEqual(expected)
+  expect(opened).toHaveLength(1)
+})
+
+test('data behind a reset by the client is refused once (§6.1)', async () => {
+  const { client } = await serve()
+  const said = await client.say(Buffer.concat([open(1), cancel, data(1), data(1)]))
+  expect(endings(said)).toEqual(['1:5'])
+})
+
+test('what is on its way when we end a stream is passed over, however many we have ended since', async () => {
+  const { client, opened } = await serve()
+  const ids = Array.from({ length: 1500 }, (_, i) => 2 * i + 1)
+  await client.say(Buffer.concat(ids.map((id) => open(id))))
+  for (const { stream } of opened) stream.headers(STATUS, true)
+  expect(endings(await client.say())).toHaveLength(ids.length)
+  const late = ids.flatMap((id) => [data(id), trailers(id)])
+  expect(endings(await client.say(Buffer.concat(late)))).toEqual([])
+})
