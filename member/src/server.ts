@@ -335,6 +335,7 @@ async function openMember(
     directory,
     initialMembers: plan.members,
     joinPeers: plan.peers,
+    electsAtOnce: true,
     attributes: {
       peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
       clientUrls: config.advertiseClientUrls,

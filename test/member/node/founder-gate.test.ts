@@ -18,7 +18,7 @@ const IDENTITY = identityOf({ token: TOKEN, name: 'a', members: MEMBERS })
 const idOf = (name: string) => memberIdOf(TOKEN, name, 1)
 const ASK_AGAIN_MS = 500
 
-function setUp({ isRestored = false } = {}) {
+function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   const warnings: string[] = []
   const timers = new ManualTimers()
   /** What happened, in order. */
@@ -32,7 +32,8 @@ function setUp({ isRestored = false } = {}) {
     member: {
       directory: { identity: IDENTITY, isInitialized: false, isRestored },
       initialMembers: MEMBERS,
-      settings: { raft: { electionTicks: 100 } },
+      settings: { raft: { electionTicks: 100, electionJitterTicks: 50 } },
+      electsAtOnce,
       timers,
       log: { warn: (_fields: object, message: string) => void warnings.push(message) },
       transport: {
@@ -176,4 +177,35 @@ test.each([
   timers.advance(3000)
   expect(warnings).toEqual([expect.stringContaining(`the data directory ${state}: waiting`)])
   await gate.stop()
+})
+
+test('the first election timeout of a new cluster passes at once when a majority is reached, and only once', async () => {
+  const { asked, record, ticker, gate } = setUp({ electsAtOnce: true })
+  gate.start()
+  gate.onPeerUp(idOf('c'))
+  await asked[0]!.answer({})
+  expect(ticker.due(false)).toBe(0)
+  gate.onPeerDown(idOf('c'))
+  record.resolve()
+  await setImmediate()
+  expect(ticker.due(false)).toBe(0)
+  gate.onPeerUp(idOf('b'))
+  expect(ticker.due(false)).toBe(150)
+  gate.onPeerUp(idOf('c'))
+  expect(ticker.due(false)).toBe(0)
+})
+
+test.each([
+  ['asks for its vote', { isBlank: true }, [vote('b', 1)]],
+  ['has a log', { isBlank: false }, []],
+])('a founder does not hurry to campaign when another %s', async (_, answer, messages) => {
+  const { asked, events, record, ticker, gate } = setUp({ electsAtOnce: true })
+  gate.start()
+  gate.onPeerUp(idOf('b'))
+  for (const message of messages) gate.onMessage(message)
+  for (const question of asked.slice(0, 2)) await question.answer(answer)
+  record.resolve()
+  await setImmediate()
+  expect(events).toContain('greets b,c')
+  expect(ticker.due(false)).toBe(0)
 })

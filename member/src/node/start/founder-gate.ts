@@ -50,6 +50,9 @@ export class FounderGate implements TransportHandler {
   #recording: Promise<void> | undefined
   /** The last question for a vote of each founder that this one may not answer yet. */
   readonly #early = new Map<MemberId, MsgVote>()
+  /** Until somebody campaigns, or turns out to have a log: there is no leader whose silence is worth an election timeout. */
+  #mayElectAtOnce: boolean
+  readonly #reached = new Set<MemberId>()
 
   constructor(options: FounderGateOptions) {
     this.#options = options
@@ -57,6 +60,7 @@ export class FounderGate implements TransportHandler {
     const asks = mustAskFounders(member)
     this.#others = asks ? othersOf(member.directory.identity, member.initialMembers) : []
     this.#state = asks ? 'asking' : 'open'
+    this.#mayElectAtOnce = asks && member.electsAtOnce === true
     if (asks) ticker.hold(member.settings.raft.electionTicks)
   }
 
@@ -106,6 +110,7 @@ export class FounderGate implements TransportHandler {
 
   onMessage(message: PeerMessage): void {
     this.#options.hear(message.from)
+    if (message.type !== 'MsgTermNotice') this.#mayElectAtOnce = false
     if (this.#state === 'open') this.#options.core.onMessage(message)
     else this.#keep(message)
   }
@@ -123,6 +128,8 @@ export class FounderGate implements TransportHandler {
     if (this.#state === 'asking') this.#met(peer)
     if (this.#state === 'open') this.#greet([peer])
     this.#options.core.onPeerUp(peer)
+    if (this.#mayElectAtOnce) this.#reached.add(peer)
+    this.#maybeElect()
   }
 
   onPeerReconnected(peer: MemberId): void {
@@ -130,6 +137,7 @@ export class FounderGate implements TransportHandler {
   }
 
   onPeerDown(peer: MemberId): void {
+    this.#reached.delete(peer)
     this.#options.core.onPeerDown(peer)
   }
 
@@ -142,6 +150,15 @@ export class FounderGate implements TransportHandler {
     const { transport, directory } = this.#options.member
     const from = directory.identity.memberId
     transport.send(peers.map((to) => ({ type: 'MsgTermNotice', from, to, term: 0 })))
+  }
+
+  /** Lets the first election timeout pass once a majority would hear the pre-vote. Of two that ask at once, one makes way. */
+  #maybeElect(): void {
+    if (!this.#mayElectAtOnce || this.#state !== 'open') return
+    if (2 * (this.#reached.size + 1) <= this.#others.length + 1) return
+    this.#mayElectAtOnce = false
+    const { electionTicks, electionJitterTicks } = this.#options.member.settings.raft
+    this.#options.ticker.skipAhead(electionTicks + electionJitterTicks)
   }
 
   // Questions
@@ -169,6 +186,7 @@ export class FounderGate implements TransportHandler {
     // At the address of one founder another may answer: nobody counts twice.
     if (answer?.memberId === id && answer.clusterId === directory.identity.clusterId) {
       this.#answers.set(id, answer)
+      if (answer.isBlank !== true) this.#mayElectAtOnce = false
       this.#judge()
     } else if (asksAgain) await this.#ask(founder)
   }
@@ -191,6 +209,7 @@ export class FounderGate implements TransportHandler {
     ticker.release()
     for (const message of this.#early.values()) core.onMessage(message)
     this.#early.clear()
+    this.#maybeElect()
   }
 
   #tell(): void {
