@@ -36,7 +36,15 @@ export function validateTxn(
   request: TxnRequest,
   limits: { readonly opsMax: number },
 ): RefusalReason | undefined {
-  return checkShape(request, limits.opsMax) ?? checkBranches(request).reason
+  const reason = checkShape(request, limits.opsMax)
+  if (reason !== undefined) return reason
+  if (isSingle(request.success) && isSingle(request.failure)) return undefined
+  return checkBranches(request).reason
+}
+
+/** Such a branch names no key twice. Those of Kubernetes are such. */
+function isSingle(ops: readonly TxnOp[]): boolean {
+  return ops.length === 0 || (ops.length === 1 && ops[0]!.type !== 'txn')
 }
 
 function checkShape(request: TxnRequest, opsMax: number): RefusalReason | undefined {
