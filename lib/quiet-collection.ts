@@ -1,15 +1,17 @@
 // Gives back what a busy stretch left in the heap. V8 lets a heap of 20 MB grow to several times that before it collects,
 // keeps the pages, and counts on the next stretch to look at them again; a process that has become quiet would hold them for
 // hours. So once the event loop has been nearly idle for a while, everything is collected and the pages go back to the
-// system: one pause, when nobody waits, for each stretch (docs/performance.md). It needs `--expose-gc`; without it nothing
-// happens.
+// system: one pause, when nobody waits, for each stretch (docs/performance.md).
 
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from './clock.ts'
 import { busyShareMeter } from './process-metrics.ts'
+import { exposeCollector } from './v8-settings.ts'
 
-const PERIOD_MS = 5000
-/** Of a period in which the event loop was quiet, the part that it did something. */
+const PERIOD_MS = 1000
+/** The last so many periods together decide whether it is quiet. */
+const QUIET_PERIODS = 5
+/** Of a time in which the event loop was quiet, the part that it did something. */
 const BUSY_SHARE_MAX = 0.1
 /** A heap that has grown by less since it was last collected is left alone. */
 const GROWN_BYTES_MIN = 4 * 1024 * 1024
@@ -24,24 +26,29 @@ interface Heap {
   readonly collect: () => void
 }
 
-/** Undefined where Node.js was not told to let us. */
-export function systemHeap(): Heap | undefined {
-  const { gc } = globalThis
-  if (gc === undefined) return undefined
+export function systemHeap(): Heap {
+  let gc: NodeJS.GCFunction | undefined
   return {
     bytes: () => getHeapStatistics().total_heap_size,
     busyShare: busyShareMeter(),
     // The flavour that gives pages back: the regular one keeps them for the next garbage.
-    collect: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
+    collect: () => {
+      gc ??= exposeCollector()
+      gc({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+    },
   }
 }
 
 /** Collects at the end of each busy stretch, the first time when what a start needed is over. */
 export function collectWhenQuiet(timers: Timers, heap: Heap): TimerHandle {
   let collectedBytes = 0
+  let shares: readonly number[] = []
   return timers.every(PERIOD_MS, () => {
-    if (heap.busyShare() > BUSY_SHARE_MAX) return
+    shares = [...shares, heap.busyShare()].slice(-QUIET_PERIODS)
+    const busy = shares.reduce((sum, share) => sum + share)
+    if (shares.length < QUIET_PERIODS || busy > QUIET_PERIODS * BUSY_SHARE_MAX) return
     if (heap.bytes() < collectedBytes + GROWN_BYTES_MIN) return
+    shares = []
     heap.collect()
     collectedBytes = heap.bytes()
   })

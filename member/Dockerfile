@@ -3,7 +3,8 @@
 #
 #   docker build -t raftbase/member:dev -f member/Dockerfile .        (from the repository's root)
 
-# Types are erased and nothing else: the layout below /app is the repository's. Install scripts never run.
+# The layout below /app is the repository's, with types erased: threads and the console's page run from there. The rest runs from
+# a bundle of it in /app/bundle, which starts faster. Install scripts never run.
 FROM node:24-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
@@ -11,7 +12,10 @@ RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY member member
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir /app --declaration false --sourceMap false \
+RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir app --declaration false --sourceMap false \
+ && node member/bundle/build.js app \
+ && install -D -m 0644 -t app/member/bundle member/bundle/load.js member/bundle/warm-up.js \
+ && install -m 0644 member/bundle/main-in-image.js app/member/src/main.js \
  && install -m 0755 member/etcd-in-image.js /etcd
 
 # The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the
@@ -38,7 +42,9 @@ WORKDIR /app
 COPY --from=dependencies --chown=65532:65532 /data /data
 COPY LICENSE /app/LICENSE
 COPY --from=dependencies /app /app
-COPY --from=build /app /app
+COPY --from=build /src/app /app
+USER 0:0
+RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js"]
 # For manifests that were made for etcd.
 COPY --from=build /etcd /usr/local/bin/etcd
 ENV NODE_ENV=production \
@@ -52,4 +58,4 @@ STOPSIGNAL SIGTERM
 # Ready, not merely alive: it knows a leader and can serve. Docker only reports this; nothing is restarted for it.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=3 \
   CMD ["/nodejs/bin/node", "-e", "fetch(process.env.RAFTBASE_READY_URL ?? 'http://127.0.0.1:8080/readyz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "--no-allocation-site-pretenuring", "--heap-growing-percent=100", "--expose-gc", "/app/member/src/entry.js"]
+ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "/app/member/src/entry.js"]

@@ -1,10 +1,12 @@
 // Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
 // modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
-// Run as a program, it brings the two bundles of a working copy up to date: without failpoints, and with them. Plain
-// JavaScript, as load.js has to be.
+// Plain JavaScript, as load.js has to be.
+//
+//   node member/bundle/build.js            brings the bundles of a working copy up to date, without failpoints and with them
+//   node member/bundle/build.js FOLDER     bundles the compiled sources there, for the image
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { activateFailpoints } from '../../lib/failpoints.ts'
 import { currentEntries, MANIFEST, stampOf, workingBundle, writeAtomically } from './load.js'
 
@@ -20,6 +22,7 @@ const TOOLS = ['member/bundle/build.js', 'member/bundle/load.js', 'lib/failpoint
 
 /**
  * `root` is the folder above `member/`. Below it lie the `entries`, by the names under which they are loaded, and the `tools`.
+ * Where sources `canChange`, the manifest says how they were.
  * Processes may run from `directory` meanwhile, and others may build into it: names follow contents, and the manifest is last.
  */
 export async function buildBundle(options) {
@@ -44,10 +47,11 @@ export async function buildBundle(options) {
     dynamicImportInCjs: false,
     entryFileNames: '[name]-[hash].cjs',
     chunkFileNames: '[name]-[hash].cjs',
-    // Each takes along what it imports. Commands need only the first.
+    // Each takes along what it imports. The first runs before V8 has its flags, and most commands do without the last.
     codeSplitting: {
       groups: [
-        { name: 'common', test: /member\/src\/(main|config)\.[jt]s$/, priority: 2 },
+        { name: 'main', test: /member\/src\/main\.[jt]s$/, priority: 3 },
+        { name: 'common', test: /member\/src\/config\.[jt]s$/, priority: 2 },
         { name: 'member', test: /member\/src\/(server|cli\/member)\.[jt]s$/, priority: 1 },
       ],
     },
@@ -59,7 +63,8 @@ export async function buildBundle(options) {
     writeAtomically(join(directory, chunk.fileName), toAscii(chunk.code))
     if (chunk.isEntry) entries[chunk.name] = chunk.fileName
   }
-  const stamps = Array.from(sources, ([path, text]) => [path, stampIfSame(join(root, path), text)])
+  const watched = options.canChange ? [...sources] : []
+  const stamps = watched.map(([path, text]) => [path, stampIfSame(join(root, path), text)])
   writeAtomically(join(directory, MANIFEST), JSON.stringify({ entries, stamps }))
   removeOld(directory, new Set(output.map(({ fileName }) => fileName)))
 }
@@ -112,8 +117,23 @@ export async function updateWorkingBundles() {
     if (currentEntries(ROOT, directory) !== undefined) continue
     const failpoints = hasFailpoints ? { failpoints: 'lib/failpoints.ts' } : {}
     const entries = { main: 'member/src/main.ts', ...failpoints }
-    await buildBundle({ root: ROOT, directory, entries, hasFailpoints, tools: TOOLS })
+    await buildBundle({
+      root: ROOT,
+      directory,
+      entries,
+      hasFailpoints,
+      tools: TOOLS,
+      canChange: true,
+    })
   }
 }
 
-if (import.meta.main) await updateWorkingBundles()
+function bundleCompiled(root) {
+  const entries = { main: 'member/src/main.js' }
+  return buildBundle({ root, directory: join(root, 'bundle'), entries })
+}
+
+if (import.meta.main) {
+  const [compiled] = process.argv.slice(2)
+  await (compiled === undefined ? updateWorkingBundles() : bundleCompiled(resolve(compiled)))
+}

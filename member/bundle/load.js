@@ -37,8 +37,6 @@ export function currentEntries(root, directory) {
 export function openBundle(root, directory) {
   const rootUrl = pathToFileURL(join(root, '/'))
   const requirePackage = packagesAt(rootUrl)
-  // V8 takes bytecode only from its own version with the same flags.
-  const tag = cachedDataVersionTag()
   const modules = new Map()
   const uncached = []
   const require = (name) => (name.startsWith('./') ? load(name.slice(2)) : requirePackage(name))
@@ -47,7 +45,9 @@ export function openBundle(root, directory) {
     if (modules.has(name)) return modules.get(name).exports
     const filename = join(directory, name)
     const source = fs.readFileSync(filename, 'latin1')
-    const cache = { path: `${filename}.${tag}`, sourceChecksum: crc32(source) }
+    // V8 takes bytecode only from its own version with the same flags.
+    const tag = cachedDataVersionTag()
+    const cache = { path: `${filename}.${tag}`, tag, sourceChecksum: crc32(source) }
     const cachedData = readBytecode(cache)
     const wrapped = `(function (exports, require, module, __dirname, rootUrl) {${source}\n})`
     const script = new Script(wrapped, { filename, cachedData })
@@ -89,7 +89,8 @@ function readBytecode({ path, sourceChecksum }) {
   return isIntact ? bytecode : undefined
 }
 
-function writeBytecode({ path, sourceChecksum, script }) {
+function writeBytecode({ path, tag, sourceChecksum, script }) {
+  if (tag !== cachedDataVersionTag()) return
   try {
     fs.accessSync(join(path, '..'), fs.constants.W_OK)
     const bytecode = script.createCachedData()

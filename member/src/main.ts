@@ -4,6 +4,7 @@ import { EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/hang-up.ts'
 import { plainArguments } from '../../lib/typed-text.ts'
+import { tuneV8 } from '../../lib/v8-settings.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {
@@ -17,11 +18,15 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   const [word] = plainArguments(argv)
   if (word === undefined || word.startsWith('-')) {
+    tuneV8()
     const { runMember } = await import('./cli/member.ts')
     return runMember(argv)
   }
   // A member has no use for the table of commands.
-  if (word === 'etcd') return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
+  if (word === 'etcd') {
+    tuneV8()
+    return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
+  }
   const [{ runCommand }, { withStandardOutput }] = await Promise.all([
     import('./cli/run.ts'),
     import('./cli/standard-output.ts'),

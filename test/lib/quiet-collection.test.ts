@@ -31,6 +31,16 @@ test('a heap is left alone while its process is busy, and collected once afterwa
   expect(state.collections).toBe(1)
 })
 
+test('a heap is collected five seconds after the work has ended, whenever that is', () => {
+  const { timers, state } = scene()
+  timers.advance(11_000)
+  state.busy = 0.02
+  timers.advance(4000)
+  expect(state.collections).toBe(0)
+  timers.advance(1000)
+  expect(state.collections).toBe(1)
+})
+
 test('a heap that has hardly grown since is left alone; one that has is collected again', () => {
   const { timers, state, handle } = scene()
   state.busy = 0
@@ -57,16 +67,7 @@ test('a process that grew by 80 MB of garbage gives most of it back to the syste
     kept = undefined
     heap.collect()
     process.stdout.write(String(full - process.memoryUsage.rss()))`
-  const argv = ['--expose-gc', '--input-type=module', '-e', program]
+  const argv = ['--input-type=module', '-e', program]
   const freed = Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))
   expect(freed).toBeGreaterThan(50 * MB)
-})
-
-test('without --expose-gc there is nothing to collect with', () => {
-  const module = fileURLToPath(new URL('../../lib/quiet-collection.ts', import.meta.url))
-  const program = `
-    import { systemHeap } from ${JSON.stringify(module)}
-    process.stdout.write(String(systemHeap()))`
-  const argv = ['--input-type=module', '-e', program]
-  expect(execFileSync(process.execPath, argv, { encoding: 'utf8' })).toBe('undefined')
 })

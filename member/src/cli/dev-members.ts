@@ -12,16 +12,10 @@ const LIFELINE_FD = 3
 
 /**
  * Of every member's process, here and in member/Dockerfile; docs/performance.md says what each is for. Left alone, the young
- * generation grows by tens of megabytes, and the old one to four times what it needs. Requests are short-lived, so none is
- * allocated as old, and one thread collects the young for less processor time. With --expose-gc a member gives back what is left when it has become quiet.
+ * generation grows by tens of megabytes, and one thread collects it for less processor time. A member sets the rest itself:
+ * lib/v8-settings.ts says why no other flag belongs here.
  */
-export const NODE_FLAGS = [
-  '--max-semi-space-size=8',
-  '--no-parallel-scavenge',
-  '--no-allocation-site-pretenuring',
-  '--heap-growing-percent=100',
-  '--expose-gc',
-] as const
+export const NODE_FLAGS = ['--max-semi-space-size=8', '--no-parallel-scavenge'] as const
 
 /** The same: several arenas of the C library keep free memory apart from one another. */
 export const NODE_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' } as const

@@ -26,8 +26,7 @@ export function serveMember(
       const member = await start(signal)
       // What was compiled is kept now: a member that is killed would not write it at its end.
       flushCompileCache()
-      const heap = systemHeap()
-      if (heap !== undefined) collectWhenQuiet(systemTimers, heap)
+      collectWhenQuiet(systemTimers, systemHeap())
       return member
     },
     stopTimeoutMs: STOP_TIMEOUT_MS,

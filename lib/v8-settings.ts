@@ -1,0 +1,50 @@
+// The settings of V8's collector that a member gives itself (docs/performance.md). On the command line they would make V8 refuse
+// the bytecode that Node.js ships for its own modules, and compiling those takes a fifth of a start.
+
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+
+/** Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. */
+const SETTINGS = [
+  { name: 'allocation-site-pretenuring', flag: '--no-allocation-site-pretenuring' },
+  { name: 'heap-growing-percent', flag: '--heap-growing-percent=100' },
+] as const
+
+/** Every member loads these, itself or through Fastify, pino and `listen`. One that is missing here only loads slower. */
+const MODULES = [
+  'assert',
+  'cluster',
+  'crypto',
+  'dns/promises',
+  'fs/promises',
+  'http',
+  'http2',
+  'https',
+  'perf_hooks',
+  'tty',
+  'worker_threads',
+  'zlib',
+]
+
+/** The flags that a member sets. What `nodeFlags`, those of its command line, say about a setting stays. */
+export function flagsToSet(nodeFlags: readonly string[]): readonly string[] {
+  const given = nodeFlags.join(' ').replaceAll('_', '-')
+  return SETTINGS.filter(({ name }) => !given.includes(name)).map(({ flag }) => flag)
+}
+
+/** To be called before the member's own modules are loaded: their bytecode is kept for the flags that hold then. */
+export function tuneV8(): void {
+  for (const name of MODULES) process.getBuiltinModule(name)
+  for (const flag of flagsToSet(process.execArgv)) setFlagsFromString(flag)
+}
+
+/** The function that `--expose-gc` gives, also without that flag. */
+export function exposeCollector(): NodeJS.GCFunction {
+  if (globalThis.gc !== undefined) return globalThis.gc
+  setFlagsFromString('--expose-gc')
+  try {
+    return runInNewContext('gc') as NodeJS.GCFunction
+  } finally {
+    setFlagsFromString('--no-expose-gc')
+  }
+}
