@@ -90,7 +90,7 @@ class Window {
   readonly #ahead: Buffer
   /** How many bytes of `#ahead` the read under way fills. */
   #next: Promise<number>
-  #memory = Buffer.allocUnsafeSlow(2 * READ_BYTES)
+  #memory: Buffer
   #length = 0
 
   constructor(file: FileHandle, position: number, end: number) {
@@ -98,6 +98,7 @@ class Window {
     this.#position = position
     this.#end = end
     this.#ahead = Buffer.allocUnsafeSlow(Math.max(0, Math.min(READ_BYTES, end - position)))
+    this.#memory = Buffer.allocUnsafeSlow(2 * this.#ahead.length)
     this.#next = this.#read()
   }
 
@@ -121,7 +122,7 @@ class Window {
   /** Makes room for `size` bytes and one more read. */
   #drop(consumed: number, size: number): void {
     const rest = this.#memory.subarray(consumed, this.#length)
-    const needed = size + READ_BYTES
+    const needed = size + this.#ahead.length
     if (needed > this.#memory.length) this.#memory = Buffer.allocUnsafeSlow(needed)
     // Between two parts of one memory `set` copies as if through a third.
     this.#memory.set(rest)
