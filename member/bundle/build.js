@@ -6,6 +6,7 @@
 //   node member/bundle/build.js FOLDER     bundles the compiled sources there, for the image
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { SourceMap } from 'node:module'
 import { join, relative, resolve } from 'node:path'
 import { activateFailpoints } from '../../lib/failpoints.ts'
 import { currentEntries, MANIFEST, stampOf, workingBundle, writeAtomically } from './load.js'
@@ -43,6 +44,9 @@ export async function buildBundle(options) {
   const { output } = await build.generate({
     format: 'cjs',
     strict: true,
+    dir: root,
+    sourcemap: 'hidden',
+    sourcemapExcludeSources: true,
     comments: false,
     dynamicImportInCjs: false,
     entryFileNames: '[name]-[hash].cjs',
@@ -61,6 +65,7 @@ export async function buildBundle(options) {
   const entries = {}
   for (const chunk of output.filter((file) => file.type === 'chunk')) {
     writeAtomically(join(directory, chunk.fileName), toAscii(chunk.code))
+    writeAtomically(join(directory, `${chunk.fileName}.lines`), JSON.stringify(lineTableOf(chunk)))
     if (chunk.isEntry) entries[chunk.name] = chunk.fileName
   }
   const watched = options.canChange ? [...sources] : []
@@ -89,6 +94,20 @@ function readSources({ root, hasFailpoints }, sources) {
 function stampIfSame(path, text) {
   const stamp = stampOf(path)
   return readFileSync(path, 'utf8') === text ? stamp : 'edited'
+}
+
+/** For etcd-command/source-place.ts. A source map says the same, and takes a tenth of a second to read. */
+function lineTableOf({ code, map }) {
+  const table = { files: map?.sources ?? [], fileOfLine: [], lines: [] }
+  if (table.files.length === 0) return table
+  const sourceMap = new SourceMap(JSON.parse(map.toString()))
+  const positions = new Map(table.files.map((file, position) => [file, position]))
+  for (const [index, line] of code.split('\n').entries()) {
+    const entry = sourceMap.findEntry(index, Math.max(0, line.search(/\S/)))
+    table.fileOfLine.push(positions.get(entry.originalSource) ?? -1)
+    table.lines.push((entry.originalLine ?? 0) + 1)
+  }
+  return table
 }
 
 /** V8 keeps the source, in two bytes a character if one of them is not ASCII. */

@@ -11,6 +11,7 @@ import { whyUnwritable } from '../../../lib/text-file.ts'
 import { splitList } from '../../../lib/typed-text.ts'
 import { flagOfSetting } from './flags.ts'
 import { type Findings, type Given, invalidValue } from './given.ts'
+import { type Place, SourcePlaces } from './source-place.ts'
 
 export interface EtcdLog {
   readonly log: Logger
@@ -45,8 +46,9 @@ export function openLog(given: Given, found: Findings): EtcdLog {
   const level: LogLevel = typed === 'panic' || typed === 'dpanic' ? 'fatal' : typed
   const format = word<Format>('log-format', FORMATS, 'json')
   const writers = openOutputs(given, found)
+  const places = new SourcePlaces()
   const write = (line: string): void => {
-    const text = etcdLine(line, { format, caller: callerOfLog() })
+    const text = etcdLine(line, { format, caller: callerOfLog(places) })
     for (const writer of writers) writer.write(text)
   }
   const flush = (): void => writers.forEach((writer) => writer.flushSync())
@@ -93,9 +95,9 @@ function errorFields(err: unknown): Readonly<Record<string, unknown>> {
 }
 
 /** `folder/file:line` of the code that logs. */
-function callerOfLog(): string {
-  const [own, ...above] = getCallSites(FRAMES_MAX)
-  const isOutside = ({ scriptName }: { readonly scriptName: string }): boolean =>
+function callerOfLog(places: SourcePlaces): string {
+  const [own, ...above] = getCallSites(FRAMES_MAX).map((site) => places.of(site))
+  const isOutside = ({ scriptName }: Place): boolean =>
     scriptName !== own!.scriptName && !/[\\/]node_modules[\\/]pino[\\/]/.test(scriptName)
   const { scriptName, lineNumber } = above.find(isOutside) ?? own!
   return `${scriptName.split('/').slice(-2).join('/')}:${lineNumber}`
