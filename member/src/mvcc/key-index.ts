@@ -30,6 +30,7 @@ export class KeyIndex {
   #seekPosition = 0
   #seekSlot = 0
   #hitLocation = -1
+  #hasSeekPrefix = false
 
   constructor(log: RecordLog) {
     this.#log = log
@@ -123,10 +124,10 @@ export class KeyIndex {
     this.#counts[leaf] = count + 1
     this.#entryCount++
     if (isLive) this.#liveCounts[leaf]!++
+    if (!this.#hasSeekPrefix) return this.#rehint(position)
     const prefixLength = this.#prefixLengths[leaf]!
-    const isPrefixed = this.#directory.sharedBytes(position, key) >= prefixLength
-    if (isPrefixed) hints[at] = hintOf(key, 0, key.length, prefixLength)
-    if (!isPrefixed || isMilestone(count + 1)) this.#rehint(position)
+    hints[at] = hintOf(key, 0, key.length, prefixLength)
+    if (isMilestone(count + 1)) this.#rehint(position, prefixLength)
   }
 
   /** Removes the entry at `place`. */
@@ -186,6 +187,7 @@ export class KeyIndex {
     this.#hitLocation = -1
     const prefixLength = this.#prefixLengths[leaf]!
     const prefixOrder = this.#directory.comparePrefix(position, key, prefixLength)
+    this.#hasSeekPrefix = prefixOrder === 0
     if (prefixOrder !== 0) return prefixOrder < 0 ? count : 0
     const hint = hintOf(key, 0, key.length, prefixLength)
     const { hints } = this.#pool.block(leaf)
@@ -220,14 +222,18 @@ export class KeyIndex {
     return this.#log.slabOf(location).key(this.#log.wordOf(location))
   }
 
-  /** Finds out how the keys of the leaf start, and computes all its hints anew. */
-  #rehint(position: number): void {
+  /**
+   * Finds out how the keys of the leaf start, and computes all its hints anew, which reads every key. `hintedAt` is the prefix
+   * length for which all hints are right already, if there is one.
+   */
+  #rehint(position: number, hintedAt = -1): void {
     const leaf = this.#directory.leafAt(position)
     const { hints } = this.#pool.block(leaf)
     const base = this.#pool.base(leaf)
     const count = this.#counts[leaf]!
     const prefixLength = count === 0 ? 0 : this.#fitLabel(position, leaf, count)
     this.#prefixLengths[leaf] = prefixLength
+    if (prefixLength === hintedAt) return
     for (let slot = 0; slot < count; slot++) {
       const location = this.#log.mustLocate(this.#sequenceIn(leaf, slot))
       const slab = this.#log.slabOf(location)
@@ -258,8 +264,9 @@ export class KeyIndex {
     const label = above.slice(0, sharedBytes(below, above, above.length) + 1)
     const added = this.#addLeaf(position + 1, label)
     this.#moveEntries(leaf, kept, added, 0)
-    this.#rehint(position)
-    this.#rehint(position + 1)
+    const hintedAt = this.#prefixLengths[leaf]!
+    this.#rehint(position, hintedAt)
+    this.#rehint(position + 1, hintedAt)
   }
 
   /** Appends the entries of `source` from slot `from` on to `target` at slot `to`, and cuts them off. */
@@ -268,6 +275,8 @@ export class KeyIndex {
     const base = this.#pool.base(source)
     const heads = this.#pool.block(source).heads.subarray(base + from, base + from + moved)
     this.#pool.block(target).heads.set(heads, this.#pool.base(target) + to)
+    const hints = this.#pool.block(source).hints.subarray(base + from, base + from + moved)
+    this.#pool.block(target).hints.set(hints, this.#pool.base(target) + to)
     let live = 0
     for (const head of heads) if (head > 0) live++
     this.#counts[source] = from

@@ -14,6 +14,10 @@ import {
   type TxnRequest,
 } from './requests.ts'
 
+/** Up to so many operations are compared in pairs, by the last bytes of their keys. */
+const PLAIN_OPS_MAX = 32
+const END_BYTES = 16
+
 export function checkPut(request: PutRequest): RefusalReason | undefined {
   if (request.key.length === 0) return 'keyNotProvided'
   if (request.ignoreValue === true && request.value.length > 0) return 'valueProvided'
@@ -38,13 +42,31 @@ export function validateTxn(
 ): RefusalReason | undefined {
   const reason = checkShape(request, limits.opsMax)
   if (reason !== undefined) return reason
-  if (isSingle(request.success) && isSingle(request.failure)) return undefined
+  if (isPlain(request.success) && isPlain(request.failure)) return undefined
   return checkBranches(request).reason
 }
 
-/** Such a branch names no key twice. Those of Kubernetes are such. */
-function isSingle(ops: readonly TxnOp[]): boolean {
-  return ops.length === 0 || (ops.length === 1 && ops[0]!.type !== 'txn')
+/** Whether a quick look shows that the branch writes no key twice. It does for most, and spares them the sets of keys. */
+function isPlain(ops: readonly TxnOp[]): boolean {
+  if (ops.length > PLAIN_OPS_MAX) return false
+  for (let i = 0; i < ops.length; i++) {
+    const op = ops[i]!
+    if (op.type === 'txn' || (op.type === 'delete' && ops.length > 1)) return false
+    if (op.type !== 'put') continue
+    for (let j = 0; j < i; j++) {
+      const other = ops[j]!
+      if (other.type === 'put' && endAlike(op.put.key, other.put.key)) return false
+    }
+  }
+  return true
+}
+
+/** True for equal keys, and seldom for others. */
+function endAlike(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  const first = Math.max(0, a.length - END_BYTES)
+  for (let i = a.length - 1; i >= first; i--) if (a[i] !== b[i]) return false
+  return true
 }
 
 function checkShape(request: TxnRequest, opsMax: number): RefusalReason | undefined {

@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { KeyIndex, type Place } from './key-index.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { type Location, RecordLog } from './record-log.ts'
-import type { Slab } from './slab.ts'
+import type { NewRecord, Slab } from './slab.ts'
 
 /** Main revision of a store that was never written to. */
 const FIRST_REVISION = 1
@@ -137,7 +137,7 @@ export class State {
     if (!this.index.hit) {
       this.#moveLease(record)
       if (version > 0) this.#countLife(key, value)
-      this.index.insert(key, this.log.append({ ...record, ...NO_HISTORY }), version > 0)
+      this.index.insert(key, this.log.append(chained(record, -1, NO_CHAIN)), version > 0)
       return true
     }
     const previous = this.index.sequenceAt(place)
@@ -153,7 +153,7 @@ export class State {
     if (wasLive) this.#uncountLife(key, slab.valueLength(word))
     if (version > 0) this.#countLife(key, value)
     const chain = this.log.chainAfter(location, previous)
-    const added = this.log.append({ ...record, previous, ...chain })
+    const added = this.log.append(chained(record, previous, chain))
     slab.supersede(word, record.main)
     this.index.update(place, added, version > 0)
     return true
@@ -189,7 +189,28 @@ interface AdoptedRecord extends Change {
   readonly version: number
 }
 
-const NO_HISTORY = { previous: -1, jump: -1, depth: 0 } as const
+const NO_CHAIN = { jump: -1, depth: 0 } as const
+
+/** Spelled out, in the order that `put` has: a spread is slow, and gives the log objects of a second shape. */
+function chained(
+  { key, value, main, sub, createRevision, version, leaseHigh, leaseLow }: AdoptedRecord,
+  previous: number,
+  { jump, depth }: { readonly jump: number; readonly depth: number },
+): NewRecord {
+  return {
+    key,
+    value,
+    main,
+    sub,
+    createRevision,
+    version,
+    leaseHigh,
+    leaseLow,
+    previous,
+    jump,
+    depth,
+  }
+}
 
 /**
  * Whether compaction at `compactRevision` keeps this record: everything of that revision and after, and of what is older
