@@ -54,7 +54,8 @@ const endpointsOf = (members: readonly { readonly clientPort: number }[]): strin
 
 beforeAll(async () => {
   if (ETCDCTL === undefined) return
-  const [ours, etcds] = [await ProcessCluster.create(3, CALM), await EtcdCluster.create(3, CALM)]
+  const flags = [...CALM, '--bcrypt-cost=4']
+  const [ours, etcds] = [await ProcessCluster.create(3, flags), await EtcdCluster.create(3, flags)]
   Object.assign(clusters, { ours, etcds })
   for (const cluster of [ours, etcds]) {
     cluster.startAll()
