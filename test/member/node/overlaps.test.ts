@@ -1,0 +1,196 @@
+// Work of a member that overlaps with other work of its kind, or is more than one turn can do.
+
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { createLogger } from '../../../lib/logger.ts'
+import { StateMachine } from '../../../member/src/apply/state-machine.ts'
+import { Store } from '../../../member/src/mvcc/store.ts'
+import { Keys } from '../../../member/src/node/requests/keys.ts'
+import { RequestCarrier } from '../../../member/src/node/requests/request-carrier.ts'
+import { Watching } from '../../../member/src/node/requests/watching.ts'
+import { Snapshotter } from '../../../member/src/node/snapshots/snapshotter.ts'
+import { Lives } from '../../../member/src/node/start/lives.ts'
+import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { ForwardRefused } from '../../../member/src/transport/transport.ts'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
+import { MemoryFileSystem } from '../../support/memory-file-system.ts'
+import { openAccess } from '../../support/open-access.ts'
+
+const [SELF, PEER] = ['1', '2'].map((digit) => digit.repeat(16)) as [MemberId, MemberId]
+const CALL = { timeoutMs: 5000 }
+const log = createLogger({ level: 'silent' })
+
+test('of carried requests that come again with new ones, only the new ones are proposed or refused (promise 4)', () => {
+  const world = { disk: 'yes', term: 1 }
+  const events: string[] = []
+  const carrier = new RequestCarrier({
+    id: SELF,
+    raft: {
+      status: () => ({ term: world.term, role: 'leader' }),
+      propose: (batch: readonly Uint8Array[]) => ({
+        accepted: events.push(`proposed ${batch.join()}`) > 0,
+      }),
+    },
+    disk: { mayPropose: () => world.disk },
+    transport: {
+      sendToNode: (_: MemberId, { reason, sequences, term }: ForwardRefused) =>
+        events.push(`${reason} ${sequences.join()} of ${term}`),
+    },
+    clock: new ManualTimers(),
+  } as never)
+  for (const [count, changed] of [
+    [1, {}],
+    [2, {}],
+    [3, { disk: 'later' }],
+    [3, { disk: 'yes' }],
+    [4, { disk: 'no' }],
+    [2, { disk: 'yes', term: 3 }],
+  ] as const) {
+    Object.assign(world, changed)
+    const requests = Array.from({ length: count }, (_, i) => ({
+      sequence: i + 1,
+      data: Uint8Array.of(i + 1),
+    }))
+    carrier.onForward(PEER, { type: 'Forward', term: 1, origin: PEER, requests })
+  }
+  expect(events).toEqual([
+    'proposed 1',
+    'proposed 2',
+    'transferring 3 of 1',
+    'proposed 3',
+    'noSpace 4 of 1',
+    'notLeader 1,2 of 1',
+  ])
+})
+
+test('what is seen of a disk while that is being stored is stored next, and nothing in a directory that is not used yet', async () => {
+  const fs = new MemoryFileSystem()
+  await fs.makeDirectory('/data')
+  const open = (): Promise<Lives> => Lives.open({ fs, directory: '/data', fresh: SELF, log })
+  const lives = await open()
+  lives.meet(PEER, PEER)
+  await lives.settled()
+  expect(fs.names('/data')).toEqual([])
+  await lives.store()
+
+  const gate = Promise.withResolvers<void>()
+  fs.delay = ({ kind }) => (kind === 'rename' ? gate.promise : Promise.resolve())
+  for (const index of [1, 2, 3]) {
+    lives.recall([[PEER, { term: 1, index }]])
+    await setImmediate()
+  }
+  gate.resolve()
+  await lives.settled()
+  expect((await open()).seenOf(PEER)).toEqual({ term: 1, index: 3 })
+})
+
+test("an own snapshot that is finished after a leader's later one does not take its place", async () => {
+  const [fs, timers, clusterId] = [new MemoryFileSystem(), new ManualTimers(), 'c'.repeat(16)]
+  const [own, later] = [2, 9].map((index) => {
+    const machine = new StateMachine(foundersOf('t', [{ name: 'a', peerUrls: [] }]))
+    while (machine.appliedIndex < index)
+      machine.applyNormal(machine.appliedIndex + 1, 1, new Uint8Array(0))
+    return machine
+  })
+  const snapshots = await SnapshotStore.open({ fs, directory: '/snap', clusterId })
+  const [flushed, released] = [Promise.withResolvers<void>(), Promise.withResolvers<number>()]
+  const snapshotter = new Snapshotter({
+    snapshots,
+    clock: timers,
+    timers,
+    log,
+    clusterId,
+    index: 0,
+    replayedBytes: 0,
+    stateMachine: () => own,
+    releaseLog: async (index: number) => released.resolve(index),
+    persistedUpTo: () => flushed.promise,
+    onFailure: released.reject,
+    snapshotLogBytes: () => 1,
+  } as never)
+  snapshotter.maybeSave(1_000_000)
+
+  const capture = later!.capture()
+  const { meta } = capture
+  await snapshotter.receive(PEER, encodeSnapshotStream({ clusterId, meta }, capture.chunks()))
+  expect(snapshotter.isStaged({ ...meta, term: 2 })).toBe(false)
+  snapshotter.accept(meta)
+  await snapshotter.commitAccepted()
+  flushed.resolve()
+  expect([await released.promise, snapshotter.index, fs.names('/snap').length]).toEqual([9, 9, 1])
+  expect((await snapshots.newest())!.meta.index).toBe(9)
+})
+
+function keysOf(store: Store): Keys {
+  const watching = new Watching(new ManualTimers(), store)
+  const requests = { confirm: () => Promise.resolve() }
+  return new Keys(
+    () => ({ access: openAccess(), stateMachine: { store }, watching, requests }) as never,
+  )
+}
+
+test('a long past is told to its end though nothing else happens, also to a second watcher', async () => {
+  const store = new Store()
+  for (let i = 0; i < 1800; i++) store.put({ key: Buffer.from('k'), value: Buffer.from('v') })
+  const keys = keysOf(store)
+  for (let round = 0; round < 2; round++) {
+    let count = 0
+    const changed = ({ length }: readonly unknown[]): boolean => (count += length) > 0
+    keys.watch({ prefix: Buffer.from('k'), since: 1 }, { changed, compacted() {}, ended() {} })
+    await setImmediate()
+    expect(count).toBe(1800)
+  }
+})
+
+test('a value that is larger than a page of a list is a page of its own', async () => {
+  const store = new Store()
+  for (const key of ['a', 'b'])
+    store.put({ key: Buffer.from(key), value: Buffer.alloc(key === 'a' ? 4_200_000 : 1) })
+  const { kvs, more } = await keysOf(store).list(
+    { prefix: Buffer.alloc(0), limit: 9, consistency: 'serializable' },
+    CALL,
+  )
+  expect([kvs.length, more]).toEqual([1, true])
+})
+
+test('what a compaction leaves behind is removed to its end though nothing else happens', async () => {
+  const cluster = await MemberCluster.started({ count: 1 })
+  const member = cluster.leader.member!
+  const writes = Array.from({ length: 3000 }, () => put(cluster.leader, 'k'))
+  await cluster.until('the writes', () => writes.at(-1)!.outcome === 'done')
+  const compacted = watch(member.compact({ revision: 3001 }, CALL))
+  await cluster.until('the compaction', () => compacted.outcome === 'done')
+  expect(member.stateMachine.maintain(1)).toBe(false)
+})
+
+test('after a hand-over that got lost writes go on, and the next one is made', async () => {
+  const cluster = await MemberCluster.started({ count: 3 })
+  const { leader } = cluster
+  const [target, other] = cluster.followers as [Host, Host]
+  const transfer = async (to: MemberId): Promise<string> => {
+    const asked = watch(leader.member!.transferLeader(to, { timeoutMs: 1200 }))
+    await cluster.until('an answer', () => asked.outcome !== 'pending')
+    return asked.outcome
+  }
+  expect([await transfer(leader.id), await transfer(PEER)]).toEqual(['done', 'INVALID_ARGUMENT'])
+  cluster.network.lose(({ type }) => type === 'MsgTimeoutNow')
+  const lost = transfer(target.id)
+  const writes = [put(leader, 'a'), put(other, 'b')]
+  expect([await lost, ...writes.map(({ outcome }) => outcome)]).toEqual(['TIMEOUT', 'done', 'done'])
+  cluster.network.lose(() => false)
+  expect([await transfer(target.id), cluster.leader.name]).toEqual(['done', target.name])
+})
+
+test('the message of a snapshot whose bytes are not there changes nothing', async () => {
+  const cluster = await MemberCluster.started({ count: 2 })
+  const [follower] = cluster.followers as [Host]
+  const { term, driver, stateMachine } = follower.member!
+  const snapshot = { index: 99, term, confState: stateMachine.confState }
+  driver.onMessage({ type: 'MsgSnap', from: cluster.leader.id, to: follower.id, term, snapshot })
+  const write = put(follower, 'a')
+  await cluster.pass(20)
+  expect([follower.failure, write.outcome]).toEqual([undefined, 'done'])
+})
