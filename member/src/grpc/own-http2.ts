@@ -62,6 +62,8 @@ export class OwnConnection {
   readonly #answerPlainly: AnswerPlainly
   readonly commonName: string | undefined
   #hasRemembered = false
+  /** The last answer that was nothing but its ending: in overload most are the same refusal. */
+  #bare: { readonly ending: Status; readonly headers: Buffer; readonly block: Buffer } | undefined
   #idlePings = 0
   #idleLooks = 0
 
@@ -123,6 +125,15 @@ export class OwnConnection {
     return FIRST_HEADERS
   }
 
+  /** As `nextHeaders`, with the trailers behind them: of an answer without a message. */
+  nextHeadersWith(ending: Status): Buffer {
+    const headers = this.nextHeaders()
+    if (this.#bare?.ending !== ending || this.#bare.headers !== headers) {
+      this.#bare = { ending, headers, block: Buffer.concat([headers, packedTrailers(ending)]) }
+    }
+    return this.#bare.block
+  }
+
   #begin(stream: Http2Stream, fields: readonly Field[]): StreamUser {
     this.#idlePings = 0
     this.#idleLooks = 0
@@ -141,6 +152,10 @@ export class OwnConnection {
     this.#answerPlainly(plain, headers)
     return plain.user
   }
+}
+
+function packedTrailers(ending: Status): Buffer {
+  return ending === OK ? OK_TRAILERS : packPlain(Object.entries(trailersOf(ending)))
 }
 
 function fieldOf(fields: readonly Field[], name: string): string | undefined {
@@ -209,9 +224,8 @@ class OwnCall implements Call, StreamUser {
     const stream = this.#stream
     // Headers that are not sent are none that the client could remember.
     if (stream.isClosed) return
-    const trailers = ending === OK ? OK_TRAILERS : packPlain(Object.entries(trailersOf(ending)))
-    if (stream.hasHeaders) stream.end(trailers)
-    else stream.headers(Buffer.concat([this.#connection.nextHeaders(), trailers]), true)
+    if (stream.hasHeaders) stream.end(packedTrailers(ending))
+    else stream.headers(this.#connection.nextHeadersWith(ending), true)
   }
 
   // StreamUser

@@ -193,13 +193,14 @@ export class UnaryCall<Request>
       this.#finish(status('internal', 'grpc: more than one request in a unary call'))
       return
     }
+    const { admission } = this.#services
+    if (this.#isOver || admission.maybeRefuse(this)) return
     try {
       this.#request = this.#method.decode(bytes)
     } catch (error) {
       this.failed(error)
       return
     }
-    const { admission } = this.#services
     if (admission.maybeEnter()) this.begin()
     else admission.wait(this)
   }

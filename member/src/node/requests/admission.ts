@@ -102,20 +102,22 @@ export class Admission {
 
   /** Takes a place, which `leave` gives back; false when there is none and the request has to `wait`. */
   maybeEnter(): boolean {
-    if (this.#running >= this.#runningMax || this.waiting > 0) return false
+    if (!this.#hasPlace) return false
     this.#enter()
+    return true
+  }
+
+  /** Refuses a request that would find neither a place nor room in the line, before anything is spent on it. */
+  maybeRefuse(waiter: Waiter): boolean {
+    if (this.#hasPlace || this.waiting < this.#options.limits.waitingMax) return false
+    this.#refuseAtOnce(waiter)
     return true
   }
 
   /** Waits for a place, when there was none. May refuse at once. */
   wait(waiter: Waiter): void {
-    const { waitingMax } = this.#options.limits
+    if (this.waiting >= this.#options.limits.waitingMax) return this.#refuseAtOnce(waiter)
     this.#wasFull = true
-    if (this.waiting >= waitingMax) {
-      this.#refused++
-      waiter.refuse('overloaded')
-      return
-    }
     this.#watch()
     const sinceMs = this.nowMs()
     this.#standingSinceMs ??= sinceMs
@@ -125,6 +127,16 @@ export class Admission {
   leave(): void {
     this.#running--
     this.#admit()
+  }
+
+  get #hasPlace(): boolean {
+    return this.#running < this.#runningMax && this.waiting === 0
+  }
+
+  #refuseAtOnce(waiter: Waiter): void {
+    this.#wasFull = true
+    this.#refused++
+    waiter.refuse('overloaded')
   }
 
   #enter(): void {
