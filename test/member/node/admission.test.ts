@@ -294,3 +294,21 @@ describe('how many are carried out', () => {
     expect(scene.admission.runningMax).toBe(16)
   })
 })
+
+test('a line that has overflowed takes fewer, until it has gone', () => {
+  const scene = new Scene()
+  const { admission } = scene
+  const waiter = { timeoutMs: 5000, isAborted: false, begin() {}, refuse() {} }
+  const leave = (count: number) => Array.from({ length: count }, () => admission.leave())
+  scene.arrive(16 + 99)
+  expect(admission.maybeRefuse(waiter)).toBe(false)
+  scene.arrive(1)
+  expect(admission.maybeRefuse(waiter)).toBe(true)
+  leave(87)
+  expect([admission.waiting, admission.maybeRefuse(waiter)]).toEqual([13, true])
+  leave(1)
+  expect(admission.maybeRefuse(waiter)).toBe(false)
+  leave(12)
+  scene.arrive(50)
+  expect([admission.waiting, admission.maybeRefuse(waiter)]).toEqual([50, false])
+})

@@ -16,6 +16,8 @@ const MEASURE_MS = 100
 const MEASURE_TIMEOUT_MS = 10_000
 /** Of the time, what refusing may take, however many have waited too long: it serves nobody. */
 const REFUSING_SHARE = 0.05
+/** Of the line, what is used in overload: enough to fill all places at once. */
+const OVERLOADED_LINE_SHARE = 1 / 8
 /** How long there has to be little to do before it counts as quiet: an overload has its lulls. */
 const QUIET_MS = 1000
 /** What one measurement may make of the number carried out. */
@@ -65,6 +67,8 @@ export class Admission {
   /** Of the line, before which nobody waits any more. */
   #next = 0
   #refused = 0
+  /** For want of room, since the line was empty. */
+  #hasRefused = false
   #timer: TimerHandle | undefined
   #isMeasuring = false
   #measuredAtMs = Number.NEGATIVE_INFINITY
@@ -107,9 +111,13 @@ export class Admission {
     return true
   }
 
-  /** Refuses a request that would find neither a place nor room in the line, before anything is spent on it. */
+  /**
+   * Refuses a request that would find neither a place nor room in the line, before anything is spent on it. A line that has turned
+   * requests away is kept short until it has gone: those that wait outlive the young generation, and are dear to collect.
+   */
   maybeRefuse(waiter: Waiter): boolean {
-    if (this.#hasPlace || this.waiting < this.#options.limits.waitingMax) return false
+    const share = this.#hasRefused ? OVERLOADED_LINE_SHARE : 1
+    if (this.#hasPlace || this.waiting < share * this.#options.limits.waitingMax) return false
     this.#refuseAtOnce(waiter)
     return true
   }
@@ -135,6 +143,7 @@ export class Admission {
 
   #refuseAtOnce(waiter: Waiter): void {
     this.#wasFull = true
+    this.#hasRefused = true
     this.#refused++
     waiter.refuse('overloaded')
   }
@@ -160,7 +169,9 @@ export class Admission {
   #setLine(line: Place[]): void {
     this.#line = line
     this.#next = 0
-    if (line.length === 0) this.#standingSinceMs = undefined
+    if (line.length > 0) return
+    this.#standingSinceMs = undefined
+    this.#hasRefused = false
   }
 
   #watch(): void {
