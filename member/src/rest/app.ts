@@ -22,7 +22,7 @@ import { parseTarget } from '../../../lib/request-target.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import { RequestAccess } from './access.ts'
-import { arrivedBody, readBody } from './body.ts'
+import { arrivedBody, mayHaveArrived, readBody } from './body.ts'
 import { clientErrorText } from './client-error.ts'
 import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './console.ts'
 import { methodsAt, routerPath } from './endpoints.ts'
@@ -33,6 +33,7 @@ import { KeyStreams } from './key-streams.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS, type RestLimits } from './limits.ts'
 import { type RestMetrics, registerRestMetrics } from './metrics.ts'
+import { servePutConnections } from './put-connections.ts'
 import type { Call, RestNode, Route, Services, StreamedAnswer } from './route.ts'
 import { ROUTES } from './routes.ts'
 import { StatusStreams } from './status-stream.ts'
@@ -195,6 +196,7 @@ class RestApp {
       })
     }
     server.on('request', onRequest)
+    servePutConnections(server, { limits: this.#limits, clock: this.#clock, onRequest })
     // Told to go on by readBody, once nothing speaks against the body.
     server.on('checkContinue', onRequest)
     // Whatever else a client expects, it gets an answer.
@@ -228,7 +230,11 @@ class RestApp {
         return
       }
       const { status, headers, body } = problemAnswer(err)
-      response.writeHead(status, { ...headers, connection: 'close' })
+      response.writeHead(status, {
+        ...headers,
+        'content-length': Buffer.byteLength(body),
+        connection: 'close',
+      })
       response.end(body)
     }
   }
@@ -272,10 +278,13 @@ class RestApp {
     this.#guard(scope.response, () => {
       this.#gate.leave(scope)
       const { status, headers, body } = answer
-      const fields = ['cache-control', 'no-store', 'x-content-type-options', 'nosniff']
-      fields.push('content-length', String(Buffer.byteLength(body)))
-      for (const name in headers) fields.push(name, headers[name]!)
-      if (this.#isClosing && !('connection' in headers)) fields.push('connection', 'close')
+      const fields: Record<string, string | number> = {
+        'cache-control': 'no-store',
+        'x-content-type-options': 'nosniff',
+        'content-length': Buffer.byteLength(body),
+      }
+      for (const name in headers) fields[name] = headers[name]!
+      if (this.#isClosing) fields['connection'] = 'close'
       scope.response.writeHead(status, fields)
       scope.response.end(body)
     })
@@ -373,7 +382,7 @@ class RestApp {
       body: async ({ limitBytes, overheadBytes }) => {
         const bodyBytesMax = limitBytes - overheadBytes
         const options = { scope, ledger: this.#ledger, bodyBytesMax, limitBytes }
-        body ??= await arrivedBody(options)
+        if (mayHaveArrived(options)) body ??= await arrivedBody(options)
         body ??= await this.#gate.receive(scope, () => readBody(options))
         // A body may take a minute, and the right to send it may be gone by then.
         const refusal = access.refusal()

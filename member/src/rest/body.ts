@@ -18,21 +18,29 @@ interface ReadBodyOptions {
   readonly limitBytes: number
 }
 
+/** Whether a body of a length that is accepted may have come together with the headers. */
+export function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOptions): boolean {
+  const bytes = Number(request.headers['content-length'] ?? 0)
+  return bytes > 0 && bytes <= bodyBytesMax && !awaitsContinue(request)
+}
+
 /**
  * The whole body if it has come together with the headers, as a short one does: it needs no listener and no timer then.
- * Otherwise undefined, and nothing has been read.
+ * Otherwise undefined, and nothing has been read. Rejects as `readBody` does.
  */
 export async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
-  const { scope, ledger, bodyBytesMax } = options
+  const { scope, ledger } = options
   const { request } = scope
-  const bytes = Number(request.headers['content-length'] ?? 0)
-  if (bytes === 0 || bytes > bodyBytesMax || awaitsContinue(request)) return undefined
+  const bytes = Number(request.headers['content-length'])
   scope.isReading = true
   // Node.js tells of a request before it has looked behind the headers.
   await Promise.resolve()
   scope.isReading = false
-  const isThere = request.readableLength === bytes && !request.destroyed
-  return isThere && ledger.maybeHold(scope, bytes) ? (request.read() as Uint8Array) : undefined
+  if (isCutOff(request)) throw breaksOff()
+  if (request.readableLength !== bytes) return undefined
+  const body = request.read() as Uint8Array
+  if (!ledger.maybeHold(scope, bytes)) throw tooManyBodies()
+  return body
 }
 
 /**
@@ -53,7 +61,9 @@ export async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
   const body = new GrowingBody(options, declaredBytes)
   options.scope.isReading = true
   try {
-    return await collect(options, body)
+    const bytes = await collect(options, body)
+    if (isCutOff(request)) throw breaksOff()
+    return bytes
   } finally {
     options.scope.isReading = false
   }
@@ -81,8 +91,7 @@ function collect(options: ReadBodyOptions, body: GrowingBody): Promise<Uint8Arra
       request.resume()
     }
     const onEnd = () => finish(() => resolve(body.bytes()))
-    const onClose = () =>
-      finish(() => reject(new RaftbaseError('INVALID_ARGUMENT', 'request body breaks off')))
+    const onClose = () => finish(() => reject(breaksOff()))
     request.on('data', onData)
     request.on('end', onEnd)
     request.on('close', onClose)
@@ -123,14 +132,25 @@ class GrowingBody {
 
   #grow(capacity: number): RaftbaseError | undefined {
     const { ledger, scope } = this.#options
-    if (!ledger.maybeHold(scope, capacity - this.#buffer.length)) {
-      return new RaftbaseError('OVERLOADED', 'too many request bodies are held')
-    }
+    if (!ledger.maybeHold(scope, capacity - this.#buffer.length)) return tooManyBodies()
     const grown = Buffer.allocUnsafe(capacity)
     grown.set(this.#buffer.subarray(0, this.#length))
     this.#buffer = grown
     return undefined
   }
+}
+
+/** For what stood behind the body, its client may have been told that nothing was done (app.ts). */
+function isCutOff({ socket }: IncomingMessage): boolean {
+  return socket.destroyed
+}
+
+function breaksOff(): RaftbaseError {
+  return new RaftbaseError('INVALID_ARGUMENT', 'request body breaks off')
+}
+
+function tooManyBodies(): RaftbaseError {
+  return new RaftbaseError('OVERLOADED', 'too many request bodies are held')
 }
 
 function tooLarge({ limitBytes, bodyBytesMax }: ReadBodyOptions): RaftbaseError {
