@@ -65,7 +65,7 @@ export class IntervalIndex<Item> {
   /** Every item, as they are now. */
   all(): Item[] {
     const items: Item[] = []
-    for (const set of this.#points.values()) items.push(...set)
+    for (const set of this.#points.values()) for (const item of set) items.push(item)
     if (this.#root !== undefined) collect(this.#root, items)
     return items
   }
@@ -139,7 +139,7 @@ function visit<Item>(node: Node<Item>, key: Uint8Array, found: (item: Item) => v
 
 function collect<Item>({ left, items, right }: Node<Item>, into: Item[]): void {
   if (left !== undefined) collect(left, into)
-  into.push(...items)
+  for (const item of items) into.push(item)
   if (right !== undefined) collect(right, into)
 }
 
