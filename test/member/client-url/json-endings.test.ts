@@ -1,0 +1,74 @@
+// How a call as JSON ends once its answer has begun, and what probes say when their options meet.
+
+import { PassThrough } from 'node:stream'
+import { expect, test } from 'vitest'
+import { answerEndpoint } from '../../../member/src/client-url/endpoints.ts'
+import { serveJson } from '../../../member/src/client-url/json-call.ts'
+import { routeOf } from '../../../member/src/client-url/json-routes.ts'
+import type { Call } from '../../../member/src/grpc/connection.ts'
+import { NO_LEADER } from '../../../member/src/grpc/error-map.ts'
+import { Room } from '../../../member/src/grpc/room.ts'
+import { MemoryMemberNode } from '../../support/memory-member-node.ts'
+
+function begin(path: string) {
+  const [body, answer] = [new PassThrough(), new PassThrough()]
+  const heard: string[] = []
+  const statuses: number[] = []
+  const calls: Call[] = []
+  const handler = {
+    needsMessage: false,
+    message: (bytes: Uint8Array) => void heard.push(`${bytes.length}`),
+    halfClosed: () => void heard.push('end'),
+    ready() {},
+    closed() {},
+  }
+  const exchange = { headers: {}, body, answer, begin: (code: number) => void statuses.push(code) }
+  serveJson(exchange, routeOf({ method: 'POST', path })!, {
+    accept: (call) => (calls.push(call), handler),
+    messageBytesMax: 1000,
+    room: new Room(),
+    log: { error() {} },
+  })
+  return { body, answer, heard, statuses, call: calls[0]! }
+}
+
+test('a long answer that fails breaks off, and is never taken for whole', () => {
+  const { answer, call } = begin('/v3/kv/range')
+  call.sendPiece!(new Uint8Array(5))
+  call.end(NO_LEADER)
+  expect([answer.destroyed, answer.writableEnded]).toEqual([true, false])
+})
+
+test('a stream that fails says so on a line of its own', () => {
+  const { answer, call, statuses } = begin('/v3/watch')
+  call.send(new Uint8Array(5))
+  call.end(NO_LEADER)
+  const lines = '{"result":{}}\n{"error":{"code":14,"message":"etcdserver: no leader"}}\n'
+  expect([statuses, String(answer.read())]).toEqual([[200], lines])
+})
+
+test('a stream takes requests that are together far longer than one may be', () => {
+  const { body, heard, statuses } = begin('/v3/lease/keepalive')
+  for (let i = 0; i < 500; i++)
+    for (const part of ['{"ID"', ':7}\n']) body.emit('data', Buffer.from(part))
+  body.emit('end')
+  expect([heard.length, new Set(heard), statuses]).toEqual([501, new Set(['2', 'end']), []])
+})
+
+test.each([
+  ['/health', 'exclude=NOSPACE', 'ALARM CORRUPT'],
+  ['/health', 'exclude=CORRUPT&serializable=true', 'ALARM NOSPACE'],
+  ['/health', 'exclude=CORRUPT&exclude=NOSPACE', 'RANGE ERROR'],
+  ['/health', 'exclude=CORRUPT&exclude=NOSPACE&serializable=true', '"true"'],
+  ['/readyz', 'exclude=data_corruption', '[-]linearizable_read'],
+  ['/readyz', 'exclude=data_corruption&exclude=linearizable_read', 'ok'],
+])('with both alarms and no reads confirmed, %s?%s says %s', async (path, query, said) => {
+  const node = new MemoryMemberNode()
+  const status = node.status()
+  node.status = () => ({ ...status, alarms: ['NOSPACE', 'CORRUPT'] })
+  node.mode = 'overloaded'
+  const options = { node, metrics: { render: () => '' }, variables: () => ({}), healthTimeoutMs: 1 }
+  const answer = await answerEndpoint({ method: 'GET', path, query }, options)
+  const code = ['"true"', 'ok'].includes(said) ? 200 : 503
+  expect(answer).toMatchObject({ status: code, body: expect.stringContaining(said) })
+})

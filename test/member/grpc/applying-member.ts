@@ -1,0 +1,194 @@
+// etcd's services over a real state, without Raft: a write is applied at once. The test says what the member has not heard of
+// yet, and when its reads are confirmed.
+
+import { setImmediate } from 'node:timers/promises'
+import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
+import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
+import type { AuthChange } from '../../../member/src/auth/records.ts'
+import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
+import { GrpcServer } from '../../../member/src/grpc/server.ts'
+import type { Status } from '../../../member/src/grpc/status.ts'
+import { Store } from '../../../member/src/mvcc/store.ts'
+import { Access } from '../../../member/src/node/auth/access.ts'
+import { type Caller, OWN_WORK } from '../../../member/src/node/auth-node.ts'
+import type { Admission } from '../../../member/src/node/requests/admission.ts'
+import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
+import { Watching } from '../../../member/src/node/requests/watching.ts'
+import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+import { stateOf } from '../../support/snapshot-files.ts'
+
+export const ELECTION_MS = 1000
+export const PROGRESS_MS = 600_000
+
+export class ApplyingMember {
+  readonly timers = new ManualTimers()
+  readonly stateMachine: StateMachine
+  readonly watching: Watching
+  readonly access: Access
+  readonly server: GrpcServer
+  readonly memberId = '00000000000000a1'
+  readonly isLearner = false
+  readonly firstLevel = { wait: (then: () => void): void => then() }
+  clusterId = 'c1'
+  leader: string | undefined = this.memberId
+  term = 1
+  /** Acknowledged by another member: applied here before the next write or confirmed read. */
+  readonly behind: RequestBody[] = []
+  /** Reads and questions about leases are answered after it. */
+  #confirmation = Promise.resolve()
+
+  readonly requests = {
+    confirm: async (): Promise<void> => {
+      await this.#confirmation
+      this.#catchUp()
+    },
+    enterRead: (read: { confirmed(): void }): void => {
+      void this.requests.confirm().then(() => read.confirmed())
+    },
+    enterWrite: (
+      request: RequestBody,
+      write: { applied(result: ApplyResult): void },
+      _timeoutMs: number,
+      caller: Caller | undefined,
+    ): void => write.applied(this.#write(request, caller)),
+    propose: async (
+      request: RequestBody,
+      { caller }: { readonly caller?: Caller | undefined },
+      read: (result: ApplyResult) => unknown,
+    ) => read(this.#write(request, caller)),
+  }
+
+  readonly leases = {
+    ttlSecondsMin: 1,
+    list: () => [...this.stateMachine.leases.keys()],
+    abandon: () => undefined,
+    enter: (question: WaitingLease): void => void this.#answer(question),
+  }
+
+  constructor({ level = 1 } = {}) {
+    const { members, confState } = stateOf([])
+    const position = { index: 0, term: 0, membershipEpoch: 0, removed: [], leases: [] }
+    const restored = { ...position, level, store: new Store() }
+    this.stateMachine = new StateMachine({ members: [...members.values()], confState, restored })
+    const { timers } = this
+    this.watching = new Watching(timers, this.store)
+    this.access = new Access({
+      stateMachine: () => this.stateMachine,
+      requests: this.requests as never,
+      hasLeader: () => true,
+      clock: timers,
+      start: position,
+    })
+    this.server = new GrpcServer({
+      member: () => this as unknown as ServingMember,
+      admission: { maybeEnter: () => true, leave() {} } as unknown as Admission,
+      clock: timers,
+      timers,
+      log: { error() {}, debug() {} },
+      requestTimeoutMs: 7000,
+      requestBytesMax: () => 1000,
+      electionMs: ELECTION_MS,
+      progressMs: PROGRESS_MS,
+      hasOwnHttp2: true,
+    })
+  }
+
+  get store(): StateMachine['store'] {
+    return this.stateMachine.store
+  }
+
+  status(): { readonly alarms: readonly string[] } {
+    return { alarms: [] }
+  }
+
+  /** Returns the revision after it. */
+  apply(request: RequestBody): number {
+    const { outcome } = this.#write(request, OWN_WORK)
+    if (outcome.type === 'refused') throw new Error(`${request.type}: ${outcome.reason}`)
+    return this.store.revision
+  }
+
+  put(key: string, value = '', lease = ''): number {
+    return this.apply({ type: 'put', key: Buffer.from(key), value: Buffer.from(value), lease })
+  }
+
+  delete(key: string): number {
+    return this.apply({ type: 'deleteRange', key: Buffer.from(key) })
+  }
+
+  /** Returns its id as the state has it. */
+  grant(number: number): string {
+    const id = number.toString(16).padStart(16, '0')
+    this.apply({ type: 'leaseGrant', id, ttlSeconds: 900 })
+    return id
+  }
+
+  /** Everything before the latest revision. */
+  compact(): void {
+    this.apply({ type: 'compaction', revision: this.store.revision })
+  }
+
+  changeUsers(...changes: readonly AuthChange[]): void {
+    for (const change of changes) this.apply({ type: 'auth', change })
+  }
+
+  /** No read is confirmed until the returned function is called. */
+  holdReads(): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#confirmation = promise
+    return resolve
+  }
+
+  /** A call whose client keeps up until `isReady` is set to false. `user` is the name in its certificate. */
+  open(path: string, { user, hasleader }: { user?: string; hasleader?: string } = {}) {
+    const client = {
+      isReady: true,
+      messages: [] as Uint8Array[],
+      /** Its code and its sentence, once it has ended. */
+      ending: undefined as string | undefined,
+    }
+    const send = (message: Uint8Array): boolean =>
+      client.messages.push(message.subarray(PREFIX_BYTES)) > 0 && client.isReady
+    const handler = this.server.accept({
+      path,
+      commonName: user,
+      header: (name) => (name === 'hasleader' ? hasleader : undefined),
+      send,
+      end({ code, message }: Status, last?: Uint8Array) {
+        if (last !== undefined) send(last)
+        client.ending = `${code} ${message}`.trim()
+      },
+    })
+    return Object.assign(client, { handler })
+  }
+
+  /** Sends one message, and lets the member do what it can. */
+  async ask(path: string, request: Uint8Array, user?: string) {
+    const client = this.open(path, user === undefined ? {} : { user })
+    client.handler.message(request)
+    await setImmediate()
+    return client
+  }
+
+  async #answer(question: WaitingLease): Promise<void> {
+    await this.#confirmation
+    const grantedSeconds = this.stateMachine.leases.get(question.lease)
+    if (grantedSeconds === undefined) question.told(undefined)
+    else question.told({ grantedSeconds, remainingMs: 1000 * grantedSeconds })
+  }
+
+  #catchUp(): void {
+    for (const request of this.behind.splice(0)) this.apply(request)
+  }
+
+  #write(request: RequestBody, caller: Caller | undefined): ApplyResult {
+    this.#catchUp()
+    const index = this.stateMachine.appliedIndex + 1
+    const whole = { origin: this.memberId, sequence: index, quotaBytes: 1e12, caller, request }
+    const result = this.stateMachine.applyNormal(index, 1, encodeRequest(whole))!
+    this.access.applied(result.outcome)
+    this.watching.applied()
+    return result
+  }
+}

@@ -1,0 +1,57 @@
+// What is remembered of passwords and tokens to save work: it never outlives what it was true for.
+
+import { createSecretKey } from 'node:crypto'
+import { expect, onTestFinished, test } from 'vitest'
+import { Jwt } from '../../../member/src/login/jwt.ts'
+import { BcryptPasswords } from '../../../member/src/login/passwords.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+
+const TIMEOUT_MS = 20_000
+
+function scene() {
+  const timers = new ManualTimers()
+  const passwords = new BcryptPasswords({ cost: 4, timers })
+  onTestFinished(() => passwords.close())
+  return { timers, passwords }
+}
+
+test('a password that was right for one hash is not right for the next', async () => {
+  const { passwords } = scene()
+  const [before, after] = [
+    await passwords.hash('a', TIMEOUT_MS),
+    await passwords.hash('b', TIMEOUT_MS),
+  ]
+  const answers: boolean[] = []
+  for (const hash of [before, after, undefined, before]) {
+    answers.push(await passwords.matches('a', hash, TIMEOUT_MS))
+  }
+  expect(answers).toEqual([true, false, false, true])
+})
+
+test('a check that was too late is made again, and its answer goes to nobody else', async () => {
+  const { timers, passwords } = scene()
+  const hash = await passwords.hash('right', TIMEOUT_MS)
+  const late = passwords.matches('right', hash, 1)
+  timers.advance(1)
+  await expect(late).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const checks = ['wrong', 'right'].map((one) => passwords.matches(one, hash, TIMEOUT_MS))
+  expect(await Promise.all(checks)).toEqual([false, true])
+})
+
+test('a token that was valid expires, and tokens of one second keep their own user and revision', () => {
+  const clock = new ManualTimers()
+  const jwt = new Jwt({ method: 'HS256', ttlMs: 10_000, key: createSecretKey(Buffer.of(1)), clock })
+  const callers = [
+    { user: 'a', revision: 1 },
+    { user: 'b', revision: 1 },
+    { user: 'a', revision: 2 },
+  ]
+  for (let round = 0; round < 2; round++) {
+    const tokens = callers.map((caller) => jwt.sign(caller)!)
+    clock.advance(9999)
+    expect(tokens.map((token) => jwt.verify(token))).toMatchObject(callers)
+    expect(jwt.verify(tokens[0]!.replace(/[^.]+$/, 'AAAA'))).toBeUndefined()
+    clock.advance(1)
+    expect(tokens.filter((token) => jwt.verify(token) !== undefined)).toEqual([])
+  }
+})
