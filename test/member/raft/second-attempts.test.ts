@@ -1,0 +1,401 @@
+// What the core does the second and the third time: hand-overs, snapshots, lost leaders and terms of office leave nothing behind
+// that spoils the next one.
+
+import { describe, expect, test } from 'vitest'
+import { SeededPrng } from '../../../lib/prng.ts'
+import { Inflights } from '../../../member/src/raft/inflights.ts'
+import { append, appendResp, ELECTION_TICKS, heartbeat, lone, vote, voteResp } from './builders.ts'
+import type { LoneNode } from './builders.ts'
+import { bytesOf, confStateOf, memberId } from './cluster.ts'
+import {
+  acknowledge,
+  answeredReads,
+  answerHeartbeat,
+  changeOf,
+  elect,
+  pass,
+  read,
+  receivers,
+  settledLeader,
+  way,
+} from './leading.ts'
+
+const ROUNDS = [0, 1, 2]
+
+/** Member 3 leads the next term, and has the same log. */
+function depose(member: LoneNode): void {
+  member.step(heartbeat({ from: 3, term: member.node.term + 1 }))
+}
+
+function targetOf(member: LoneNode): unknown {
+  return member.node.status().transferTarget
+}
+
+const roleAfter = (from: number, confState = confStateOf([1, 2, 3])): string => {
+  const member = lone({ confState })
+  depose(member)
+  member.step({ type: 'MsgTimeoutNow', ...way(member, from) })
+  return member.node.role
+}
+
+describe('a hand-over (§3.10)', () => {
+  test('has one timeout each time, which asking again does not prolong', () => {
+    const leader = settledLeader()
+    for (const _ of ROUNDS) {
+      leader.node.transferLeader(memberId(3))
+      expect(receivers(leader.flush(), 'MsgTimeoutNow')).toEqual([3])
+      pass(leader, ELECTION_TICKS - 1, [2])
+      expect(leader.node.transferLeader(memberId(3))).toEqual({ accepted: true })
+      expect(targetOf(leader)).toBe(memberId(3))
+      pass(leader, 1, [2])
+      expect(targetOf(leader)).toBeUndefined()
+    }
+  })
+
+  test('to another member replaces the one before, and has a timeout of its own', () => {
+    const leader = settledLeader()
+    leader.node.propose([bytesOf('a')])
+    leader.node.transferLeader(memberId(3))
+    pass(leader, ELECTION_TICKS - 1, [2])
+    leader.node.transferLeader(memberId(2))
+    pass(leader, ELECTION_TICKS - 1, [2])
+    expect(receivers(acknowledge(leader, 3), 'MsgTimeoutNow')).toEqual([])
+    expect(receivers(acknowledge(leader, 2), 'MsgTimeoutNow')).toEqual([2])
+  })
+
+  test.each(['remove', 'addLearner'] as const)(
+    'ends when its target loses its vote: %s',
+    (type) => {
+      const leader = settledLeader()
+      leader.node.proposeConfChange(changeOf(type, 3))
+      leader.node.transferLeader(memberId(3))
+      leader.flush()
+      acknowledge(leader, 2)
+      expect(leader.node.propose([bytesOf('a')]).accepted).toBe(true)
+      expect(leader.node.transferLeader(memberId(3))).toMatchObject({ reason: 'notVoter' })
+    },
+  )
+
+  test('holds changes of membership back, and ends with the term of office', () => {
+    const leader = settledLeader()
+    const change = changeOf('addLearner', 4)
+    leader.node.transferLeader(memberId(2))
+    expect(leader.node.proposeConfChange(change)).toMatchObject({ reason: 'transferring' })
+    depose(leader)
+    acknowledge(elect(leader), 2)
+    expect(leader.node.proposeConfChange(change).accepted).toBe(true)
+  })
+
+  test('is heeded from the leader alone, and by voters alone', () => {
+    const roles = [roleAfter(3), roleAfter(2), roleAfter(3, confStateOf([2, 3], [1]))]
+    expect(roles).toEqual(['candidate', 'follower', 'follower'])
+  })
+})
+
+describe('a member that leads again', () => {
+  test('knows nothing of the logs of its peers', () => {
+    const leader = settledLeader()
+    depose(leader)
+    const fresh = { match: 0, state: 'probe', recentlyActive: false }
+    expect(elect(leader).node.status().progress).toMatchObject([fresh, fresh])
+  })
+
+  test('is not held up by a change of its own that was cut from its log', () => {
+    const leader = settledLeader()
+    leader.node.propose(ROUNDS.map(() => bytesOf('a')))
+    leader.node.proposeConfChange(changeOf('addLearner', 4))
+    leader.flush()
+    leader.step(append({ from: 3, term: 2, prev: [1, 1], terms: [2] }))
+    acknowledge(elect(leader), 2)
+    expect(leader.node.proposeConfChange(changeOf('addLearner', 5)).accepted).toBe(true)
+  })
+
+  test('answers no read before an entry of this term is committed, nor by an old round (§6.4)', () => {
+    const leader = settledLeader()
+    const old = read(leader, 'old')
+    depose(leader)
+    elect(leader).node.readIndex('new')
+    expect(receivers(leader.flush(), 'MsgHeartbeat')).toEqual([])
+    const round = acknowledge(leader, 2).find((one) => one.type === 'MsgHeartbeat')!.context
+    answerHeartbeat(leader, 2, old)
+    answerHeartbeat(leader, 2, round.replace(/^\d+/, '1'))
+    expect(answeredReads(leader)).toEqual([])
+    answerHeartbeat(leader, 2, round)
+    expect(answeredReads(leader)).toEqual(['new'])
+  })
+})
+
+const refusal = (context: string) => [{ type: 'MsgReadIndexResp', context, reject: true }]
+
+describe('a read (§6.4)', () => {
+  test('whose round was lost is confirmed by the next heartbeat', () => {
+    const leader = settledLeader()
+    for (const round of ROUNDS) {
+      read(leader, `${round}`)
+      const next = pass(leader, 1, []).find((one) => one.type === 'MsgHeartbeat')!
+      answerHeartbeat(leader, 3, next.context)
+    }
+    expect(answeredReads(leader)).toEqual(['0', '1', '2'])
+  })
+
+  test('is confirmed although an older answer of a peer comes after its newer one', () => {
+    const leader = settledLeader({ confState: confStateOf([1, 2, 3, 4, 5]) })
+    const [first, second] = [read(leader, 'a'), read(leader, 'b')]
+    for (const round of [second, first]) answerHeartbeat(leader, 2, round)
+    answerHeartbeat(leader, 3, second)
+    expect(answeredReads(leader)).toEqual(['a', 'b'])
+  })
+
+  test('is refused at once when the term of its leader ends, whoever leads the next', () => {
+    const member = lone()
+    depose(member)
+    for (const from of [3, 2]) {
+      member.node.readIndex(`${from}`)
+      member.step(heartbeat({ from, term: member.node.term + 1 }))
+      expect(member.readies.flatMap(({ refusedReads }) => refusedReads)).toContain(`${from}`)
+    }
+  })
+
+  test('of a peer is refused when its leader steps down, is in a later term or has no room', () => {
+    const leader = settledLeader({ config: { maxPendingReads: 1 } })
+    const ask = (context: string) =>
+      leader.step({ type: 'MsgReadIndex', ...way(leader, 2), term: 1, context })
+    ask('waits')
+    expect(ask('full')).toMatchObject(refusal('full'))
+    expect(leader.step(appendResp({ from: 3, term: 2, index: 0 }))).toMatchObject(refusal('waits'))
+    expect(ask('late')).toMatchObject(refusal('late'))
+  })
+})
+
+/** Member 3 lacks entries that the leader has forgotten, and has just been offered a snapshot. */
+function offeringLeader(): LoneNode {
+  const member = lone({ terms: [1, 1, 1], applied: 3, hardState: { commit: 3 } })
+  member.node.advance({ compacted: 3 })
+  elect(member).step(appendResp({ from: 3, term: 2, index: 3, hint: [1, 1] }))
+  return member
+}
+
+function endSnapshot(leader: LoneNode, reject: boolean): void {
+  leader.node.step({ type: 'MsgSnapStatus', ...way(leader, 3), reject })
+}
+
+describe('a snapshot (§7)', () => {
+  test('that fails again and again is offered once in each timeout', () => {
+    const leader = offeringLeader()
+    for (const _ of ROUNDS) {
+      endSnapshot(leader, true)
+      const early = pass(leader, ELECTION_TICKS - 1, [2, 3])
+      expect([...receivers(early, 'MsgSnap'), ...receivers(early, 'MsgApp')]).not.toContain(3)
+      expect(receivers(pass(leader, 1, [2, 3]), 'MsgSnap')).toEqual([3])
+    }
+  })
+
+  test('is offered to no peer that is silent, and at once when it is back', () => {
+    const leader = offeringLeader()
+    endSnapshot(leader, true)
+    answerHeartbeat(leader, 3)
+    expect(receivers(pass(leader, 3 * ELECTION_TICKS, [2]), 'MsgSnap')).toEqual([])
+    expect(receivers(answerHeartbeat(leader, 3), 'MsgSnap')).toEqual([3])
+  })
+
+  test('is waited for, whatever old answers arrive and however long it takes', () => {
+    const leader = offeringLeader()
+    leader.step(appendResp({ from: 3, term: 2, index: 1 }))
+    leader.step(appendResp({ from: 3, term: 2, index: 3, hint: [1, 1] }))
+    expect(receivers(pass(leader, 3 * ELECTION_TICKS, [2, 3]), 'MsgSnap')).toEqual([])
+  })
+
+  test('is followed by another when the log has moved on meanwhile', () => {
+    const leader = offeringLeader()
+    acknowledge(leader, 2)
+    leader.node.advance({ compacted: 4 })
+    leader.step(appendResp({ from: 3, term: 2, index: 3 }))
+    endSnapshot(leader, false)
+    const offers = pass(leader, ELECTION_TICKS, [2, 3]).filter(({ type }) => type === 'MsgSnap')
+    expect(offers).toMatchObject([{ snapshot: { index: 4, term: 2 } }])
+  })
+
+  test('whose end is told after its acknowledgement holds no entries up', () => {
+    const leader = offeringLeader()
+    leader.step(appendResp({ from: 3, term: 2, index: 3 }))
+    endSnapshot(leader, false)
+    leader.node.propose([bytesOf('a')])
+    expect(receivers(leader.flush(), 'MsgApp')).toContain(3)
+  })
+
+  test('is sent once to a member without a membership', () => {
+    const leader = elect(lone())
+    acknowledge(leader, 2)
+    const blank = appendResp({ from: 3, term: 1, index: 0, hint: [0, 0] })
+    expect(receivers(leader.step(blank), 'MsgSnap')).toEqual([3])
+    acknowledge(leader, 3)
+    leader.node.propose([bytesOf('a')])
+    expect(receivers(leader.flush(), 'MsgApp')).toEqual([2, 3])
+    expect(receivers(pass(leader, 2 * ELECTION_TICKS, [2, 3]), 'MsgSnap')).toEqual([])
+  })
+
+  test('is installed after another one, also when entries behind that were applied with it', () => {
+    const member = lone({ hardState: { term: 1 } })
+    for (const index of [10, 20, 30]) {
+      const snapshot = { index, term: 1, confState: confStateOf([1, 2, 3]) }
+      member.step({ type: 'MsgSnap', ...way(member, 2), snapshot })
+      member.step(append({ from: 2, term: 1, prev: [index, 1], terms: [1], commit: index + 1 }))
+      expect(member.node.status()).toMatchObject({ firstIndex: index + 1, applied: index + 1 })
+    }
+  })
+})
+
+const lose = (member: LoneNode, from: number): void =>
+  member.node.step({ type: 'MsgUnreachable', ...way(member, from) })
+
+describe.each([1, 2, 3, 4, 5, 6])('a follower whose connections close (F23, seed %i)', (seed) => {
+  const HEARTBEAT_TICKS = 10
+  const config = { heartbeatTicks: HEARTBEAT_TICKS, electionTicks: 100 }
+  const hear = (member: LoneNode, beats: number): void => {
+    for (let i = 0; i < beats; i++) {
+      member.step(heartbeat({ from: 2, term: 1 }))
+      member.node.tick(HEARTBEAT_TICKS)
+      expect(member.node.role).toBe('follower')
+    }
+  }
+
+  test('campaigns early each time, is not misled by a late word, and defends a leader that is back', () => {
+    const member = lone({ terms: [1], seed, config })
+    for (const _ of ROUNDS) {
+      hear(member, 2)
+      lose(member, 2)
+      hear(member, 4)
+      const ask = vote({ from: 3, term: 2, last: [1, 1], type: 'MsgPreVote' })
+      expect(member.step(ask)).toMatchObject([{ reject: true }])
+      lose(member, 2)
+      hear(member, 1)
+      member.node.tick(HEARTBEAT_TICKS)
+      expect(member.node.role).toBe('preCandidate')
+      hear(member, 2)
+      lose(member, 2)
+      member.node.tick(HEARTBEAT_TICKS / 2)
+      expect(member.node.role).toBe('preCandidate')
+    }
+  })
+
+  test('minds no other peer, and does not suspect the leader of the next term', () => {
+    const member = lone({ terms: [1], seed, config })
+    hear(member, 1)
+    lose(member, 3)
+    member.node.tick(5 * HEARTBEAT_TICKS)
+    expect(member.node.role).toBe('follower')
+    lose(member, 2)
+    depose(member)
+    member.node.tick(5 * HEARTBEAT_TICKS)
+    expect(member.node.role).toBe('follower')
+  })
+})
+
+test('a candidate asks again whoever shows that it hears no leader any more', () => {
+  const member = lone({ terms: [1, 1] })
+  const ask = vote({ from: 2, term: 2, last: [1, 1], type: 'MsgPreVote' })
+  member.campaign()
+  member.step(voteResp({ from: 2, term: 1, type: 'MsgPreVoteResp', reject: true }))
+  expect(receivers(member.step(ask), 'MsgPreVote')).toEqual([2])
+  member.step(voteResp({ from: 2, term: 2, type: 'MsgPreVoteResp' }))
+  expect(receivers(member.step(ask), 'MsgVote')).toEqual([2])
+})
+
+describe('what is seen of a disk', () => {
+  test('outlasts the term of office in which nobody asked for it, and never falls', () => {
+    const member = settledLeader()
+    depose(member)
+    expect(member.node.seenOf(memberId(2))).toEqual({ term: 1, index: 1 })
+    answerHeartbeat(elect(member), 2)
+    expect(member.node.seenOf(memberId(2))).toEqual({ term: 3, index: 1 })
+  })
+
+  test('of a leader is the most that it said it holds, in any term', () => {
+    const member = lone()
+    const seen = [
+      [2, 5],
+      [2, 7],
+      [3, 0],
+      [2, 8],
+    ].map(([term, held]) => {
+      const beat = { ...way(member, 2), term: term!, held: held!, commit: 0, context: '' }
+      member.step({ type: 'MsgHeartbeat', ...beat })
+      return Object.values(member.node.seenOf(memberId(2))).join()
+    })
+    expect(seen).toEqual(['2,5', '2,7', '3,7', '3,8'])
+  })
+
+  test('is no more than what is both committed and flushed there', () => {
+    const leader = settledLeader()
+    const held = (): unknown => {
+      leader.node.tick()
+      return leader.ready().messages.find((one) => one.type === 'MsgHeartbeat')?.held
+    }
+    leader.node.propose([bytesOf('flushed')])
+    leader.flush()
+    expect(held()).toBe(1)
+    leader.node.propose([bytesOf('not flushed')])
+    leader.ready()
+    for (const from of [2, 3]) leader.node.step(appendResp({ from, term: 1, index: 3 }))
+    expect(held()).toBe(2)
+  })
+
+  test('is held by a member whose term and log both reach that far', () => {
+    const { node } = lone({ terms: [1, 2, 2] })
+    const seen = [
+      { term: 2, index: 3 },
+      { term: 3, index: 3 },
+      { term: 2, index: 4 },
+    ]
+    expect(seen.map((one) => node.holds(one))).toEqual([true, false, false])
+  })
+})
+
+test('a start hands out what is committed in bounded parts, and no more than its log holds', () => {
+  const config = { maxCommittedBytesPerReady: 70 }
+  const member = lone({ terms: [1, 1, 1, 1, 1], hardState: { commit: 9 }, config })
+  member.flush()
+  const parts = member.readies.map(({ committedEntries }) => committedEntries.length)
+  expect(parts).toEqual([2, 2, 1])
+})
+
+test('one report of a flush counts for all terms and entries before it, and for none behind', () => {
+  const member = lone()
+  const numbers = [1, 2, 3, 4].map((term) => {
+    member.node.step(append({ from: 2, term, prev: [term - 1, term - 1], terms: [term] }))
+    return member.ready().number
+  })
+  const isAnsweredAtOnce = (persisted: number): unknown => {
+    member.node.advance({ persisted })
+    member.node.step(heartbeat({ from: 2, term: 4 }))
+    return [member.node.status().persistedIndex, member.ready().messages.length > 0]
+  }
+  expect(isAnsweredAtOnce(numbers[1]!)).toEqual([2, false])
+  expect(isAnsweredAtOnce(numbers[3]!)).toEqual([4, true])
+})
+
+test('a window gives back the bytes of each message, also when it has grown around its end', () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const prng = new SeededPrng(seed)
+    const window = new Inflights({ countMax: 100, bytesMax: 3000 })
+    const sizes: number[] = []
+    const wrong: number[] = []
+    for (let last = 0; last < 300; ) {
+      if (window.isFull || (sizes.length > 0 && prng.next(3) === 0)) {
+        sizes.shift()
+        window.freeTo(last - sizes.length)
+      } else {
+        sizes.push(prng.next(200))
+        window.add(++last, sizes.at(-1)!)
+      }
+      if (window.isFull !== sizes.reduce((sum, size) => sum + size, 0) >= 3000) wrong.push(last)
+    }
+    expect(wrong).toEqual([])
+  }
+})
+
+test('the only voter leads within a tick of its start, however many learners it has', () => {
+  const member = lone({ confState: confStateOf([1], [2, 3]) })
+  pass(member, 1, [])
+  expect(member.node.role).toBe('leader')
+})

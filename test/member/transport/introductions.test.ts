@@ -1,0 +1,76 @@
+// What a member says of itself arrives as it is, whatever its names and addresses look like; and names that cannot be resolved
+// keep no others from it.
+
+import { expect, test } from 'vitest'
+import {
+  helloFields,
+  judgeHello,
+  judgeWelcome,
+  type KnownMembers,
+  welcomeFields,
+} from '../../../member/src/transport/handshake.ts'
+import type { PeerIdentity } from '../../../member/src/transport/options.ts'
+import { type Lookup, sharedLookup } from '../../../member/src/transport/socket.ts'
+import { identityOf } from './raw-peer.ts'
+
+const SELF = identityOf(1)
+const KNOWN: KnownMembers = {
+  isPeer: () => true,
+  admits: () => false,
+  isRemoved: () => false,
+  peerUrlsOf: () => undefined,
+  incarnationOf: () => undefined,
+  evidenceOf: () => undefined,
+}
+
+/** As HTTP delivers them; it carries visible ASCII alone. */
+function delivered(fields: Record<string, string>): Record<string, string> {
+  expect(Object.values(fields).join('')).toMatch(/^[ -~]*$/)
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, text]) => [name.toLowerCase(), text]),
+  )
+}
+
+const urls = (count: number, host = 'n'): string[] =>
+  Array.from({ length: count }, (_, i) => `https://${host}${i}.example:2380`)
+
+test.each<[string, Partial<PeerIdentity>, Partial<PeerIdentity>?]>([
+  ['no name yet', { name: '', incarnation: 0 }],
+  ['a name of any script', { name: 'né 漢 100%, a=b' }],
+  ['the longest name', { name: '漢'.repeat(256) }],
+  [
+    'addresses of every kind',
+    { peerUrls: ['http://[::1]:2380', 'unix:///run/a,b.sock', 'unixs://n2:2380'] },
+  ],
+  ['eight addresses', { peerUrls: urls(8) }],
+  ['an initial cluster', { initialCluster: 'né=http://[::1]:2380,100%=unix:///a b' }],
+  ['addresses that are too long to tell', { peerUrls: urls(8, 'n'.repeat(250)) }, { peerUrls: [] }],
+  ['an initial cluster that is too long to tell', { initialCluster: 'n'.repeat(5000) }, {}],
+])('a member with %s is let in, whoever calls', (_, told, heard = told) => {
+  const other = identityOf(2, told)
+  const judged = [
+    judgeHello(SELF, delivered(helloFields(other, SELF.memberId)), KNOWN),
+    judgeWelcome(SELF, delivered(welcomeFields(other)), { member: other.memberId, known: KNOWN }),
+  ]
+  const accepted = { accepted: true, identity: identityOf(2, { peerUrls: [], ...heard }) }
+  expect(judged).toEqual([accepted, accepted])
+})
+
+test('a member that was removed is told so, also while it is among the peers', () => {
+  const fields = delivered(helloFields(identityOf(2), SELF.memberId))
+  const judged = judgeHello(SELF, fields, { ...KNOWN, isRemoved: () => true })
+  expect(judged).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
+})
+
+test('lookups that fail tell all who wait, give their place back, and are made anew', () => {
+  const running: Parameters<Lookup>[2][] = []
+  const lookup = sharedLookup((_name, _options, answer) => void running.push(answer))
+  const failure = new Error('no such name')
+  for (let round = 0; round < 3; round++) {
+    const errors: unknown[] = []
+    for (const name of ['a', 'b', 'a', 'c', 'd']) lookup(name, {}, (error) => errors.push(error))
+    expect(running).toHaveLength(2)
+    while (running.length > 0) running.shift()!(failure, [])
+    expect(errors).toEqual(Array.from({ length: 5 }, () => failure))
+  }
+})
