@@ -30,8 +30,8 @@ const shared = {
   isolate: false,
 }
 
-/** One more than processors: many tests wait for others. */
-const together = { maxWorkers: 3, sequence: { groupOrder: 0 } }
+/** Twice the processors of a small machine: many tests wait for timeouts and for other processes. */
+const together = { maxWorkers: 4, sequence: { groupOrder: 0 } }
 
 export default defineConfig({
   test: {
