@@ -44,7 +44,11 @@ function ask(
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({
     member: () => member,
-    admission: { maybeEnter: () => true, leave() {} } as unknown as Admission,
+    admission: {
+      maybeRefuse: () => false,
+      maybeEnter: () => true,
+      leave() {},
+    } as unknown as Admission,
     clock: timers,
     timers,
     log: { error: () => undefined },

@@ -82,7 +82,11 @@ export class ApplyingMember {
     })
     this.server = new GrpcServer({
       member: () => this as unknown as ServingMember,
-      admission: { maybeEnter: () => true, leave() {} } as unknown as Admission,
+      admission: {
+        maybeRefuse: () => false,
+        maybeEnter: () => true,
+        leave() {},
+      } as unknown as Admission,
       clock: timers,
       timers,
       log: { error() {}, debug() {} },

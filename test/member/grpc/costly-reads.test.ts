@@ -39,6 +39,7 @@ function served() {
   lone.timers.endOfTurn = (callback) => void due.push(callback)
   const admission = {
     places: 0,
+    maybeRefuse: (): boolean => false,
     maybeEnter: (): boolean => ++admission.places > 0,
     leave: (): void => void admission.places--,
   }

@@ -30,7 +30,11 @@ function filled(): Store {
 /** As a client that takes one piece at a time, or only whole messages. */
 function ask(store: Store, [method, request]: readonly [Method, Uint8Array], takesPieces = true) {
   const seen = { places: 0, pieces: [] as Uint8Array[], endings: [] as Status[] }
-  const admission = { maybeEnter: () => ++seen.places > 0, leave: () => void seen.places-- }
+  const admission = {
+    maybeRefuse: () => false,
+    maybeEnter: () => ++seen.places > 0,
+    leave: () => void seen.places--,
+  }
   const sendPiece = (bytes: Uint8Array): boolean => {
     seen.pieces.push(bytes)
     return false

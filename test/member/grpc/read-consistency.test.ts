@@ -15,7 +15,9 @@ function waits(method: Method, request: Uint8Array): boolean {
   const { member, services } = loneMember(new Store())
   const waiting: WaitingRead[] = []
   Object.assign(member.requests, { enterRead: (read: WaitingRead) => waiting.push(read) })
-  Object.assign(services, { admission: { maybeEnter: () => true, leave: () => undefined } })
+  Object.assign(services, {
+    admission: { maybeRefuse: () => false, maybeEnter: () => true, leave: () => undefined },
+  })
   const codes: number[] = []
   const call: Call = {
     path: '',
