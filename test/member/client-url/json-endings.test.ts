@@ -39,12 +39,12 @@ test('a long answer that fails breaks off, and is never taken for whole', () => 
   expect([answer.destroyed, answer.writableEnded]).toEqual([true, false])
 })
 
-test('a stream that fails says so on a line of its own', () => {
+test('a stream that fails says so on a line of its own', async () => {
   const { answer, call, statuses } = begin('/v3/watch')
   call.send(new Uint8Array(5))
   call.end(NO_LEADER)
   const lines = '{"result":{}}\n{"error":{"code":14,"message":"etcdserver: no leader"}}\n'
-  expect([statuses, String(answer.read())]).toEqual([[200], lines])
+  expect([statuses, (await answer.toArray()).join('')]).toEqual([[200], lines])
 })
 
 test('a stream takes requests that are together far longer than one may be', () => {
