@@ -44,6 +44,8 @@ export async function buildBundle(options) {
   const { output } = await build.generate({
     format: 'cjs',
     strict: true,
+    postBanner: '(function (exports, require, module, __dirname, rootUrl) {',
+    postFooter: '})',
     dir: root,
     sourcemap: 'hidden',
     sourcemapExcludeSources: true,

@@ -27,9 +27,9 @@ export function stampOf(path) {
 
 /** The files of the entries by their names. Undefined without a bundle, or if a source has changed since its build. */
 export function currentEntries(root, directory) {
-  const text = readIfThere(join(directory, MANIFEST))
+  const text = unlessMissing(() => fs.readFileSync(join(directory, MANIFEST), 'utf8'))
   if (text === undefined) return undefined
-  const { entries, stamps } = JSON.parse(text.toString())
+  const { entries, stamps } = JSON.parse(text)
   return stamps.every(([path, stamp]) => stampOf(`${root}/${path}`) === stamp) ? entries : undefined
 }
 
@@ -44,13 +44,7 @@ export function openBundle(root, directory) {
   function load(name) {
     if (modules.has(name)) return modules.get(name).exports
     const filename = join(directory, name)
-    const source = fs.readFileSync(filename, 'latin1')
-    // V8 takes bytecode only from its own version with the same flags.
-    const tag = cachedDataVersionTag()
-    const cache = { path: `${filename}.${tag}`, tag, sourceChecksum: crc32(source) }
-    const cachedData = readBytecode(cache)
-    const wrapped = `(function (exports, require, module, __dirname, rootUrl) {${source}\n})`
-    const script = new Script(wrapped, { filename, cachedData })
+    const { script, cache } = compile(filename)
     if (script.cachedDataRejected !== false) uncached.push({ ...cache, script })
     const module = { exports: {} }
     modules.set(name, module)
@@ -80,11 +74,41 @@ function packagesAt(url) {
   }
 }
 
+/** The file holds a function in ASCII. */
+function compile(filename) {
+  // V8 takes bytecode only from its own version with the same flags.
+  const tag = cachedDataVersionTag()
+  const source = readPages(filename)
+  const cache = { path: `${filename}.${tag}`, tag, sourceChecksum: crc32(source) }
+  const kept = unlessMissing(() => readPages(cache.path))
+  const cachedData = kept && bytecodeIn(kept, cache.sourceChecksum)
+  const script = new Script(source.toString('latin1'), { filename, cachedData })
+  source.buffer.resize(0)
+  kept?.buffer.resize(0)
+  return { script, cache }
+}
+
+/** Into memory that `resize(0)` gives back to the system. The C library would keep that of an ordinary buffer. */
+function readPages(path) {
+  const fd = fs.openSync(path, 'r')
+  try {
+    const { size } = fs.fstatSync(fd)
+    const bytes = Buffer.from(new ArrayBuffer(size, { maxByteLength: size }), 0, size)
+    for (let at = 0; at < size; ) {
+      const count = fs.readSync(fd, bytes, at, size - at, at)
+      if (count === 0) throw new Error(`${path} was cut while it was read`)
+      at += count
+    }
+    return bytes
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
 /** V8 checks neither the bytecode nor that it is of this source, so a checksum covers both. */
-function readBytecode({ path, sourceChecksum }) {
-  const bytes = readIfThere(path)
-  if (bytes === undefined || bytes.length <= CHECKSUM_BYTES) return undefined
-  const bytecode = bytes.subarray(0, -CHECKSUM_BYTES)
+function bytecodeIn(bytes, sourceChecksum) {
+  if (bytes.length <= CHECKSUM_BYTES) return undefined
+  const bytecode = bytes.subarray(0, bytes.length - CHECKSUM_BYTES)
   const isIntact = crc32(bytecode, sourceChecksum) === bytes.readUInt32LE(bytecode.length)
   return isIntact ? bytecode : undefined
 }
@@ -103,7 +127,7 @@ function writeBytecode({ path, tag, sourceChecksum, script }) {
   }
 }
 
-/** A reader finds the whole file or none, also after a power cut. */
+/** A reader finds the whole file or none. Text is flushed first; bytecode has its checksum. */
 export function writeAtomically(path, contents) {
   const temporary = `${path}.${process.pid}.tmp`
   try {
@@ -114,9 +138,9 @@ export function writeAtomically(path, contents) {
   }
 }
 
-function readIfThere(path) {
+function unlessMissing(read) {
   try {
-    return fs.readFileSync(path)
+    return read()
   } catch (error) {
     // A cache of another user is as good as none.
     if (error.code === 'ENOENT' || error.code === 'EACCES') return undefined

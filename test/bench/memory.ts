@@ -112,6 +112,6 @@ async function measure(name: string, program: string | undefined): Promise<void>
 
 const compiled = fileURLToPath(new URL('../../dist/member/src/main.js', import.meta.url))
 await measure('as make run starts it', undefined)
-if (existsSync(compiled)) await measure('compiled, as in an image', compiled)
+if (existsSync(compiled)) await measure('compiled, as in the npm package', compiled)
 else console.log('no dist/: make build first to measure the compiled program as well')
 agent.destroy()
