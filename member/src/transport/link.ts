@@ -154,7 +154,7 @@ export class Link {
     if (frame.departure === 'withNext' && this.#queue.length === 1) return
     this.#scheduled = true
     // Answers to clients leave in a microtask as well, which is queued later than this one.
-    const due = frame.departure === 'afterAnswers' ? RESOLVED.then() : RESOLVED
+    const due = frame.departure === 'afterAnswers' ? RESOLVED.then(() => undefined) : RESOLVED
     void due.then(this.#onEndOfTurn)
   }
 

@@ -41,14 +41,14 @@ test.each([
   expect(read(text)).toBeUndefined()
 })
 
-describe('a connection', () => {
-  async function connected(limits: Parameters<typeof testApp>[0] = {}) {
-    const served = testApp(limits)
-    const parsed: string[] = []
-    served.app.server.on('request', ({ method }) => parsed.push(method!))
-    return { ...served, parsed, client: new RawClient(await listen(served.app)) }
-  }
+async function connected(limits: Parameters<typeof testApp>[0] = {}) {
+  const served = testApp(limits)
+  const parsed: string[] = []
+  served.app.server.on('request', ({ method }) => parsed.push(method!))
+  return { ...served, parsed, client: new RawClient(await listen(served.app)) }
+}
 
+describe('a connection', () => {
   test('goes to node:http with its first other request, and puts are answered alike before and after', async () => {
     const { client, parsed } = await connected({ headersTimeoutMs: 600_000 })
     for (const [i, request] of [PUT, PUT, GET, PUT].entries()) {
