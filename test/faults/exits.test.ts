@@ -8,7 +8,6 @@ import { FAILPOINTS, type FailpointName } from '../../lib/failpoints.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { type Figure, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
-import { IN_BEATS } from './support/load.ts'
 import { statusOf } from './support/status-watch.ts'
 
 /** With `make test-faults`, how often each place is visited in each role: by a cluster of its own in each round. */
@@ -334,7 +333,7 @@ test('one of three killed at any step of its first start is the third of that cl
 
 test('a member that hits its memory limit while it applies is back within 5 s (F11)', async () => {
   const environment = { RAFTBASE_FAILPOINTS: '', NODE_OPTIONS: '--max-old-space-size=96' }
-  await FaultRun.scenario('F11', { members: 3, environment, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F11', { members: 3, environment }, async (run) => {
     for (const role of ['follower', 'leader'] as const) {
       const leader = await run.leader(run.members)
       const member = role === 'leader' ? leader : run.others(leader)[0]!

@@ -7,7 +7,6 @@ import type { Status } from '../../member/src/rest/contract.ts'
 import { eventually, type MemberProcess } from '../support/process-cluster.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
-import { IN_BEATS } from './support/load.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
@@ -62,7 +61,7 @@ async function finalize({ api }: MemberProcess, body: object): Promise<object> {
 
 if (!IS_LONG) console.log(`skipped, F55 from the version before, and back to it: ${LEFT_TO_LONG}`)
 test('the feature level is raised once all run the version that knows it; the version before refuses its data then (F55)', async () => {
-  await FaultRun.scenario('F55', { members: 3, environment, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F55', { members: 3, environment }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     if (IS_LONG) {
       await exchange(run, n1, { version: NEXT, signal: 'SIGKILL' })

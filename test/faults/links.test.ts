@@ -5,7 +5,6 @@ import { expect, test, vi } from 'vitest'
 import { eventually, type MemberProcess } from '../support/process-cluster.ts'
 import { IS_LONG, lasting, LEFT_TO_LONG, sleep } from './support/duration.ts'
 import { ELECTION_MS, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
-import { IN_BEATS } from './support/load.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 
@@ -42,7 +41,7 @@ async function stepsDown(
 }
 
 test('a leader cut off from everyone steps down, and refuses what it cannot know (F12, F47)', async () => {
-  await FaultRun.scenario('F12', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F12', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
     await run.acknowledges(30)
@@ -85,7 +84,7 @@ test('a leader cut off from everyone steps down, and refuses what it cannot know
 })
 
 test('a follower cut off and back disturbs nobody; reads through it fail instead of being old (F13, F47)', async () => {
-  await FaultRun.scenario('F13', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F13', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
     const { term } = await run.status(leader)
@@ -115,7 +114,7 @@ test('a follower cut off and back disturbs nobody; reads through it fail instead
 })
 
 test('a follower that can send but not receive, for good, leaves the cluster working (F14)', async () => {
-  await FaultRun.scenario('F14', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F14', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
     const { term } = await run.status(leader)
@@ -133,7 +132,7 @@ test('a follower that can send but not receive, for good, leaves the cluster wor
 })
 
 test('a leader that can send but not receive steps down, and the majority goes on (F15)', async () => {
-  await FaultRun.scenario('F15', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F15', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
     await run.acknowledges(30)
@@ -150,7 +149,7 @@ test('a leader that can send but not receive steps down, and the majority goes o
 })
 
 test('two of three that cannot talk to each other keep a stable leader, in every placement (F16)', async () => {
-  await FaultRun.scenario('F16', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F16', { members: 3 }, async (run) => {
     for (const third of run.members) {
       const pair = names(run.others(third))
       await run.leader(run.members)
@@ -171,7 +170,7 @@ test('two of three that cannot talk to each other keep a stable leader, in every
 })
 
 test('leadership handed to a frozen or dead member is kept, within an election timeout (F20)', async () => {
-  await FaultRun.scenario('F20', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F20', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [frozen, dead] = run.others(leader) as [MemberProcess, MemberProcess]
     const { term } = await run.status(leader)
@@ -204,7 +203,7 @@ test('leadership handed to a frozen or dead member is kept, within an election t
 })
 
 test('a link that is up for 300 ms and down for 300 ms is lived with (F21)', async () => {
-  await FaultRun.scenario('F21', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F21', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
     const { term } = await run.status(leader)
@@ -226,7 +225,7 @@ test('a link that is up for 300 ms and down for 300 ms is lived with (F21)', asy
 })
 
 test('peer connections reset under a healthy leader start no election storm (F23)', async () => {
-  await FaultRun.scenario('F23', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F23', { members: 3 }, async (run) => {
     let term = 0
     await run.once(async () => {
       await run.loaded()
@@ -262,7 +261,7 @@ const NEAR: readonly [string, readonly string[], number] = ['default timeouts', 
 test.each(IS_LONG ? [FAR, NEAR] : [FAR])(
   'with half of the packets lost and 75 ms +- 50 ms of delay there is progress: %s (F37)',
   async (_, flags, least) => {
-    const load = { ...IN_BEATS, timeoutMs: 20_000 }
+    const load = { timeoutMs: 20_000 }
     await FaultRun.scenario('F37', { members: 3, flags, load }, async (run) => {
       const { term } = await run.status(await run.leader(run.members))
       await run.loaded()
@@ -295,7 +294,7 @@ test.each(IS_LONG ? [FAR, NEAR] : [FAR])(
 )
 
 test('a peer that vanishes without closing is noticed and found again, and no client notices (F38)', async () => {
-  await FaultRun.scenario('F38', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F38', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [follower] = run.others(leader) as [MemberProcess]
     const { term } = await run.status(leader)

@@ -9,7 +9,6 @@ import type { Membership, Problem } from '../../member/src/rest/contract.ts'
 import { eventually, type MemberProcess } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
 import { ELECTION_MS, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
-import { IN_BEATS } from './support/load.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
@@ -102,7 +101,7 @@ test('a learner is added under load, killed while it catches up, and promoted on
 })
 
 test('a leader that is removed steps down when it is committed, and disturbs nobody (F51)', async () => {
-  await FaultRun.scenario('F51 leader', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F51 leader', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     run.avoided.add(leader)
     await sleep(100)
@@ -126,7 +125,7 @@ test('a leader that is removed steps down when it is committed, and disturbs nob
 })
 
 test('a member that is removed while it is cut off asks for votes in vain, and learns it when it is back (F51)', async () => {
-  await FaultRun.scenario('F51 follower', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F51 follower', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone, kept] = run.others(leader) as [MemberProcess, MemberProcess]
     run.avoided.add(gone)
@@ -150,7 +149,7 @@ test('a member that is removed while it is cut off asks for votes in vain, and l
 })
 
 test('a removed member does not come back with its old data; its name does, under a new id (F52)', async () => {
-  await FaultRun.scenario('F52', { members: 3, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F52', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone] = run.others(leader) as [MemberProcess]
     run.avoided.add(gone)
@@ -180,7 +179,7 @@ test('a removed member does not come back with its old data; its name does, unde
 })
 
 test('a second change at once and one that would lose the majority are refused, with the safe order (F53)', async () => {
-  await FaultRun.scenario('F53', { members: 3, spares: 1, load: IN_BEATS }, async (run) => {
+  await FaultRun.scenario('F53', { members: 3, spares: 1 }, async (run) => {
     const leader = await run.leader(run.members)
     const [a, b] = run.others(leader) as [MemberProcess, MemberProcess]
     const spare = spareOf(run)
@@ -218,35 +217,31 @@ test('a second change at once and one that would lose the majority are refused, 
 })
 
 test('a member that was away while the leader joined follows it when it is back (promise 6)', async () => {
-  await FaultRun.scenario(
-    'joined leader',
-    { members: 3, spares: 1, load: IN_BEATS },
-    async (run) => {
-      const leader = await run.leader(run.members)
-      const [away, other] = run.others(leader) as [MemberProcess, MemberProcess]
-      const joining = spareOf(run)
-      run.avoided.add(away)
-      await run.cluster.kill(away)
-      expect((await call(leader, 'POST', '', addition(joining))).status).toBe(200)
-      run.join(joining, run.members)
-      const id = idOf(run, joining)
-      await until(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
-      await run.ready(joining)
-      await until(run, 200, async () => {
-        const url = `${leader.api}/cluster/leader`
-        const body = JSON.stringify({ target: id })
-        const headers = { 'content-type': 'application/json' }
-        const response = await fetch(url, { method: 'POST', body, headers })
-        return { status: response.status, body: (await response.json()) as Answered['body'] }
-      })
-      await run.leader([leader, other, joining])
-      const { term } = await run.status(joining)
-      // It has never heard of the one that leads now.
-      run.cluster.start(away)
-      expect(run.meets('ready', 5000, await run.ready(away))).toBe(true)
-      expect(away.output).toContain('let in a member that this one has not heard of')
-      await run.acknowledges(50)
-      expect(run.watch.changesAfter(term)).toBe(0)
-    },
-  )
+  await FaultRun.scenario('joined leader', { members: 3, spares: 1 }, async (run) => {
+    const leader = await run.leader(run.members)
+    const [away, other] = run.others(leader) as [MemberProcess, MemberProcess]
+    const joining = spareOf(run)
+    run.avoided.add(away)
+    await run.cluster.kill(away)
+    expect((await call(leader, 'POST', '', addition(joining))).status).toBe(200)
+    run.join(joining, run.members)
+    const id = idOf(run, joining)
+    await until(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
+    await run.ready(joining)
+    await until(run, 200, async () => {
+      const url = `${leader.api}/cluster/leader`
+      const body = JSON.stringify({ target: id })
+      const headers = { 'content-type': 'application/json' }
+      const response = await fetch(url, { method: 'POST', body, headers })
+      return { status: response.status, body: (await response.json()) as Answered['body'] }
+    })
+    await run.leader([leader, other, joining])
+    const { term } = await run.status(joining)
+    // It has never heard of the one that leads now.
+    run.cluster.start(away)
+    expect(run.meets('ready', 5000, await run.ready(away))).toBe(true)
+    expect(away.output).toContain('let in a member that this one has not heard of')
+    await run.acknowledges(50)
+    expect(run.watch.changesAfter(term)).toBe(0)
+  })
 })

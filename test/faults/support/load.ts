@@ -3,7 +3,6 @@
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import { History, type Operation, type Request } from '../../sim/checkers/history.ts'
-import { IS_LONG, sleep } from './duration.ts'
 import { RestClient } from './rest-client.ts'
 
 export interface LoadOptions {
@@ -19,8 +18,6 @@ export interface LoadOptions {
   readonly serializableOneIn: number
   /** Pause of a worker between its operations. */
   readonly thinkMs: number
-  /** Workers that are quicker wait for the next beat, and then begin together; 0: they go as fast as they can. */
-  readonly beatMs: number
 }
 
 export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
@@ -31,14 +28,7 @@ export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
   timeoutMs: 5000,
   serializableOneIn: 4,
   thinkMs: 2,
-  beatMs: 0,
 }
-
-/**
- * For scenarios that share the machine with other tests: up to 400 operations a second, and not all the processor time that
- * there is. Operations that begin together overlap, which the verdict LIN needs.
- */
-export const IN_BEATS = { beatMs: IS_LONG ? 0 : 20 } as const
 
 export interface Gap {
   readonly ms: number
@@ -55,7 +45,6 @@ export class Load {
   readonly #prng = new SeededPrng(7)
   #timer: NodeJS.Timeout | undefined
   #workers: Promise<void>[] = []
-  #beat: Promise<void> | undefined
   #running = 0
   #number = 0
   #stopped = false
@@ -197,20 +186,10 @@ export class Load {
           : choice < 5
             ? { type: 'delete', key }
             : { type: 'get', key, serializable }
-      const beat = this.#nextBeat()
       const { outcome } = await this.run({ client, via, request })
       const waitMs = outcome.type === 'done' ? thinkMs : 20
       if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs))
-      await beat
     }
-  }
-
-  /** The same for all workers that ask before it comes. */
-  #nextBeat(): Promise<void> | undefined {
-    const { beatMs } = this.#options
-    if (beatMs === 0) return undefined
-    this.#beat ??= sleep(beatMs).then(() => (this.#beat = undefined))
-    return this.#beat
   }
 }
 
