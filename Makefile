@@ -125,7 +125,7 @@ test-e2e-containers: $(INSTALLED) ## the scenarios under Docker Compose; needs a
 
 .PHONY: test-e2e-kind
 test-e2e-kind: $(INSTALLED) ## the scenarios on Kubernetes: kind, or E2E_CLUSTER=current; E2E_SCENARIOS="NAME ..." for some
-	@vitest run --config vitest.kind.config.ts $(E2E_SCENARIOS)
+	@vitest run --config vitest.kind.config.ts $(addprefix kind/,$(E2E_SCENARIOS))
 
 .PHONY: lint
 lint: $(INSTALLED) ## look for mistakes and check the format
