@@ -38,7 +38,8 @@ export async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array 
   scope.isReading = false
   if (isCutOff(request)) throw breaksOff()
   if (request.readableLength !== bytes) return undefined
-  const body = request.read() as Uint8Array
+  // Without a size, Node.js 26 gives only the first chunk.
+  const body = request.read(bytes) as Uint8Array
   if (!ledger.maybeHold(scope, bytes)) throw tooManyBodies()
   return body
 }

@@ -40,6 +40,20 @@ test('a request waits for its turn, and is carried out then', async () => {
   await until(() => admission.running === 0)
 })
 
+test('a body that arrives in pieces while its request waits is stored whole', async () => {
+  const { app, admission } = testApp({}, { ...ONE, waitMsMax: 20_000 })
+  const port = await listen(app)
+  expect(admission.maybeEnter()).toBe(true)
+  const arrived = new Promise<IncomingMessage>((resolve) => app.server.once('request', resolve))
+  const client = new RawClient(port).send(beginOfPut('b'))
+  const request = await arrived
+  client.send('23')
+  await until(() => request.readableLength === 3)
+  admission.leave()
+  expect(await client.untilReceived(/HTTP.1.1 \d+/)).toContain(' 200 ')
+  expect((await send(port, 'GET', '/v1/kv/b')).body.toString()).toBe('123')
+})
+
 test('requests whose passwords wait to be checked keep no place from a known user (X11)', async () => {
   const caller: Caller = { user: 'shop', revision: 1 }
   const checked = Promise.withResolvers<Caller>()
