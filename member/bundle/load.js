@@ -3,7 +3,7 @@
 
 const fs = process.getBuiltinModule('node:fs')
 const { createRequire } = process.getBuiltinModule('node:module')
-const { join } = process.getBuiltinModule('node:path')
+const { basename, dirname, join } = process.getBuiltinModule('node:path')
 const { pathToFileURL } = process.getBuiltinModule('node:url')
 const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
 const { Script } = process.getBuiltinModule('node:vm')
@@ -80,12 +80,19 @@ function compile(filename) {
   const tag = cachedDataVersionTag()
   const source = readPages(filename)
   const cache = { path: `${filename}.${tag}`, tag, sourceChecksum: crc32(source) }
-  const kept = unlessMissing(() => readPages(cache.path))
+  const kept = unlessMissing(() => readPages(cache.path)) ?? readAnyBytecode(filename)
   const cachedData = kept && bytecodeIn(kept, cache.sourceChecksum)
   const script = new Script(source.toString('latin1'), { filename, cachedData })
   source.buffer.resize(0)
   kept?.buffer.resize(0)
   return { script, cache }
+}
+
+/** The tag also names the processor, and an image is built on another. V8 itself refuses what does not fit. */
+function readAnyBytecode(filename) {
+  const [directory, name] = [dirname(filename), basename(filename)]
+  const found = fs.readdirSync(directory).find((other) => /^(.*)\.\d+$/.exec(other)?.[1] === name)
+  return found && unlessMissing(() => readPages(join(directory, found)))
 }
 
 /** Into memory that `resize(0)` gives back to the system. The C library would keep that of an ordinary buffer. */
@@ -116,7 +123,7 @@ function bytecodeIn(bytes, sourceChecksum) {
 function writeBytecode({ path, tag, sourceChecksum, script }) {
   if (tag !== cachedDataVersionTag()) return
   try {
-    fs.accessSync(join(path, '..'), fs.constants.W_OK)
+    fs.accessSync(dirname(path), fs.constants.W_OK)
     const bytecode = script.createCachedData()
     const checksum = Buffer.alloc(CHECKSUM_BYTES)
     checksum.writeUInt32LE(crc32(bytecode, sourceChecksum))
