@@ -1,9 +1,11 @@
 // Runs a bundle that build.js has made, and keeps the bytecode of what a start has used for the next start. Node.js' own
-// compile cache keeps only the top level of a file. Plain JavaScript, and no `import`: one of node:fs loads all its streams.
+// compile cache keeps only the top level of a file. Plain JavaScript, which needs no compiler.
 
+import { basename, dirname, join } from 'node:path'
+
+// An import runs every getter of a module, and those of node:fs load all its streams.
 const fs = process.getBuiltinModule('node:fs')
 const { createRequire } = process.getBuiltinModule('node:module')
-const { basename, dirname, join } = process.getBuiltinModule('node:path')
 const { pathToFileURL } = process.getBuiltinModule('node:url')
 const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
 const { Script } = process.getBuiltinModule('node:vm')
