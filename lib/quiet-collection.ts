@@ -9,7 +9,7 @@ import { busyShareMeter } from './process-metrics.ts'
 import { exposeCollector } from './v8-settings.ts'
 
 const PERIOD_MS = 1000
-/** The last so many periods together decide whether it is quiet. */
+/** So many periods in a row must be quiet: a collection also discards compiled code, which a lull between loads still needs. */
 const QUIET_PERIODS = 5
 /** Of a time in which the event loop was quiet, the part that it did something. */
 const BUSY_SHARE_MAX = 0.1
@@ -45,8 +45,7 @@ export function collectWhenQuiet(timers: Timers, heap: Heap): TimerHandle {
   let shares: readonly number[] = []
   return timers.every(PERIOD_MS, () => {
     shares = [...shares, heap.busyShare()].slice(-QUIET_PERIODS)
-    const busy = shares.reduce((sum, share) => sum + share)
-    if (shares.length < QUIET_PERIODS || busy > QUIET_PERIODS * BUSY_SHARE_MAX) return
+    if (shares.length < QUIET_PERIODS || Math.max(...shares) > BUSY_SHARE_MAX) return
     if (heap.bytes() < collectedBytes + GROWN_BYTES_MIN) return
     shares = []
     heap.collect()

@@ -71,3 +71,12 @@ test('a process that grew by 80 MB of garbage gives most of it back to the syste
   const freed = Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))
   expect(freed).toBeGreaterThan(50 * MB)
 })
+
+test('lulls between light loads are not quiet', () => {
+  const { timers, state } = scene()
+  for (let second = 0; second < 60; second++) {
+    state.busy = second % 4 === 0 ? 0.15 : 0.01
+    timers.advance(1000)
+  }
+  expect(state.collections).toBe(0)
+})
