@@ -8,6 +8,9 @@ import { listenError, listenHost, socketError } from '../../lib/listen.ts'
 import type { Logger } from '../../lib/logger.ts'
 import type { HostPort } from './address.ts'
 
+/** Connections that wait to be accepted: as many as Linux allows by default. With Node.js' 511 a burst leaves some half open. */
+export const BACKLOG = 4096
+
 /** `field` is the setting that has the address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
 export async function listening(
   server: Server,
@@ -17,7 +20,8 @@ export async function listening(
   const { host, port, path } = address
   await removeAbandoned(address, field)
   try {
-    server.listen(path === undefined ? { host: listenHost(host), port } : { path })
+    const place = path === undefined ? { host: listenHost(host), port } : { path }
+    server.listen({ ...place, backlog: BACKLOG })
     await once(server, 'listening')
   } catch (error) {
     throw path === undefined
