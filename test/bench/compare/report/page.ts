@@ -26,8 +26,8 @@ It needs Linux, and an \`etcd\` on the PATH or in \`ETCD\`; without one it measu
 not end in time. \`npx node test/bench/compare/main.ts --help\` has the rest.`
 
 const METHOD = `* **Clusters.** Three members of each system and the generator share one machine, over loopback, without TLS. Both systems run with
-  their defaults, raftbase with the flags for Node.js that its image has, from the working copy with Node.js' compile cache. Keys
-  have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
+  their defaults, raftbase with the flags for Node.js that its image has, and from a bundle with its bytecode, as in the image. The
+  npm package [starts slower and is larger](performance.md#start). Keys have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
 * **Turns.** After a warm-up of each side the runs go A B, B A, A B. The other cluster is idle meanwhile, but not
   frozen: it sends heartbeats, and after five idle seconds raftbase collects its garbage once, which can fall into a long run of etcd.
 * **Loads.** Unless a measure says otherwise, 4 connections to the leader carry 64 calls each, spread over 10,000 keys. History is

@@ -1,6 +1,7 @@
 // A scene is one load, or one story, from which one or more measures come. The stage gives it settings and clusters; scenes that
 // need no fresh ones share a cluster of each system.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { checkHashes, currentStatuses } from '../cluster/checks.ts'
 import { Cluster, type ClusterOptions } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
@@ -32,6 +33,8 @@ export function turnsSeconds({ pairs, seconds }: Settings): number {
   return 2 * (pairs + 1) * (seconds + RUN_OVERHEAD_SECONDS) + 2
 }
 
+/** A member that has run for so long has kept its bytecode for the next start. */
+const BYTECODE_KEPT_MS = 2500
 const KEY_COUNT_MIN = 400
 
 export class Stage {
@@ -54,6 +57,7 @@ export class Stage {
   async prepare(): Promise<void> {
     const clusters = await Cluster.plan(this.workspace, this.systems, { size: 1 })
     await startAll(clusters)
+    await sleep(BYTECODE_KEPT_MS)
     await Promise.all(clusters.map((cluster) => cluster.remove('SIGTERM')))
   }
 
