@@ -30,6 +30,14 @@ RUN npm ci --workspace=member/s3 --include-workspace-root --omit=dev --ignore-sc
  && rm -rf package-lock.json .npmrc node_modules/.package-lock.json node_modules/raftbase-s3 \
  && mkdir /data
 
+# V8 takes bytecode only from its own version, so the Node.js of the final image makes it.
+FROM gcr.io/distroless/nodejs24-debian13:nonroot AS bytecode
+WORKDIR /app
+COPY --from=dependencies /app /app
+COPY --from=build /src/app /app
+USER 0:0
+RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js"]
+
 FROM gcr.io/distroless/nodejs24-debian13:nonroot
 ARG VERSION=dev
 ARG REVISION=unknown
@@ -43,8 +51,7 @@ COPY --from=dependencies --chown=65532:65532 /data /data
 COPY LICENSE /app/LICENSE
 COPY --from=dependencies /app /app
 COPY --from=build /src/app /app
-USER 0:0
-RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js"]
+COPY --from=bytecode /app/bundle /app/bundle
 # For manifests that were made for etcd.
 COPY --from=build /etcd /usr/local/bin/etcd
 ENV NODE_ENV=production \

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { createServer } from 'node:http'
-import { type AddressInfo, connect, createServer as createTcpServer, type Server } from 'node:net'
+import type { AddressInfo, Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import {
@@ -17,6 +17,7 @@ const WRITER = fileURLToPath(new URL('../e2e/support/writer-pod.mjs', import.met
 
 interface Report {
   readonly acknowledged: number
+  readonly failures: number
   readonly strangers: number
   readonly lastStranger: string
   readonly staleReads: readonly string[]
@@ -36,30 +37,6 @@ async function portOf(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-/** A front that leads every third connection to one who has nothing and keeps every connection open. */
-async function frontOf(memberPort: number): Promise<number> {
-  const stranger = createServer((_, answer) => answer.writeHead(404, { server: 'stranger' }).end())
-  const strangerPort = await portOf(stranger)
-  let connections = 0
-  const front = createTcpServer((socket) => {
-    const port = connections++ % 3 === 0 ? strangerPort : memberPort
-    const onwards = connect({ host: '127.0.0.1', port })
-    for (const [from, to] of [
-      [socket, onwards],
-      [onwards, socket],
-    ] as const) {
-      from.on('error', () => to.destroy())
-      from.pipe(to)
-    }
-  })
-  onTestFinished(() => {
-    stranger.closeAllConnections()
-    stranger.close()
-    front.close()
-  })
-  return portOf(front)
-}
-
 async function startWriter(targetPort: number): Promise<<T>(question: string) => Promise<T>> {
   const [port] = (await freePorts(1)) as [number]
   const env = { ...process.env, TARGET: `http://127.0.0.1:${targetPort}`, PORT: String(port) }
@@ -68,25 +45,47 @@ async function startWriter(targetPort: number): Promise<<T>(question: string) =>
   return async (question) => (await fetch(`http://127.0.0.1:${port}/${question}`)).json() as never
 }
 
-test('a writer takes no stranger’s answer for a member’s, and finds what is missing', async () => {
+test('a writer takes no stranger’s answer for a member’s, and sends nothing after it', async () => {
+  let requests = 0
+  const stranger = createServer((_, answer) => {
+    requests++
+    answer.writeHead(404, { server: 'stranger' }).end()
+  })
+  onTestFinished(() => {
+    stranger.closeAllConnections()
+    stranger.close()
+  })
+  const ask = await startWriter(await portOf(stranger))
+  const report = await eventually('many failures', async () => {
+    // It may not listen yet.
+    const told = await ask<Report>('report').catch(() => undefined)
+    return told && told.failures >= 20 ? told : undefined
+  })
+  expect(report.acknowledged).toBe(0)
+  expect(report.lastStranger).toContain('404 ["server","stranger"')
+  // One of each lane may be under way.
+  expect(requests).toBeLessThanOrEqual(2)
+})
+
+test('a writer finds what is missing', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   const [member] = cluster.members as [MemberProcess]
   cluster.start(member)
   await cluster.agreedLeader()
-  const ask = await startWriter(await frontOf(member.apiPort))
+  const ask = await startWriter(member.apiPort)
 
   await eventually('acknowledged writes', async () => {
     // It may not listen yet.
     const report = await ask<Report>('report').catch(() => undefined)
-    return report && report.acknowledged >= 30 && report.strangers > 0 ? true : undefined
+    return report && report.acknowledged >= 30 ? true : undefined
   })
   const { verified, missing } = await ask<Verification>('verify')
   expect(verified).toBeGreaterThanOrEqual(30)
   expect(missing).toEqual([])
   const report = await ask<Report>('report')
   expect(report.staleReads).toEqual([])
-  expect(report.lastStranger).toContain('404 ["server","stranger"')
+  expect(report.strangers).toBe(0)
 
   await fetch(`http://127.0.0.1:${member.apiPort}/v1/kv/writer-7`, { method: 'DELETE' })
   const after = await ask<Verification>('verify')
