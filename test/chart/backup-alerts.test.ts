@@ -55,6 +55,9 @@ describe.skipIf(IS_MISSING)('after half an hour', () => {
       encoding: 'utf8',
       timeout: 25_000,
     })
-    expect(ran.status, ran.stdout + ran.stderr).toBe(0)
+    expect({ code: ran.status, said: ran.stdout + ran.stderr }).toEqual({
+      code: 0,
+      said: expect.stringContaining('SUCCESS'),
+    })
   })
 })
