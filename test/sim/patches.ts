@@ -15,20 +15,36 @@ const ROOT = new URL('../../', import.meta.url)
 
 /** To be called before anything of the member is loaded. */
 export function install(patches: readonly Patch[]): void {
+  rewriteOnLoad(patches, (source, here) => here.reduce(patched, source))
+}
+
+/** Lets `rewrite` make the source of each file that has patches. */
+export function rewriteOnLoad<P extends Patch>(
+  patches: readonly P[],
+  rewrite: (source: string, here: readonly P[]) => string,
+): void {
   // Compiled sources are looked up by what they say: the changed ones are compiled anew, the others once for all builds.
   enableCompileCache(fileURLToPath(new URL('node_modules/.cache/raftbase-mutants', ROOT)))
+  const byUrl = Map.groupBy(patches, ({ file }) => new URL(file, ROOT).href)
   registerHooks({
     load(url, context, nextLoad) {
       const loaded = nextLoad(url, context)
-      const here = patches.filter(({ file }) => new URL(file, ROOT).href === url)
-      if (here.length === 0) return loaded
+      const here = byUrl.get(url)
+      if (here === undefined) return loaded
       const source = Buffer.from(loaded.source as Uint8Array).toString('utf8')
-      return { ...loaded, source: here.reduce(patched, source) }
+      return { ...loaded, source: rewrite(source, here) }
     },
   })
 }
 
-function patched(source: string, { file, from, to }: Patch): string {
-  if (source.split(from).length !== 2) throw new Error(`${file} does not have once: ${from}`)
-  return source.replace(from, () => to)
+/** Where the text that it replaces begins. */
+export function placeOf(source: string, { file, from }: Patch): number {
+  const parts = source.split(from)
+  if (parts.length !== 2) throw new Error(`${file} does not have once: ${from}`)
+  return parts[0]!.length
+}
+
+export function patched(source: string, patch: Patch): string {
+  placeOf(source, patch)
+  return source.replace(patch.from, () => patch.to)
 }

@@ -1,4 +1,5 @@
-// Runs seeds against the broken build that was loaded (mutate.ts) until a checker catches it, and prints one line of JSON.
+// The process of teeth.test.ts. It is sent the name of a mutant, runs seeds against it until a checker catches it, and
+// answers with the verdict. Its build has that mutant alone (mutate.ts), or many with a switch (mutate-all.ts).
 
 import { runSeed } from '../transport-sim/run.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
@@ -7,6 +8,20 @@ import { type Plan, planOf } from './plan.ts'
 import { describeFailure, type RunFailure, runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
 import { STORIES } from './stories.ts'
+import { switchTo } from './switches.ts'
+
+export interface Question {
+  readonly name: string
+  /** The seed that shows the mutant is run with the mutant switched off. */
+  readonly isOff?: boolean
+}
+
+/** Empty if no checker failed. */
+export interface Verdict {
+  readonly seed?: number
+  readonly checker?: string
+  readonly what?: string
+}
 
 /** The plan of a seed, with what the mutant needs to show at all. Damage and changes of membership do not go together. */
 function conditioned(seed: number, conditions: MutantConditions): Plan {
@@ -58,11 +73,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
   }
 }
 
-const mutant = MUTANTS.find(({ name }) => name === process.env['SIM_MUTANT'])!
-process.on('unhandledRejection', (error) => {
-  throw error
-})
-async function run(seed: number): Promise<RunFailure | undefined> {
+async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined> {
   const { isTransport, story, with: conditions = {} } = mutant
   if (isTransport === true) return (await runSeed(seed)).failure
   if (story !== undefined) return tell(seed, story)
@@ -87,11 +98,20 @@ function* seeds({ fromSeed = 1, seedsMax, shownBy }: Mutant): Generator<number> 
   for (let seed = fromSeed; seed < fromSeed + seedsMax; seed++) yield seed
 }
 
-for (const seed of seeds(mutant)) {
-  const failure = await run(seed)
-  if (failure === undefined) continue
-  const { checker, what } = failure
-  console.log(JSON.stringify({ seed, checker, what: what.slice(0, 300) }))
-  process.exit(0)
+async function judge({ name, isOff = false }: Question): Promise<Verdict> {
+  const mutant = MUTANTS.find((one) => one.name === name)!
+  switchTo(isOff ? undefined : name)
+  for (const seed of seeds(mutant)) {
+    const failure = await run(mutant, seed)
+    if (failure !== undefined) return { seed, checker: failure.checker, what: failure.what }
+    if (isOff) break
+  }
+  return {}
 }
-console.log(JSON.stringify({ seed: undefined }))
+
+// A rejection that nobody handles ends the process, and fails the test that waits for it.
+process.on('message', (question: Question) => {
+  void judge(question).then((verdict) => process.send!(verdict))
+})
+// The test has ended or was killed, perhaps in the middle of a search.
+process.on('disconnect', () => process.exit())

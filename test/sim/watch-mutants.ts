@@ -35,8 +35,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: 'member/src/node/requests/watching.ts',
-        from: 'recordsMax: 500',
-        to: 'recordsMax: 3',
+        from: 'catchUp(SLICE)',
+        to: 'catchUp({ ...SLICE, recordsMax: 3 })',
       },
     ],
     caughtBy: ['watched'],

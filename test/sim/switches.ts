@@ -1,0 +1,58 @@
+// Many mutants in one build, so that one process, which loads and optimizes the sources once, can try them all. A function
+// that mutants change gets a copy of its body for each of them, and a switch picks the body at every call:
+//
+//   f() { if (globalThis.simMutant === "no-flush") { changed body } else { body } }
+
+import type { Mutant } from './mutant.ts'
+import { type Patch, patched, placeOf, rewriteOnLoad } from './patches.ts'
+
+export interface SwitchedPatch extends Patch {
+  /** Of its mutant. */
+  readonly name: string
+}
+
+/** To be called before anything of the member is loaded. All mutants are off. */
+export function installSwitches(mutants: readonly Mutant[]): void {
+  const patches = mutants.flatMap((mutant) =>
+    [mutant, ...(mutant.also ?? [])].map((patch) => ({ ...patch, name: mutant.name })),
+  )
+  rewriteOnLoad(patches, withSwitches)
+}
+
+/** From now on this mutant is on and all others are off. */
+export function switchTo(name: string | undefined): void {
+  Object.assign(globalThis, { simMutant: name })
+}
+
+export function withSwitches(source: string, patches: readonly SwitchedPatch[]): string {
+  const byBody = Map.groupBy(patches, (patch) => bodyAround(source, patch).start)
+  let result = source
+  // From the end of the file, so that the places before stay where they are.
+  for (const [, inBody] of [...byBody].toSorted(([a], [b]) => b - a)) {
+    const { start, end } = bodyAround(source, inBody[0]!)
+    const body = source.slice(start, end)
+    const branches = [...Map.groupBy(inBody, ({ name }) => name)].map(
+      ([name, own]) =>
+        `if (globalThis.simMutant === ${JSON.stringify(name)}) {${own.reduce(patched, body)}} else `,
+    )
+    result = `${result.slice(0, start)}${branches.join('')}{${body}}${result.slice(end)}`
+  }
+  return result
+}
+
+/**
+ * What stands between the braces of the function or method that a patch changes. The sources are formatted, so the
+ * indentation tells: none for a function, two spaces for a method.
+ */
+function bodyAround(source: string, patch: Patch): { start: number; end: number } {
+  const place = placeOf(source, patch)
+  const lineBefore = (pattern: RegExp): RegExpExecArray | undefined =>
+    [...source.matchAll(pattern)].findLast((line) => line.index + line[0].length < place)
+  const indent = /\bclass /.test(lineBefore(/^\S.*/gm)?.[0] ?? '') ? '  ' : ''
+  const head = lineBefore(new RegExp(`^${indent}\\S.*`, 'gm'))
+  if (head === undefined || !/\).* \{$/.test(head[0])) {
+    throw new Error(`${patch.file} has outside the body of a function: ${patch.from}`)
+  }
+  const start = head.index + head[0].length
+  return { start, end: source.indexOf(`\n${indent}}`, start) + 1 }
+}
