@@ -3,7 +3,6 @@
 
 import { type IncomingHttpHeaders, request as httpRequest } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
-import type { FastifyInstance } from 'fastify'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/metrics.ts'
@@ -12,6 +11,7 @@ import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import { createRestApp } from '../../../member/src/rest/app.ts'
 import { REST_LIMITS, type RestLimits } from '../../../member/src/rest/limits.ts'
+import { type InjectableApp, injectable } from '../../support/injectable-app.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 export interface LogLine {
@@ -21,7 +21,7 @@ export interface LogLine {
 }
 
 export interface TestApp {
-  readonly app: FastifyInstance
+  readonly app: InjectableApp
   readonly node: MemoryMemberNode
   readonly admission: Admission
   readonly metrics: Registry
@@ -62,10 +62,10 @@ export function testApp(
     timers,
   })
   onTestFinished(() => app.close())
-  return { app, node, admission, metrics, lines }
+  return { app: injectable(app), node, admission, metrics, lines }
 }
 
-export async function listen(app: FastifyInstance): Promise<number> {
+export async function listen(app: InjectableApp): Promise<number> {
   await app.listen({ host: '127.0.0.1', port: 0 })
   return (app.server.address() as AddressInfo).port
 }
