@@ -186,7 +186,8 @@ export class KeyIndex {
     const count = this.#counts[leaf]!
     this.#hitLocation = -1
     const prefixLength = this.#prefixLengths[leaf]!
-    const prefixOrder = this.#directory.comparePrefix(position, key, prefixLength)
+    const directory = this.#directory
+    const prefixOrder = directory.comparePrefix(position, key, prefixLength, directory.foundShared)
     this.#hasSeekPrefix = prefixOrder === 0
     if (prefixOrder !== 0) return prefixOrder < 0 ? count : 0
     const hint = hintOf(key, 0, key.length, prefixLength)

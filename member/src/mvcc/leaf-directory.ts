@@ -16,6 +16,9 @@ export class LeafDirectory {
   #lengths = new Uint32Array(FIRST_LEAVES)
   #bytes = new Uint8Array(FIRST_BYTES)
   #usedBytes = 0
+  /** Bytes at the start that all labels but the first have in common. */
+  #commonLength = 0
+  #foundShared = 0
 
   get count(): number {
     return this.#count
@@ -29,23 +32,29 @@ export class LeafDirectory {
     return this.#leaves[position]!
   }
 
+  /** So many bytes at least the key of the last {@link find} shares with the label that was found. */
+  get foundShared(): number {
+    return this.#foundShared
+  }
+
   /** Position of the only leaf that may hold `key`. There must be one. */
   find(key: Uint8Array): number {
     const bytes = this.#bytes
+    const keyLength = key.length
     let low = 0
     let high = this.#count - 1
     // All labels between two share what both share with the key: no need to look at that again.
-    let lowShared = 0
-    let highShared = 0
+    let lowShared = high === 0 ? 0 : this.#sharedUpTo(1, key, this.#commonLength)
+    let highShared = lowShared
     while (low < high) {
       const middle = (low + high + 1) >>> 1
       const start = this.#starts[middle]!
       const labelLength = this.#lengths[middle]!
-      const length = labelLength < key.length ? labelLength : key.length
+      const length = labelLength < keyLength ? labelLength : keyLength
       let shared = lowShared < highShared ? lowShared : highShared
       while (shared < length && bytes[start + shared] === key[shared]) shared++
       const isAbove =
-        shared < length ? bytes[start + shared]! > key[shared]! : labelLength > key.length
+        shared < length ? bytes[start + shared]! > key[shared]! : labelLength > keyLength
       if (isAbove) {
         high = middle - 1
         highShared = shared
@@ -54,6 +63,7 @@ export class LeafDirectory {
         lowShared = shared
       }
     }
+    this.#foundShared = low === 0 ? 0 : lowShared
     return low
   }
 
@@ -69,6 +79,7 @@ export class LeafDirectory {
     this.#bytes.set(label, this.#usedBytes)
     this.#usedBytes += label.length
     this.#count++
+    this.#findCommonLength()
   }
 
   /** Gives the leaf another label, on which its keys and its neighbours' agree as well. */
@@ -78,6 +89,7 @@ export class LeafDirectory {
     this.#lengths[position] = label.length
     this.#bytes.set(label, this.#usedBytes)
     this.#usedBytes += label.length
+    this.#findCommonLength()
   }
 
   labelLength(position: number): number {
@@ -86,19 +98,18 @@ export class LeafDirectory {
 
   /** Bytes that the label and `key` share at their start. */
   sharedBytes(position: number, key: Uint8Array): number {
-    const bytes = this.#bytes
-    const start = this.#starts[position]!
-    const length = Math.min(this.#lengths[position]!, key.length)
-    for (let i = 0; i < length; i++) if (bytes[start + i] !== key[i]) return i
-    return length
+    return this.#sharedUpTo(position, key, this.#lengths[position]!)
   }
 
-  /** Negative, zero or positive as the first `length` bytes of the label sort before, as or after those of `key`. */
-  comparePrefix(position: number, key: Uint8Array, length: number): number {
+  /**
+   * Negative, zero or positive as the first `length` bytes of the label sort before, as or after those of `key`. The first `shared`
+   * are known to be equal.
+   */
+  comparePrefix(position: number, key: Uint8Array, length: number, shared: number): number {
     const bytes = this.#bytes
     const start = this.#starts[position]!
     const end = Math.min(length, key.length)
-    for (let i = 0; i < end; i++) {
+    for (let i = shared; i < end; i++) {
       const difference = bytes[start + i]! - key[i]!
       if (difference !== 0) return difference
     }
@@ -111,6 +122,24 @@ export class LeafDirectory {
     this.#starts.copyWithin(position, position + 1, this.#count)
     this.#lengths.copyWithin(position, position + 1, this.#count)
     this.#count--
+    this.#findCommonLength()
+  }
+
+  #sharedUpTo(position: number, key: Uint8Array, limit: number): number {
+    const bytes = this.#bytes
+    const start = this.#starts[position]!
+    const length = Math.min(limit, key.length)
+    for (let i = 0; i < length; i++) if (bytes[start + i] !== key[i]) return i
+    return length
+  }
+
+  /** Labels are in order: what the second shares with the last, all between them share too. */
+  #findCommonLength(): void {
+    this.#commonLength = 0
+    if (this.#count < 2) return
+    const start = this.#starts[1]!
+    const second = this.#bytes.subarray(start, start + this.#lengths[1]!)
+    this.#commonLength = this.sharedBytes(this.#count - 1, second)
   }
 
   #growLeaves(): void {

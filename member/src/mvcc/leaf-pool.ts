@@ -41,7 +41,7 @@ export class LeafPool {
   }
 
   block(leaf: number): LeafBlock {
-    return this.#blocks[Math.floor(leaf / BLOCK_LEAVES)]!
+    return this.#blocks[(leaf / BLOCK_LEAVES) | 0]!
   }
 
   base(leaf: number): number {
