@@ -123,7 +123,16 @@ class Bench {
 }
 
 function heartbeat(): PeerMessage {
-  return { type: 'MsgHeartbeat', from: A, to: B, term: 1, commit: 1, held: 0, context: '' }
+  return {
+    type: 'MsgHeartbeat',
+    from: A,
+    to: B,
+    term: 1,
+    commit: 1,
+    held: 0,
+    heldByAll: 0,
+    context: '',
+  }
 }
 
 function appendOf(entryCount: number, entryBytes: number): (index: number) => PeerMessage {

@@ -24,7 +24,15 @@ const OVERHEAD_BYTES = 100
 export function heartbeatOf(stamp: Stamp, ids: { from: MemberId; to: MemberId }): PeerMessage {
   const { life, number } = stamp
   const context = `c${number}`
-  return { type: 'MsgHeartbeat', ...ids, term: life, commit: number, held: number, context }
+  return {
+    type: 'MsgHeartbeat',
+    ...ids,
+    term: life,
+    commit: number,
+    held: number,
+    heldByAll: 0,
+    context,
+  }
 }
 
 /** The same entries for each of `to`, as a leader sends them. */

@@ -116,6 +116,7 @@ function handleHeartbeat(state: RaftState, message: MsgHeartbeat): void {
     state.trace({ type: 'logLost', acknowledged: message.commit, lastIndex: log.lastIndex })
   }
   log.commitTo(Math.min(message.commit, log.lastIndex))
+  state.heldByAll = message.heldByAll
   const { from, context } = message
   state.send({ type: 'MsgHeartbeatResp', from: id, to: from, term, context })
 }

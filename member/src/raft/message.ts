@@ -58,6 +58,8 @@ export interface MsgHeartbeat extends Addressed {
   readonly commit: Index
   /** How much of what is committed is on the leader's own disk; 0 from leaders of 0.1.0. */
   readonly held: Index
+  /** The same for the disks of all members: none of them will ask for these entries. 0 from leaders of 0.1.0. */
+  readonly heldByAll: Index
   readonly context: string
 }
 

@@ -85,6 +85,11 @@ export class RawNode {
     return this.#state.confState
   }
 
+  /** Every member has the entries up to here on its disk, as far as is known: no leader will have to send them. */
+  get heldByAll(): Index {
+    return this.#state.heldByAll
+  }
+
   /** Advances time; several at once after a pause are as many single ones. */
   tick(count = 1): void {
     for (let i = 0; i < count; i++) tick(this.#state)

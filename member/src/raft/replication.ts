@@ -151,10 +151,13 @@ export function broadcastHeartbeat(state: RaftState): void {
   const round = state.reads.unconfirmed
   const context = round === undefined ? '' : `${state.term}.${round}`
   const held = Math.min(state.log.committed, state.log.persisted)
+  const heldByAll = Math.min(held, state.tracker.lowestPeerMatch())
+  state.heldByAll = heldByAll
+  const { id: from, term } = state
   for (const progress of state.tracker.peers) {
     // The peer's log is only known to be this leader's up to `match`.
     const commit = Math.min(progress.match, state.log.effective)
-    const { id, term } = state
-    state.send({ type: 'MsgHeartbeat', from: id, to: progress.id, term, commit, held, context })
+    const to = progress.id
+    state.send({ type: 'MsgHeartbeat', from, to, term, commit, held, heldByAll, context })
   }
 }

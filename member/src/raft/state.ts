@@ -62,6 +62,8 @@ export class RaftState {
   role: Role = 'follower'
   leader: MemberId | undefined
   confState: ConfState
+  /** What the last heartbeat said that all members have, of what is committed. Falls when one is added. */
+  heldByAll: Index = 0
 
   /** Ticks since the start. */
   now = 0

@@ -59,6 +59,13 @@ export class Tracker {
     return Math.min(incoming, this.#count(this.#votersOutgoing, matchOf))
   }
 
+  /** The index that every other member has on disk, learners too; Infinity without any. */
+  lowestPeerMatch(): Index {
+    let lowest = Infinity
+    for (const { match } of this.#peers) lowest = Math.min(lowest, match)
+    return lowest
+  }
+
   /** The newest read-index round that a quorum has confirmed. */
   quorumRound(): number {
     const incoming = this.#count(this.#voters, roundOf)

@@ -123,7 +123,8 @@ function writeBody(w: Writer, message: PeerMessage): void {
     case 'MsgHeartbeat':
       writeUint(w, 0x08, message.commit)
       writeText(w, 0x12, message.context)
-      return writeUint(w, 0x18, message.held)
+      writeUint(w, 0x18, message.held)
+      return writeUint(w, 0x20, message.heldByAll)
     case 'MsgHeartbeatResp':
     case 'MsgReadIndex':
       return writeText(w, 0x0a, message.context)
@@ -251,13 +252,15 @@ function readHeartbeat(r: Reader, { from, to, term }: Header): PeerMessage {
   let commit = 0
   let context = ''
   let held = 0
+  let heldByAll = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     if (tag === 0x08) commit = r.safeUint()
     else if (tag === 0x12) context = r.string()
     else if (tag === 0x18) held = r.safeUint()
+    else if (tag === 0x20) heldByAll = r.safeUint()
     else r.skip(tag)
   }
-  return { type: 'MsgHeartbeat', from, to, term, commit, held, context }
+  return { type: 'MsgHeartbeat', from, to, term, commit, held, heldByAll, context }
 }
 
 /** ReadIndexResp; HeartbeatResp and ReadIndex are its first field alone. */

@@ -160,6 +160,7 @@ export function heartbeat(options: Way & { readonly commit?: number }): PeerMess
     ...way(options),
     commit: options.commit ?? 0,
     held: 0,
+    heldByAll: 0,
     context: '',
   }
 }

@@ -120,6 +120,7 @@ class Liar {
           ...head,
           commit: this.index(),
           held: this.index(),
+          heldByAll: 0,
           context: this.context(),
         }
       case 'MsgSnap': {

@@ -319,7 +319,7 @@ describe('what is seen of a disk', () => {
       [2, 8],
     ].map(([term, held]) => {
       const beat = { ...way(member, 2), term: term!, held: held!, commit: 0, context: '' }
-      member.step({ type: 'MsgHeartbeat', ...beat })
+      member.step({ type: 'MsgHeartbeat', ...beat, heldByAll: 0 })
       return Object.values(member.node.seenOf(memberId(2))).join()
     })
     expect(seen).toEqual(['2,5', '2,7', '3,7', '3,8'])

@@ -222,7 +222,7 @@ export function introduce(members: readonly TestMember[]): void {
 }
 
 export function heartbeat(ids: { from: MemberId; to: MemberId }, commit: number): MsgHeartbeat {
-  return { type: 'MsgHeartbeat', ...ids, term: 1, commit, held: 0, context: '' }
+  return { type: 'MsgHeartbeat', ...ids, term: 1, commit, held: 0, heldByAll: 0, context: '' }
 }
 
 /** Resolves when `condition` holds; rejects after five seconds with `what`. */

@@ -130,6 +130,7 @@ export function randomPeerMessage(prng: Prng, from: MemberId, to: MemberId): Pee
         ...header,
         commit: randomUint(prng),
         held: randomUint(prng),
+        heldByAll: randomUint(prng),
         context: randomText(prng),
       }
     case 7:

@@ -23,6 +23,8 @@ const SLICE_MS = 5
 const SLICE_ENTRIES = 4
 /** Granularity of forgetting the tail. */
 const CHECKPOINT_BYTES = 128 * 1024
+/** Of the tail so much stays although every member has it: one whose last record was torn off asks for it again. */
+const SPARE_TAIL_BYTES = 512 * 1024
 /** The tail may grow by a quarter of the state for a peer that catches up, within these bounds. */
 const CATCH_UP_BYTES_MIN = 16 * 1024 * 1024
 const CATCH_UP_BYTES_MAX = 256 * 1024 * 1024
@@ -135,9 +137,16 @@ export class Applier {
     let index: Index | undefined
     while (this.#checkpointedBytes > max) {
       if (this.#checkpoints[0]!.index > neededAfter && this.#checkpointedBytes <= max + extra) break
-      const oldest = this.#checkpoints.shift()!
-      this.#checkpointedBytes -= oldest.bytes
-      index = oldest.index
+      index = this.#forgetOldest()
+    }
+    return index
+  }
+
+  /** The same for a tail of any size, where every member has the entries up to `heldByAll`. */
+  unneeded(heldByAll: Index): Index | undefined {
+    let index: Index | undefined
+    while (this.#checkpointedBytes > SPARE_TAIL_BYTES && this.#checkpoints[0]!.index <= heldByAll) {
+      index = this.#forgetOldest()
     }
     return index
   }
@@ -219,6 +228,12 @@ export class Applier {
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)
     this.#retain(entry)
     return result
+  }
+
+  #forgetOldest(): Index {
+    const { index, bytes } = this.#checkpoints.shift()!
+    this.#checkpointedBytes -= bytes
+    return index
   }
 
   /** Counts an applied entry as part of the tail. */

@@ -279,6 +279,8 @@ export class Driver implements TransportHandler {
       // failpoint: afterAppliedIndex
       this.#options.snapshotter().maybeSave(this.#options.applier.appliedBytes)
     }
+    const unneeded = this.#options.applier.unneeded(this.#raft.heldByAll)
+    if (unneeded !== undefined) this.#raft.advance({ compacted: unneeded })
     const isCompacting = this.#options.applier.stateMachine.maintain(COMPACTION_RECORDS)
     // failpoint: compactionStep if isCompacting
     if (isCompacting || this.#options.applier.hasWork || this.#raft.hasReady()) this.#schedule()
