@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { createHmac } from 'node:crypto'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
@@ -122,7 +122,9 @@ export class BcryptPasswords implements Passwords {
   }
 
   #startThread(): Worker {
-    const worker = new Worker(THREAD, { execArgv: [], name: 'raftbase passwords' })
+    // Loaded only now: most members never hash a password.
+    const threads = process.getBuiltinModule('node:worker_threads')
+    const worker = new threads.Worker(THREAD, { execArgv: [], name: 'raftbase passwords' })
     worker.on('message', (answer: string | boolean) => {
       if (this.#worker !== worker) return
       this.#running?.resolve(answer)
