@@ -14,6 +14,9 @@ type Required<Fields> = {
 export function defined<Fields extends object>(
   fields: Fields,
 ): Required<Fields> & Optional<Fields> {
-  const entries = Object.entries(fields).filter(([, value]) => value !== undefined)
-  return Object.fromEntries(entries) as Required<Fields> & Optional<Fields>
+  const kept: Record<PropertyKey, unknown> = {}
+  for (const key of Object.keys(fields) as (keyof Fields)[]) {
+    if (fields[key] !== undefined) kept[key] = fields[key]
+  }
+  return kept as Required<Fields> & Optional<Fields>
 }

@@ -1,7 +1,7 @@
 // Who a member and a cluster are, as functions of what both sides know beforehand: the member computes its
 // own ids with them, and the operator those it expects. Pure.
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 
 /** Of a cluster as its settings describe it. */
 export interface InitialMember {
@@ -75,7 +75,7 @@ export function describeInitialCluster(members: readonly InitialMember[]): strin
 
 /** Length-prefixed parts, so that no two lists of parts read the same. */
 function digest(kind: string, parts: readonly string[]): string {
-  const hash = createHash('sha256')
-  for (const part of ['raftbase', kind, ...parts]) hash.update(`${Buffer.byteLength(part)}:${part}`)
-  return hash.digest('hex').slice(0, 16)
+  let text = ''
+  for (const part of ['raftbase', kind, ...parts]) text += `${Buffer.byteLength(part)}:${part}`
+  return hash('sha256', text, 'hex').slice(0, 16)
 }
