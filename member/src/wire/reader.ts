@@ -147,7 +147,12 @@ export class Reader {
   /** A fixed64 as 16 lower-case hex digits: how identifiers look inside. */
   hexId(): string {
     this.#fixed64()
-    return hexText(this.#high, this.#low)
+    if (this.#high !== lastId.high || this.#low !== lastId.low) {
+      lastId.high = this.#high
+      lastId.low = this.#low
+      lastId.text = hexText(this.#high, this.#low)
+    }
+    return lastId.text
   }
 
   /** The bytes of a length-delimited field: a view. */
@@ -322,6 +327,9 @@ function asciiText(bytes: Uint8Array, start: number, end: number): string {
   for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!)
   return text
 }
+
+/** The identifier that any reader has read last: entries in a row mostly have the same origin. */
+const lastId = { high: 0, low: 0, text: hexText(0, 0) }
 
 /** Two 32-bit patterns as 16 lower-case hex digits, in one string of its own. */
 function hexText(high: number, low: number): string {
