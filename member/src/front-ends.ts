@@ -19,7 +19,7 @@ import type { ProbeMetrics } from './client-url/probe-metrics.ts'
 import type { ClusterView } from './console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from './grpc/server.ts'
 import { clientConnectionsMax } from './limits.ts'
-import { BACKLOG, closeServer, listening } from './listening.ts'
+import { BACKLOG, closeServer, listening, warnOfAcceptErrors } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from './node/host.ts'
 import { createRestApp, type RestServer } from './rest/app.ts'
@@ -94,6 +94,7 @@ export async function openRest(options: ClientOptions): Promise<RestServer | und
     await app.close()
     throw listenError(error, { field: 'api-addr', ...config.apiListen })
   }
+  warnOfAcceptErrors(app.server, { field: 'api-addr', log })
   return app
 }
 

@@ -28,7 +28,7 @@ export async function listening(
       ? listenError(error, { field, host, port })
       : socketError(error, { field, path })
   }
-  server.on('error', (err) => log.warn({ err, field }, 'a connection could not be accepted'))
+  warnOfAcceptErrors(server, { field, log })
   if (path === undefined && port === 0) {
     log.info(
       { field, host, port: (server.address() as AddressInfo).port },
@@ -36,6 +36,14 @@ export async function listening(
     )
   }
   return server
+}
+
+/** Without a listener such an error would end the process. */
+export function warnOfAcceptErrors(
+  server: Server,
+  { field, log }: { readonly field: string; readonly log: Pick<Logger, 'warn'> },
+): void {
+  server.on('error', (err) => log.warn({ err, field }, 'a connection could not be accepted'))
 }
 
 export function closeServer(server: Server): Promise<void> {

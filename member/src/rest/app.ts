@@ -1,18 +1,9 @@
-// The REST API on Fastify, its only importer. Fastify routes, runs requests and owns the server; it parses no body and no
-// query, compiles no schema and logs nothing. Keys are bytes, so its router gets constant paths (see target.ts). Every
-// answer is written here, and every refusal is a problem document, also those of the HTTP parser. Listening is the caller's.
+// The REST API: finds the route of a request, admits it and runs its handler. Keys are bytes, so paths are decoded in target.ts.
+// Every answer is written here, and every refusal is a problem document, also those of the HTTP parser. Listening is the caller's.
 
 import { Buffer } from 'node:buffer'
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import fastify, {
-  type FastifyInstance,
-  type FastifyReply,
-  type FastifyRequest,
-  type FastifyServerOptions,
-} from 'fastify'
-import { InvariantViolation } from '../../../lib/assert.ts'
-import { asBuffer } from '../../../lib/bytes.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { refuseForeignPage } from '../../../lib/foreign-page.ts'
@@ -28,12 +19,12 @@ import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './conso
 import { methodsAt, routerPath } from './endpoints.ts'
 import { type Answer, isFault, problemAnswer } from './errors.ts'
 import { Gate, timeoutMsOf } from './gate.ts'
-import { putKey } from './kv.ts'
 import { KeyStreams } from './key-streams.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS, type RestLimits } from './limits.ts'
 import { type RestMetrics, registerRestMetrics } from './metrics.ts'
 import { servePutConnections } from './put-connections.ts'
+import { RestServer } from './rest-server.ts'
 import type { Call, RestNode, Route, Services, StreamedAnswer } from './route.ts'
 import { ROUTES } from './routes.ts'
 import { StatusStreams } from './status-stream.ts'
@@ -52,30 +43,15 @@ interface RestAppOptions {
   readonly timers?: Timers
 }
 
-/** `listen({ host, port })` opens it, `close()` ends it, `server` is the HTTP server below. */
-export type RestServer = FastifyInstance
+export type { RestServer }
 
-const ANY_TYPE = 'application/octet-stream'
 /** Of a request whose user is judged again, because the users changed while it was under way. */
 const ATTEMPTS_MAX = 3
 /** Of a read or a write that was carried out, whatever it found. */
 const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
 
-/** What Fastify is told beside our limits: everything that it would do by itself is off. */
-const QUIET = {
-  logger: false,
-  exposeHeadRoutes: false,
-  return503OnClosing: false,
-  bodyLimit: Number.MAX_SAFE_INTEGER,
-  rewriteUrl: (request) => routerPath(parseTarget(request.url ?? '/').path),
-  // No route has a schema. Without these two, the compilers' libraries are loaded all the same.
-  schemaController: {
-    compilersFactory: {
-      buildValidator: refuseSchemas,
-      buildSerializer: refuseSchemas,
-    },
-  },
-} satisfies FastifyServerOptions
+/** Answers that have no body, and so no length. */
+const BODILESS: ReadonlySet<number> = new Set([204, 304])
 
 /**
  * The application, not yet listening: call `listen({ host, port })`, and `close()` at the end. After `close()` requests
@@ -145,54 +121,20 @@ class RestApp {
       heldBodyBytes: () => this.#ledger.heldBytes,
       openConnections: () => this.#connectionCount,
     })
-    this.app = fastify({
-      ...QUIET,
-      ...serverTimeouts(limits),
-      clientErrorHandler: (error, socket) => this.#onClientError(error, socket),
-    })
-    this.#prepareRoutes(routes)
+    this.app = new RestServer(limits, (closed) => this.#beginClosing(closed))
     this.#prepareServer()
-  }
-
-  #prepareRoutes(routes: readonly Route[]): void {
-    const app = this.app
-    app.removeAllContentTypeParsers()
-    // Bodies are read by the handlers, straight from the request.
-    app.addContentTypeParser('*', (_request, _payload, done) => done(null))
-    app.addHook('onRequest', (request, reply, done) => {
-      this.#scopeOf(request.raw, reply.raw)
-      // Fastify would refuse a malformed one, and a QUERY without one; a value may be of any type.
-      request.raw.headers['content-type'] = ANY_TYPE
-      done()
-    })
-    const handler = (request: FastifyRequest, reply: FastifyReply) => this.#handle(request, reply)
-    for (const route of routes) {
-      app.route({ url: route.path, method: [...route.methods], handler })
-    }
-    app.setNotFoundHandler(handler)
-    app.setErrorHandler((error, _request, reply) => {
-      this.#log.error({ err: error }, 'request failed in the framework')
-      this.#send(reply, problemAnswer(error))
-    })
   }
 
   #prepareServer(): void {
     const { server } = this.app
-    server.maxConnections = this.#limits.connectionsMax
     server.on('drop', () => this.#metrics.droppedConnections.increment())
-    const listeners = server.listeners('request') as RequestListener[]
-    server.removeAllListeners('request')
+    server.on('clientError', (error, socket) => this.#onClientError(error, socket as Socket))
     const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
       this.#guard(response, () => {
-        const scope = this.#scopeOf(request, response)
+        const scope = this.#enter(request, response)
         // Nobody waits for an answer, and its connection is about to end.
         if (scope.standing === 'ignored') return
-        const serve = (): void => {
-          if (scope.route?.handle === putKey) void this.#handlePut(scope)
-          else for (const listener of listeners) listener.call(server, request, response)
-        }
-        // Its turn may come in the midst of another request.
-        this.#gate.pass(scope, () => this.#guard(response, serve))
+        this.#gate.pass(scope, () => void this.#handle(scope))
       })
     }
     server.on('request', onRequest)
@@ -205,18 +147,17 @@ class RestApp {
       this.#connectionCount++
       socket.once('close', () => this.#connectionCount--)
     })
-    this.app.addHook('preClose', (done) => {
-      this.#isClosing = true
-      this.#streams.close()
-      this.#keyStreams.close()
-      const grace = this.#timers.after(this.#limits.closeGraceMs, () => {
-        this.#log.warn({ requests: this.#ledger.inFlightCount }, 'rest connections cut at stop')
-        server.closeAllConnections()
-      })
-      server.once('close', () => grace.cancel())
-      if (!server.listening) grace.cancel()
-      done()
+  }
+
+  #beginClosing(closed: Promise<unknown>): void {
+    this.#isClosing = true
+    this.#streams.close()
+    this.#keyStreams.close()
+    const grace = this.#timers.after(this.#limits.closeGraceMs, () => {
+      this.#log.warn({ requests: this.#ledger.inFlightCount }, 'rest connections cut at stop')
+      this.app.server.closeAllConnections()
     })
+    void closed.then(() => grace.cancel())
   }
 
   /** What is thrown here would end the process: it ends the request. */
@@ -239,10 +180,7 @@ class RestApp {
     }
   }
 
-  /** Of a request that has entered, or enters now: those of `inject` come from no server. */
-  #scopeOf(request: IncomingMessage, response: ServerResponse): RequestScope {
-    const known = this.#ledger.scopeOf(request)
-    if (known !== undefined) return known
+  #enter(request: IncomingMessage, response: ServerResponse): RequestScope {
     const template = routerPath(parseTarget(request.url ?? '/').path)
     const route = this.#routesAt
       .get(template)
@@ -250,43 +188,21 @@ class RestApp {
     return this.#ledger.enter({ request, response, route, nowMs: this.#clock.monotonicMs() })
   }
 
-  async #handle(request: FastifyRequest, reply: FastifyReply): Promise<void> {
-    const scope = this.#scopeOf(request.raw, reply.raw)
-    let answer: Answer | StreamedAnswer
+  /** Never rejects. */
+  async #handle(scope: RequestScope): Promise<void> {
+    const { response } = scope
+    let answer: Answer | StreamedAnswer | undefined
+    let failure: unknown
     try {
-      answer = await this.#answer(scope, request.originalUrl)
+      answer = await this.#answer(scope)
     } catch (error) {
-      answer = this.#problem(scope, error)
+      failure = error
     }
-    this.#gate.leave(scope)
-    if ('stream' in answer) {
-      reply.hijack()
-      await this.#stream(answer, reply.raw, scope)
-    } else {
-      this.#send(reply, answer)
-    }
-  }
-
-  /** Puts go past Fastify, which has nothing to add to them. Never rejects. */
-  async #handlePut(scope: RequestScope): Promise<void> {
-    let answer: Answer
-    try {
-      answer = (await this.#answer(scope, scope.target)) as Answer
-    } catch (error) {
-      answer = this.#problem(scope, error)
-    }
-    this.#guard(scope.response, () => {
+    this.#guard(response, () => {
       this.#gate.leave(scope)
-      const { status, headers, body } = answer
-      const fields: Record<string, string | number> = {
-        'cache-control': 'no-store',
-        'x-content-type-options': 'nosniff',
-        'content-length': Buffer.byteLength(body),
-      }
-      for (const name in headers) fields[name] = headers[name]!
-      if (this.#isClosing) fields['connection'] = 'close'
-      scope.response.writeHead(status, fields)
-      scope.response.end(body)
+      answer ??= this.#problem(scope, failure)
+      if ('stream' in answer) void this.#stream(answer, response, scope)
+      else this.#send(response, answer)
     })
   }
 
@@ -304,9 +220,9 @@ class RestApp {
     }
   }
 
-  async #answer(scope: RequestScope, target: string): Promise<Answer | StreamedAnswer> {
+  async #answer(scope: RequestScope): Promise<Answer | StreamedAnswer> {
     const { route, request } = scope
-    const { path, query } = parseTarget(target)
+    const { path, query } = parseTarget(scope.target)
     this.#refuse(request, route)
     if (scope.standing === 'last') return pipelinedAnswer()
     if (route === undefined) {
@@ -405,16 +321,15 @@ class RestApp {
     }
   }
 
-  #send(reply: FastifyReply, answer: Answer): void {
-    // Always bytes: to a text Fastify would add a character set, which JSON types do not have.
-    const body = typeof answer.body === 'string' ? Buffer.from(answer.body) : answer.body
-    reply.code(answer.status)
-    reply.headers(answer.headers)
-    reply.header('cache-control', 'no-store')
-    reply.header('x-content-type-options', 'nosniff')
-    if (this.#isClosing) reply.header('connection', 'close')
-    if (answer.status === 304) reply.send()
-    else reply.send(asBuffer(body))
+  #send(response: ServerResponse, { status, headers, body }: Answer): void {
+    const fields: Record<string, string | number> = {}
+    for (const name in headers) fields[name] = headers[name]!
+    fields['cache-control'] = 'no-store'
+    fields['x-content-type-options'] = 'nosniff'
+    if (!BODILESS.has(status)) fields['content-length'] = Buffer.byteLength(body)
+    if (this.#isClosing) fields['connection'] = 'close'
+    response.writeHead(status, fields)
+    response.end(body)
   }
 
   #count(scope: RequestScope, status: number | undefined): void {
@@ -438,26 +353,6 @@ class RestApp {
       socket.write(clientErrorText(error.code))
     }
     socket.destroy()
-  }
-}
-
-function refuseSchemas(): never {
-  throw new InvariantViolation('a route has a schema', {})
-}
-
-function serverTimeouts(limits: RestLimits) {
-  return {
-    connectionTimeout: limits.idleTimeoutMs,
-    keepAliveTimeout: limits.keepAliveTimeoutMs,
-    requestTimeout: limits.requestTimeoutMs,
-    http: {
-      maxHeaderSize: limits.headerBytesMax,
-      headersTimeout: Math.min(limits.headersTimeoutMs, limits.requestTimeoutMs),
-      connectionsCheckingInterval: limits.timeoutCheckMs,
-      keepAlive: true,
-      // Ours is a problem document.
-      requireHostHeader: false,
-    },
   }
 }
 

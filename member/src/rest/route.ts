@@ -1,4 +1,4 @@
-// What a route is and what its handler gets. Handlers decide and return an Answer; app.ts alone touches the framework.
+// What a route is and what its handler gets. Handlers decide and return an Answer; app.ts writes it.
 
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timers } from '../../../lib/clock.ts'
