@@ -4,27 +4,18 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/** Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. */
+/**
+ * Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. A regular
+ * expression is compiled once and not twice: each `listen` runs that of IPv6 addresses, which is long.
+ */
 const SETTINGS = [
   { name: 'allocation-site-pretenuring', flag: '--no-allocation-site-pretenuring' },
   { name: 'heap-growing-percent', flag: '--heap-growing-percent=100' },
+  { name: 'regexp-tier-up', flag: '--no-regexp-tier-up' },
 ] as const
 
-/** Every member loads these, itself or through Fastify, pino and `listen`. One that is missing here only loads slower. */
-const MODULES = [
-  'assert',
-  'cluster',
-  'crypto',
-  'dns/promises',
-  'fs/promises',
-  'http',
-  'http2',
-  'https',
-  'perf_hooks',
-  'tty',
-  'worker_threads',
-  'zlib',
-]
+/** Every member loads these, itself or through `listen`. One that is missing here only loads slower. */
+const MODULES = ['cluster', 'crypto', 'dns', 'http', 'perf_hooks', 'tty', 'zlib']
 
 /** The flags that a member sets. What `nodeFlags`, those of its command line, say about a setting stays. */
 export function flagsToSet(nodeFlags: readonly string[]): readonly string[] {

@@ -2,8 +2,8 @@
 // watched, because a mounted Secret or ConfigMap changes by an exchange of symbolic links, and an editor by a rename, which
 // no watch of one file sees. Whether what was read makes sense, and what to do if not, is the reader's business.
 
-import { type BigIntStats, constants } from 'node:fs'
-import { open, stat } from 'node:fs/promises'
+// `promises` is loaded when it is first used, and most members watch no file.
+import { type BigIntStats, constants, promises } from 'node:fs'
 import type { Clock, TimerHandle, Timers } from './clock.ts'
 
 const WATCH_PERIOD_MS = 1000
@@ -108,7 +108,7 @@ export class WatchedFiles {
     let newestMs = 0
     for (const path of this.#options.paths) {
       try {
-        const found: BigIntStats = await stat(path, { bigint: true })
+        const found: BigIntStats = await promises.stat(path, { bigint: true })
         const { dev, ino, size, mtimeNs, ctimeNs } = found
         stamps.push([dev, ino, size, mtimeNs, ctimeNs].join(':'))
         newestMs = Math.max(newestMs, Number(found.mtimeMs), Number(found.ctimeMs))
@@ -124,7 +124,7 @@ export class WatchedFiles {
 export async function readFileContent(path: string, bytesMax: number): Promise<FileContent> {
   try {
     // Opened as any file, a pipe that nobody writes to would hold a thread of the pool, and the end of the process with it.
-    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
+    const file = await promises.open(path, constants.O_RDONLY | constants.O_NONBLOCK)
     try {
       const found = await file.stat()
       if (!found.isFile()) return { error: found.isDirectory() ? 'EISDIR' : NOT_A_FILE }

@@ -36,7 +36,7 @@ WORKDIR /app
 COPY --from=dependencies /app /app
 COPY --from=build /src/app /app
 USER 0:0
-RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js"]
+RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js", "/app", "/app/bundle"]
 
 FROM gcr.io/distroless/nodejs24-debian13:nonroot
 ARG VERSION=dev

@@ -1,10 +1,11 @@
-// Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
+// Bundles the command line with pino into a few files, which load.js runs: a member that finds, reads and links 500
 // modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
 // Plain JavaScript, as load.js has to be.
 //
 //   node member/bundle/build.js            brings the bundles of a working copy up to date, without failpoints and with them
 //   node member/bundle/build.js FOLDER     bundles the compiled sources there, for the image
 
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { join, relative, resolve } from 'node:path'
@@ -12,12 +13,17 @@ import { activateFailpoints } from '../../lib/failpoints.ts'
 import { currentEntries, MANIFEST, stampOf, workingBundle, writeAtomically } from './load.js'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** What few members use stays in node_modules. Fastify's compilers and `inject` are never loaded. */
-const EXTERNAL = [
-  /^@aws-sdk\//,
-  /^@fastify\/(ajv|fast-json-stringify)-compiler$/,
-  /^(light-my-request|typebox|yaml)$/,
-]
+/** What few members use stays in node_modules. */
+const EXTERNAL = [/^@aws-sdk\//, /^(typebox|yaml)$/]
+/** What pino needs only to write to files and threads. Our logger brings its own destination, and these would load much of Node.js. */
+const UNUSED_BY_PINO = new Set([
+  'sonic-boom',
+  'worker_threads',
+  './transport',
+  './lib/transport',
+  './lib/caller',
+])
+const UNUSED = '\0unused'
 /** A change of these outdates a bundle, as one of its sources does. */
 const TOOLS = ['member/bundle/build.js', 'member/bundle/load.js', 'lib/failpoints.ts']
 
@@ -39,7 +45,7 @@ export async function buildBundle(options) {
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     preserveEntrySignatures: 'allow-extension',
     transform: { define: { 'import.meta.main': 'false' } },
-    plugins: [readSources(options, sources)],
+    plugins: [trimPino(), readSources(options, sources)],
   })
   const { output } = await build.generate({
     format: 'cjs',
@@ -74,6 +80,15 @@ export async function buildBundle(options) {
   const stamps = watched.map(([path, text]) => [path, stampIfSame(join(root, path), text)])
   writeAtomically(join(directory, MANIFEST), JSON.stringify({ entries, stamps }))
   removeOld(directory, new Set(output.map(({ fileName }) => fileName)))
+}
+
+function trimPino() {
+  return {
+    name: 'trim pino',
+    resolveId: (name, importer) =>
+      UNUSED_BY_PINO.has(name) && importer?.includes('/node_modules/pino/') ? UNUSED : null,
+    load: (id) => (id === UNUSED ? 'module.exports = function () {}' : null),
+  }
 }
 
 /** Keeps in `sources` what it has read. Each of our modules keeps its own `import.meta.url`, to find files beside it. */
@@ -146,7 +161,20 @@ export async function updateWorkingBundles() {
       tools: TOOLS,
       canChange: true,
     })
+    warmUp(directory)
   }
+}
+
+/** Without it the first member compiles what it needs, and keeps that. No setting of the caller reaches its members. */
+function warmUp(directory) {
+  const argv = [join(import.meta.dirname, 'warm-up.js'), ROOT, directory]
+  const env = { TMPDIR: process.env.TMPDIR }
+  const { status, stderr } = spawnSync(process.execPath, argv, { env, encoding: 'utf8' })
+  if (status === 0) return
+  const lastLines = (stderr ?? '').trim().split('\n').slice(-3).join('\n')
+  process.stderr.write(
+    `${lastLines}\nraftbase: the bundle has no bytecode until a member has run\n`,
+  )
 }
 
 function bundleCompiled(root) {

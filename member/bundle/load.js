@@ -1,4 +1,4 @@
-// Runs a bundle that build.js has made, and keeps the bytecode of what a start has used for the next start. Node.js' own
+// Runs a bundle that build.js has made, with the bytecode that warm-up.js or an earlier start has left. Node.js' own
 // compile cache keeps only the top level of a file. Plain JavaScript, which needs no compiler.
 
 import { basename, dirname, join } from 'node:path'
@@ -35,8 +35,11 @@ export function currentEntries(root, directory) {
   return stamps.every(([path, stamp]) => stampOf(`${root}/${path}`) === stamp) ? entries : undefined
 }
 
-/** Returns a function that runs a file of the bundle, once, and returns its exports. */
-export function openBundle(root, directory) {
+/**
+ * Returns a function that runs a file of the bundle, once, and returns its exports. Bytecode that was missing is kept when `warm`
+ * resolves.
+ */
+export function openBundle(root, directory, warm = afterStart()) {
   const rootUrl = pathToFileURL(join(root, '/'))
   const requirePackage = packagesAt(rootUrl)
   const modules = new Map()
@@ -59,8 +62,12 @@ export function openBundle(root, directory) {
     return module.exports
   }
 
-  setTimeout(() => uncached.splice(0).forEach(writeBytecode), KEEP_AFTER_MS).unref()
+  void warm.then(() => uncached.splice(0).forEach(writeBytecode))
   return load
+}
+
+function afterStart() {
+  return new Promise((resolve) => setTimeout(resolve, KEEP_AFTER_MS).unref())
 }
 
 /** The sources import their packages, and know a missing one by the code that `import` gives. */

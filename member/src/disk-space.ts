@@ -1,8 +1,9 @@
 // How much room the disk of a data directory has: looked at now and then, and told from memory. It decides nothing: a write
 // that does not fit is refused when it is tried, by what the disk says then.
 
-import { statfs } from 'node:fs/promises'
+import { statfs } from 'node:fs'
 import { dirname } from 'node:path'
+import { promisify } from 'node:util'
 import type { TimerHandle, Timers } from '../../lib/clock.ts'
 import type { DiskRoom } from './node/member-node.ts'
 
@@ -61,7 +62,7 @@ export class DiskSpace {
 export async function roomOf(directory: string): Promise<DiskRoom | undefined> {
   for (let path = directory; ; path = dirname(path)) {
     try {
-      return roomIn(await statfs(path))
+      return roomIn(await promisify(statfs)(path))
     } catch (error) {
       const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
       if (!isMissing || path === dirname(path)) return undefined

@@ -1,8 +1,9 @@
 // How old the data of a member without a leader is: whoever chooses a survivor wants to know. Entries carry no time, so before
 // this process has known a leader, the time at which the log was last written stands for it.
 
-import { readdir, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { Clock } from '../../lib/clock.ts'
 
 export class LastContact {
@@ -31,10 +32,10 @@ export class LastContact {
   async readLog(dataDir: string): Promise<void> {
     const directory = join(dataDir, 'wal')
     try {
-      const segments = (await readdir(directory)).filter((name) => name.endsWith('.wal'))
+      const segments = (await promisify(readdir)(directory)).filter((name) => name.endsWith('.wal'))
       const newest = segments.toSorted().at(-1)
       if (newest === undefined) return
-      const { mtimeMs } = await stat(join(directory, newest))
+      const { mtimeMs } = await promisify(stat)(join(directory, newest))
       this.#atMs ??= this.#clock.monotonicMs() - (this.#clock.wallMs() - mtimeMs)
     } catch {
       // A blank directory has no age, and the start reports a log that cannot be read.

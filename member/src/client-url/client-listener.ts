@@ -4,7 +4,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { STATUS_CODES } from '../../../lib/node-http.ts'
 import type { Duplex } from 'node:stream'
-import { TLSSocket } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
@@ -73,7 +73,7 @@ export function createClientServer(options: ClientServerOptions): Server {
       }
       socket.setKeepAlive(true, KEEP_ALIVE_MS)
       // HTTP/2 forbids it (RFC 9113 §9.2.1), and each handshake is dear.
-      if (socket instanceof TLSSocket) socket.disableRenegotiation()
+      if (isSecure(socket)) socket.disableRenegotiation()
       const commonName = verifiedCommonName(socket)
       const answerPlainly: AnswerPlainly = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
@@ -194,7 +194,7 @@ function mayBeJson(method: string, { only, hasGateway = true }: ClientServerOpti
   return hasGateway && only !== 'grpc' && method !== 'OPTIONS'
 }
 
-function isSecure(socket: Duplex): boolean {
+function isSecure(socket: Duplex): socket is TLSSocket {
   return 'encrypted' in socket && socket.encrypted === true
 }
 
