@@ -4,9 +4,9 @@ import { expect, test } from 'vitest'
 import { flagsToSet } from '../../lib/v8-settings.ts'
 
 test.each([
-  [[], ['--no-allocation-site-pretenuring', '--heap-growing-percent=100', '--no-regexp-tier-up']],
-  [['--heap-growing-percent=300'], ['--no-allocation-site-pretenuring', '--no-regexp-tier-up']],
-  [['--allocation_site_pretenuring'], ['--heap-growing-percent=100', '--no-regexp-tier-up']],
+  [[], ['--no-allocation-site-pretenuring', '--heap-growing-percent=100']],
+  [['--heap-growing-percent=300'], ['--no-allocation-site-pretenuring']],
+  [['--allocation_site_pretenuring'], ['--heap-growing-percent=100']],
 ])('with %j on its command line a member sets %j', (given, expected) => {
   expect(flagsToSet(given)).toEqual(expected)
 })

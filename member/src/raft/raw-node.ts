@@ -21,7 +21,7 @@ import type {
   Ready,
   Status,
 } from './ready.ts'
-import { appendBatch, countOwnFlush, flushAppends } from './replication.ts'
+import { appendBatch, broadcastHeartbeat, countOwnFlush, flushAppends } from './replication.ts'
 import { becomeFollower, expectLeaderSoon } from './roles.ts'
 import type { Seen } from './witness.ts'
 import { RaftState, emptyOutbox } from './state.ts'
@@ -93,6 +93,11 @@ export class RawNode {
   /** Advances time; several at once after a pause are as many single ones. */
   tick(count = 1): void {
     for (let i = 0; i < count; i++) tick(this.#state)
+  }
+
+  /** A leader sends its next heartbeats now; any other member does nothing. */
+  beatEarly(): void {
+    if (this.#state.role === 'leader') broadcastHeartbeat(this.#state)
   }
 
   /** Takes in a message of a peer, or a local one of the driver. `from` is the identity of the connection. */

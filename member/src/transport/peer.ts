@@ -61,8 +61,8 @@ export class Peer {
   #urlIndex = 0
   /** Rounds over all URLs that failed since the last link that held. */
   #failedRounds = 0
-  /** Clock.monotonicMs of the last redial that was not delayed; undefined before the first. */
-  #promptDialMs: number | undefined
+  /** Clock.monotonicMs of the last redial that was not delayed, by its cause. */
+  readonly #promptDialMs: { closed?: number; called?: number } = {}
   #lastHeardMs: number | undefined
   #incarnation: number | undefined
   #life: string | undefined
@@ -179,7 +179,7 @@ export class Peer {
     this.#accepted = link
     this.#maybeUp()
     // It runs, so it is worth dialling now rather than at the end of the back-off.
-    if (this.#redial !== undefined) this.#dialPromptly()
+    if (this.#redial !== undefined) this.#dialPromptly('called')
     link.start(opened.head)
   }
 
@@ -203,15 +203,18 @@ export class Peer {
     this.#up = false
   }
 
-  /** Without delay, unless that was done a moment ago: then with back-off, so that no loop can form. */
-  #dialPromptly(): void {
+  /**
+   * Without delay, unless that was done a moment ago for the same cause: then with back-off, so that no loop can form. A peer that
+   * restarts gives both causes within a moment: its link closes, and it calls.
+   */
+  #dialPromptly(cause: 'closed' | 'called'): void {
     const now = this.#options.clock.monotonicMs()
-    const last = this.#promptDialMs
+    const last = this.#promptDialMs[cause]
     if (last !== undefined && now - last < this.#options.limits.redialMaxMs) {
       this.#dialLater()
       return
     }
-    this.#promptDialMs = now
+    this.#promptDialMs[cause] = now
     this.#failedRounds = 0
     this.#startDial()
   }
@@ -307,7 +310,7 @@ export class Peer {
     if (link === this.#accepted) this.#accepted = undefined
     if (link === this.#dialled) {
       this.#dialled = undefined
-      this.#dialPromptly()
+      this.#dialPromptly('closed')
     }
     if (closure.kind === 'silent') this.#maybeDown({ reason: 'silent' })
     if (!this.#up) return

@@ -1,0 +1,17 @@
+// Heartbeats before their time, for a peer that has just connected.
+
+import { expect, test } from 'vitest'
+import { lone } from './builders.ts'
+import { receivers, settledLeader } from './leading.ts'
+
+test('a leader sends heartbeats without a tick', () => {
+  const leader = settledLeader()
+  leader.node.beatEarly()
+  expect(receivers(leader.flush(), 'MsgHeartbeat')).toEqual([2, 3])
+})
+
+test('a follower sends nothing', () => {
+  const follower = lone({})
+  follower.node.beatEarly()
+  expect(follower.flush()).toEqual([])
+})
