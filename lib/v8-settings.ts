@@ -4,14 +4,10 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/**
- * Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. A regular
- * expression is compiled once and not twice: each `listen` runs that of IPv6 addresses, which is long.
- */
+/** Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. */
 const SETTINGS = [
   { name: 'allocation-site-pretenuring', flag: '--no-allocation-site-pretenuring' },
   { name: 'heap-growing-percent', flag: '--heap-growing-percent=100' },
-  { name: 'regexp-tier-up', flag: '--no-regexp-tier-up' },
 ] as const
 
 /** Every member loads these, itself or through `listen`. One that is missing here only loads slower. */
@@ -27,6 +23,8 @@ export function flagsToSet(nodeFlags: readonly string[]): readonly string[] {
 export function tuneV8(): void {
   for (const name of MODULES) process.getBuiltinModule(name)
   for (const flag of flagsToSet(process.execArgv)) setFlagsFromString(flag)
+  // A regular expression is compiled once and not twice. Each `listen` runs that of IPv6 addresses, which is long.
+  setFlagsFromString('--no-regexp-tier-up')
 }
 
 /** The function that `--expose-gc` gives, also without that flag. */

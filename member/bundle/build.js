@@ -62,7 +62,7 @@ export async function buildBundle(options) {
     // Each takes along what it imports. The first runs before V8 has its flags, and most commands do without the last.
     codeSplitting: {
       groups: [
-        { name: 'main', test: /member\/src\/main\.[jt]s$/, priority: 3 },
+        { name: 'main', test: /(member\/src\/main|lib\/failpoints)\.[jt]s$/, priority: 3 },
         { name: 'common', test: /member\/src\/config\.[jt]s$/, priority: 2 },
         { name: 'member', test: /member\/src\/(server|cli\/member)\.[jt]s$/, priority: 1 },
       ],

@@ -4,16 +4,19 @@
 //   node member/bundle/warm-up.js ROOT DIRECTORY        as load.js takes them
 
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { cachedDataVersionTag, setFlagsFromString } from 'node:v8'
 import { currentEntries, openBundle } from './load.js'
 
 const NAMES = ['n1', 'n2', 'n3']
+/** Off while the members run. Bytecode remembers what they have compiled, and every start would compile all that again. */
+const COMPILERS = ['sparkplug', 'maglev', 'turbofan']
 const RETRY_MS = 20
 const DEADLINE_MS = 60_000
 /** A gRPC message with the key `k`, which is a put as well as a read. */
@@ -22,6 +25,8 @@ const REQUEST = Buffer.from('00000000030a016b', 'hex')
 const [root, bundle] = process.argv.slice(2)
 const warm = Promise.withResolvers()
 const entries = currentEntries(root, bundle)
+// The first file runs before a member sets its flags, and V8 takes bytecode only with the flags that it was made with.
+await openBundle(root, bundle, Promise.resolve())(entries.main)
 const load = openBundle(root, bundle, warm.promise)
 if (entries.failpoints) load(entries.failpoints).installFailpoints({ RAFTBASE_FAILPOINTS: '' })
 const { main } = load(entries.main)
@@ -29,15 +34,28 @@ const directory = mkdtempSync(join(tmpdir(), 'raftbase-'))
 process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))
 setTimeout(() => fail('the members did not serve in time'), DEADLINE_MS)
 
+// `main` sets the flags of a member and loads its code, also to say the version.
+await main(['--version'])
+const compilers = COMPILERS.filter(turnOff)
 const founders = await startMembers()
 process.emit('SIGTERM')
 await Promise.all(founders)
 // They would take the next signal for a second one.
 process.removeAllListeners('SIGTERM')
 await startMembers()
+for (const name of compilers) setFlagsFromString(`--${name}`)
 warm.resolve()
 await warm.promise
+const isKept = (name) => name.startsWith('member-') && name.endsWith(`.${cachedDataVersionTag()}`)
+if (!readdirSync(bundle).some(isKept)) fail(`nothing was written to ${bundle}`)
 process.exit(0)
+
+/** Returns whether the compiler was on. */
+function turnOff(compiler) {
+  const tag = cachedDataVersionTag()
+  setFlagsFromString(`--no-${compiler}`)
+  return cachedDataVersionTag() !== tag
+}
 
 /** Resolves when all serve, with a promise of the end of each. */
 async function startMembers() {
