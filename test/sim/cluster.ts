@@ -6,8 +6,13 @@ import { type Prng, SeededPrng } from '../../lib/prng.ts'
 import { type Identity, identityOf, memberIdOf } from '../../member/src/node/identity.ts'
 import type { StateMachine } from '../../member/src/apply/state-machine.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
-import { decodePeerMessage } from '../../member/src/wire/raft-codec.ts'
-import type { AcknowledgedAddress, AcknowledgedChange, Checker, View } from './checkers/checker.ts'
+import {
+  type AcknowledgedAddress,
+  type AcknowledgedChange,
+  type Checker,
+  hooksOf,
+  type View,
+} from './checkers/checker.ts'
 import { History } from './checkers/history.ts'
 import { describeCluster } from '../../member/src/node/start/join-plan.ts'
 import type { Member } from '../../member/src/node/member.ts'
@@ -53,6 +58,9 @@ export class SimCluster implements View {
   readonly operator: SimOperator
   readonly #founders: readonly InitialMember[]
   readonly #checkers: readonly Checker[]
+  readonly #eventHooks: readonly NonNullable<Checker['onEvent']>[]
+  readonly #appliedHooks: readonly NonNullable<Checker['onApplied']>[]
+  readonly #logHooks: readonly NonNullable<Checker['onLog']>[]
   readonly #prng: Prng
   readonly #byId = new Map<MemberId, SimMember>()
   /** Whose entries are told to the checkers. */
@@ -71,6 +79,9 @@ export class SimCluster implements View {
     this.plan = plan
     this.fileLagMs = plan.fileLagMs
     this.#checkers = checkers
+    this.#eventHooks = hooksOf(checkers, 'onEvent')
+    this.#appliedHooks = hooksOf(checkers, 'onApplied')
+    this.#logHooks = hooksOf(checkers, 'onLog')
     this.#prng = new SeededPrng(plan.seed + 0.5 * 2 ** 52)
     this.trace = new Trace({
       world,
@@ -84,16 +95,19 @@ export class SimCluster implements View {
       profile: plan.network,
       nameOf: this.nameOf,
     })
-    this.network.onSend = (parcel) => {
-      if (parcel.kind !== 'raft') return
-      const message = decodePeerMessage(parcel.bytes, parcel)
-      for (const checker of this.#checkers) checker.onMessage?.(message, this)
+    const [messageHooks, heardHooks] = [
+      hooksOf(checkers, 'onMessage'),
+      hooksOf(checkers, 'onHeard'),
+    ]
+    this.network.onSend = (message) => {
+      for (const hook of messageHooks) hook(message, this)
     }
     world.observe((owner) => this.#look(owner))
     this.network.onHeard = (from, by, message) => {
-      const [sender, receiver] = [this.#byId.get(from), this.#byId.get(by)]
+      const sender = this.#byId.get(from)
+      const receiver = this.#byId.get(by)
       if (sender === undefined || receiver === undefined) return
-      for (const checker of this.#checkers) checker.onHeard?.(sender, receiver, this, message)
+      for (const hook of heardHooks) hook(sender, receiver, this, message)
     }
     const founders = foundersOf(plan.members)
     this.#founders = founders
@@ -312,13 +326,16 @@ export class SimCluster implements View {
     const member = this.members.find(({ process }) => process === owner)
     if (member?.member === undefined) return
     this.#listen(member, member.member.stateMachine)
-    member.hasLog ||= member.member.driver.raft.status().persistedIndex > 0
+    const status = member.member.driver.raft.status()
+    member.hasLog ||= status.persistedIndex > 0
     const { membershipEpoch: epoch, confState, members, removed } = member.member.stateMachine
     if (epoch > (this.newest?.epoch ?? 0)) {
       this.newest = { epoch, confState, ids: new Set(members.keys()), removed: new Set(removed) }
     }
-    if (this.plan.operates && member === this.leader) this.#heedLevels(member.member)
-    for (const checker of this.#checkers) checker.onEvent?.(member, this)
+    if (this.plan.operates && status.role === 'leader' && member === this.leader) {
+      this.#heedLevels(member.member)
+    }
+    for (const hook of this.#eventHooks) hook(member, this, status)
   }
 
   /** Tells the checkers of each entry that the member applies. A snapshot brings a new state machine. */
@@ -331,8 +348,8 @@ export class SimCluster implements View {
     stateMachine.applyNormal = (index, term, data) => {
       const result = apply(index, term, data)
       try {
-        for (const checker of this.#checkers)
-          checker.onApplied?.(member, { index, term, result, stateMachine }, this)
+        for (const hook of this.#appliedHooks)
+          hook(member, { index, term, result, stateMachine }, this)
       } catch (error) {
         // Thrown into the member it would look like a failure of the member.
         this.world.fail(error)
@@ -353,7 +370,7 @@ export class SimCluster implements View {
     const [, fields, message] = line
     const record = fields as Readonly<Record<string, unknown>>
     try {
-      for (const checker of this.#checkers) checker.onLog?.(member, record, message, this)
+      for (const hook of this.#logHooks) hook(member, record, message, this)
     } catch (error) {
       // Thrown into the member it would look like a failure of the member.
       this.world.fail(error)

@@ -30,6 +30,11 @@ export interface ArmedFault {
 }
 
 const ROOT = '/data'
+const FLUSHES: ReadonlySet<Operation['kind']> = new Set([
+  'flush',
+  'writeAndFlush',
+  'flushDirectory',
+])
 /** Changes of one snapshot that take their time on a disk that is well. Only small limits make more: a flush for each kilobyte. */
 const SLOW_SNAPSHOT_CHANGES = 32
 
@@ -174,7 +179,7 @@ export class SimDisk {
     if (process === undefined || !isChange(operation)) return
     const underWay = this.#underWay.add(operation)
     const { flushMs, changeMs } = this.speed
-    const isFlush = operation.kind.toLowerCase().includes('flush')
+    const isFlush = FLUSHES.has(operation.kind)
     const share = this.#prng.next(1024) / 1024
     const ms = isFlush ? flushMs * (1 + share) : changeMs * share
     if (this.#hung !== undefined || this.slowness > 1) this.#wasSlow = true

@@ -2,9 +2,24 @@
 // the order it was queued. All input and output is simulated, so nothing else can be waiting and the order is always the same.
 
 /**
- * Resolves once no continuation of a settled promise is left. A tick would be cheaper than a turn of the event loop, but Node.js
- * would not tell of rejections that nobody handles in time.
+ * Between two immediates Node.js runs all continuations and reports the rejections that nobody handles. A tick would not
+ * report them in time. Immediates that are set together share one turn of the event loop, which saves its system calls.
  */
+const IMMEDIATES_A_TURN = 64
+
+const waiting: (() => void)[] = []
+let immediateCount = 0
+
+/** Resolves once no continuation of a settled promise is left. */
 export function drain(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
+  if (immediateCount <= waiting.length) {
+    for (let i = 0; i < IMMEDIATES_A_TURN; i++) setImmediate(wakeNext)
+    immediateCount += IMMEDIATES_A_TURN
+  }
+  return new Promise((resolve) => void waiting.push(resolve))
+}
+
+function wakeNext(): void {
+  immediateCount--
+  waiting.shift()?.()
 }

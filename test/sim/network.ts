@@ -107,8 +107,8 @@ export class SimNetwork {
   #doublesSinceMs = 0
   lostCount = 0
   doubledCount = 0
-  /** Sees each message as it is sent. */
-  onSend: (parcel: Parcel) => void = () => undefined
+  /** Sees each message of a core as it is sent. */
+  onSend: (message: PeerMessage) => void = () => undefined
   /** Sees who listens to whom, message by message. */
   onHeard: (from: MemberId, by: MemberId, message?: PeerMessage) => void = () => undefined
 
@@ -215,7 +215,7 @@ export class SimNetwork {
   }
 
   send(parcel: Parcel): void {
-    this.onSend(parcel)
+    if (parcel.kind === 'raft') this.onSend(decodePeerMessage(parcel.bytes, parcel))
     const { generation } = this.#connection(parcel.from, parcel.to)
     const link = this.#link(parcel.from, parcel.to)
     if (!link.isCut) this.#carry(parcel, generation)

@@ -77,13 +77,13 @@ export class SimOperator {
     const { token, clusterId, founders, world } = this.#options
     const { phase, formed } = this.#stage()
     const members = phase === 'Running' ? this.#today() : founders.map(founderEntry)
-    const initialCluster = describeInitialCluster(founders)
-    const content = { schema: 1, cluster: 'sim', token, phase, clusterId, initialCluster, members }
-    const described = JSON.stringify({ ...content, ...(formed ? { formed } : {}) })
+    const described = JSON.stringify([phase, formed, members])
     if (described === this.#written) return
     this.#written = described
+    const initialCluster = describeInitialCluster(founders)
+    const content = { schema: 1, cluster: 'sim', token, phase, clusterId, initialCluster, members }
     const epoch = this.#editions.length + 1
-    const text = JSON.stringify({ ...(JSON.parse(described) as object), epoch })
+    const text = JSON.stringify({ ...content, ...(formed ? { formed } : {}), epoch })
     this.#editions.push({ atMs: world.nowMs, phase, text })
   }
 

@@ -3,6 +3,7 @@
 
 import type { ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { Status } from '../../../member/src/raft/ready.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { SimMember } from '../member.ts'
 import type { Plan } from '../plan.ts'
@@ -70,8 +71,8 @@ export interface Checker {
     message: string,
     view: View,
   ): void
-  /** Something happened in this member; it is running. */
-  onEvent?(member: SimMember, view: View): void
+  /** Something happened in this member; it is running, and its core has this status. */
+  onEvent?(member: SimMember, view: View, status: Status): void
   /** This member has a state that it was not seen to come to: from its disk, or from a snapshot. */
   onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases' | 'store' | 'auth'>): void
   /** This member applied an entry, in order from the state on that `onState` told last. */
@@ -87,6 +88,18 @@ export interface Checker {
   onAnswer?(answer: Answer, view: View): void
   /** The run is over: all that can run do, and have applied the same. */
   finish?(operations: readonly Operation[], view: View): void
+}
+
+type FrequentHook = 'onMessage' | 'onHeard' | 'onLog' | 'onEvent' | 'onApplied'
+
+/** This method of each checker that has it. Asking all of them at every event would cost more than the checks do. */
+export function hooksOf<Name extends FrequentHook>(
+  checkers: readonly Checker[],
+  name: Name,
+): readonly NonNullable<Checker[Name]>[] {
+  return checkers.flatMap((checker) => checker[name]?.bind(checker) ?? []) as NonNullable<
+    Checker[Name]
+  >[]
 }
 
 export class CheckFailure extends Error {

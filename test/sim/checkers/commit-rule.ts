@@ -4,8 +4,9 @@
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
 import type { ConfState, MemberId } from '../../../member/src/raft/types.ts'
+import type { Status } from '../../../member/src/raft/ready.ts'
 import type { SimMember } from '../member.ts'
-import { CheckFailure, type Checker } from './checker.ts'
+import { CheckFailure, type Checker, type View } from './checker.ts'
 
 interface Seen {
   readonly life: number
@@ -32,10 +33,10 @@ export class CommitRule implements Checker {
     if (index > (acknowledged.get(from) ?? 0)) acknowledged.set(from, index)
   }
 
-  onEvent(member: SimMember): void {
+  onEvent(member: SimMember, _view: View, status: Status): void {
     const { raft } = member.member!.driver
     const { confState, role } = raft
-    const { term, committed, persistedIndex } = raft.status()
+    const { term, committed, persistedIndex } = status
     const before = this.#seen.get(member)
     const ledTerm = role === 'leader' ? term : undefined
     const life = member.lifeCount

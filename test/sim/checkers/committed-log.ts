@@ -1,8 +1,9 @@
 // The one log of committed entries as the members' commit indexes reveal it. Leader Completeness (§5.4): whoever becomes
 // leader has all of it. State Machine Safety (§5.4.3), first half: no two members commit different entries at an index.
 
+import type { Status } from '../../../member/src/raft/ready.ts'
 import type { SimMember } from '../member.ts'
-import { CheckFailure, type Checker } from './checker.ts'
+import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class CommittedLog implements Checker {
   readonly name = 'leader completeness'
@@ -15,9 +16,7 @@ export class CommittedLog implements Checker {
     return this.#terms.length - 1
   }
 
-  onEvent(member: SimMember): void {
-    const raft = member.member!.driver.raft
-    const { committed } = raft.status()
+  onEvent(member: SimMember, _view: View, { committed }: Status): void {
     const last = this.#compared.get(member)
     const from = last?.life === member.lifeCount ? last.index : 0
     if (committed === from) return

@@ -2,6 +2,7 @@
 // there (docs/operations.md). What one process has seen, it knows for certain; what the ones before it had seen is not asked for.
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { Status } from '../../../member/src/raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
@@ -17,8 +18,11 @@ interface Seen {
 
 export class ForgottenDisk implements Checker {
   readonly name = 'forgotten disk'
-  /** By who has seen it, in which life, and of whom. */
-  readonly #seen = new Map<string, Seen>()
+  /** By who has seen it, in its present life, and then of whom. */
+  readonly #seen = new Map<
+    SimMember,
+    { readonly life: number; readonly of: Map<SimMember, Seen> }
+  >()
 
   onHeard(from: SimMember, by: SimMember, _view: View, message?: PeerMessage): void {
     // One that is asking whether it is known itself hears nothing yet.
@@ -26,11 +30,11 @@ export class ForgottenDisk implements Checker {
     // These speak of a term that nobody is in yet.
     if (message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
     const { exchangeCount } = from
-    const key = keyOf(from, by)
-    let seen = this.#seen.get(key)
+    const all = this.#seenBy(by)
+    let seen = all.get(from)
     if (seen === undefined) {
       seen = { exchangeCount, term: 0, acknowledged: { term: 0, index: 0 }, index: 0 }
-      this.#seen.set(key, seen)
+      all.set(from, seen)
     }
     seen.term = Math.max(seen.term, message.term)
     if (message.type === 'MsgAppResp' && !message.reject) {
@@ -41,13 +45,10 @@ export class ForgottenDisk implements Checker {
     }
   }
 
-  onEvent(by: SimMember, { members }: View): void {
-    const { raft } = by.member!.driver
-    if (raft.role !== 'leader') return
-    const { term, committed } = raft.status()
-    for (const member of members) {
-      const seen = this.#seen.get(keyOf(member, by))
-      if (seen?.acknowledged.term !== term) continue
+  onEvent(by: SimMember, _view: View, { role, term, committed }: Status): void {
+    if (role !== 'leader') return
+    for (const seen of this.#seenBy(by).values()) {
+      if (seen.acknowledged.term !== term) continue
       seen.index = Math.max(seen.index, Math.min(seen.acknowledged.index, committed))
     }
   }
@@ -59,7 +60,7 @@ export class ForgottenDisk implements Checker {
     const receiver = members.find(({ id }) => id === to)
     const raft = sender.member?.driver.raft
     if (receiver === undefined || raft === undefined) return
-    const seen = this.#seen.get(keyOf(sender, receiver))
+    const seen = this.#seenBy(receiver).get(sender)
     if (seen === undefined || seen.exchangeCount === sender.exchangeCount) return
     const { term, lastIndex } = raft.status()
     if (term < seen.term || lastIndex < seen.index) {
@@ -69,8 +70,12 @@ export class ForgottenDisk implements Checker {
     }
     seen.exchangeCount = sender.exchangeCount
   }
-}
 
-function keyOf(from: SimMember, by: SimMember): string {
-  return `${from.name} ${by.name} ${by.lifeCount}`
+  #seenBy(by: SimMember): Map<SimMember, Seen> {
+    const known = this.#seen.get(by)
+    if (known?.life === by.lifeCount) return known.of
+    const of = new Map<SimMember, Seen>()
+    this.#seen.set(by, { life: by.lifeCount, of })
+    return of
+  }
 }

@@ -4,9 +4,10 @@
 // which may be less, and learns the rest from the leader before it answers a linearizable request.
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { Status } from '../../../member/src/raft/ready.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { SimMember } from '../member.ts'
-import { CheckFailure, type Checker } from './checker.ts'
+import { CheckFailure, type Checker, type View } from './checker.ts'
 
 interface Seen {
   readonly life: number
@@ -30,9 +31,8 @@ export class Monotone implements Checker {
     if (term > (this.#shown.get(from) ?? 0)) this.#shown.set(from, term)
   }
 
-  onEvent(member: SimMember): void {
-    const { driver, stateMachine } = member.member!
-    const { term, committed } = driver.raft.status()
+  onEvent(member: SimMember, _view: View, { term, committed }: Status): void {
+    const { stateMachine } = member.member!
     const applied = stateMachine.appliedIndex
     const { revision } = stateMachine.store
     const before = this.#seen.get(member)

@@ -98,7 +98,7 @@ export class OneCluster implements Checker {
   readonly name = NAME
   readonly #record = new OneClusterRecord()
   /** What was looked at last of each member. */
-  readonly #seen = new Map<SimMember, string>()
+  readonly #seen = new Map<SimMember, { readonly life: number; readonly epoch: number }>()
   /** Since when a life of one member hears another that it knows to be removed. */
   readonly #knownSinceMs = new Map<string, number>()
   /** On which disk a member was when it had a vote. */
@@ -117,9 +117,9 @@ export class OneCluster implements Checker {
     const { membershipEpoch: epoch, confState } = stateMachine
     // One that waits to be added knows nothing yet.
     if (confState.voters.length === 0) return
-    const seen = `${member.lifeCount} ${epoch}`
-    if (this.#seen.get(member) === seen) return
-    this.#seen.set(member, seen)
+    const seen = this.#seen.get(member)
+    if (seen?.life === member.lifeCount && seen.epoch === epoch) return
+    this.#seen.set(member, { life: member.lifeCount, epoch })
     const { clusterId, memberId, incarnation } = identity
     const members = membersOf(stateMachine)
     for (const id of [...confState.voters, ...confState.votersOutgoing]) {
