@@ -47,6 +47,7 @@ const LIMITS: readonly (readonly [
   ['node/requests/leases.ts', 'QUESTIONS_MAX', [2, 5]],
   ['node/cluster/compaction-schedule.ts', 'RECORDS_MAX', [2, 5]],
   ['node/loop/applier.ts', 'CATCH_UP_BYTES_MAX', [1000, 20_000]],
+  ['node/loop/applier.ts', 'SPARE_TAIL_BYTES', [0, 2000]],
 ]
 
 /** Each keeps its own value now and then. */

@@ -14,6 +14,8 @@ export const QUICK_FLAGS = [
   '--initial-old-space-size=512',
   '--invocation-count-for-maglev=1000',
   '--invocation-count-for-turbofan=30000',
+  // Otherwise every 64 MB of short-lived buffers start a full collection.
+  '--external-memory-accounted-in-global-limit',
 ]
 
 /** For vitest: Node.js runs the sources as they are. Threads and child processes inherit the cache. */

@@ -1,8 +1,7 @@
 // Snapshots between whole members: installed in an order that no slow disk and no second sender upsets (docs/testing.md, F34, F39).
 
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
+import { exposeCollector } from '../../../lib/v8-settings.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,
@@ -147,8 +146,7 @@ test('what a start keeps of the log in memory counts towards what may be kept', 
 })
 
 test('the state that a snapshot has replaced is let go of (promise 8)', async () => {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
+  const collect = exposeCollector()
   const { cluster, behind } = await withOneBehind()
   await cluster.start(behind)
   const replaced = new WeakRef(behind.member!.stateMachine)

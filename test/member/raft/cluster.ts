@@ -39,8 +39,9 @@ export function confStateOf(
   }
 }
 
-export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
-export const textOf = (data: Uint8Array): string => new TextDecoder().decode(data)
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()]
+export const bytesOf = (text: string): Uint8Array => encoder.encode(text)
+export const textOf = (data: Uint8Array): string => decoder.decode(data)
 
 const DEFAULTS: Omit<RaftConfig, 'id'> = {
   electionTicks: 10,
@@ -282,8 +283,7 @@ export class Cluster {
   advance(member: Member, progress: Progress): void {
     member.node.advance(progress)
     member.node.verify()
-    for (let i = member.node.status().firstIndex; i <= member.applied; i++)
-      this.#noteConfState(member, i)
+    if (member.node.status().firstIndex <= member.applied) this.#noteConfState(member)
   }
 
   /** Stores a snapshot of the applied state and forgets the log, but for the newest `keep` entries in memory. */
@@ -401,17 +401,18 @@ export class Cluster {
     const known = this.applied.get(entry.index)
     if (known === undefined) this.applied.set(entry.index, entry)
     else {
-      const same = known.term === entry.term && textOf(known.data) === textOf(entry.data)
+      const same = known.term === entry.term && Buffer.compare(known.data, entry.data) === 0
       invariant(same, 'applied another entry', { index: entry.index, member: member.number })
     }
     member.applied = entry.index
   }
 
-  #noteConfState(member: Member, index: Index): void {
-    if (index !== member.applied) return
-    const text = JSON.stringify(member.node.confState)
-    const known = this.#confStates.get(index) ?? member.node.confState
-    invariant(JSON.stringify(known) === text, 'another membership at an index', { index, text })
+  #noteConfState({ applied: index, node: { confState } }: Member): void {
+    const known = this.#confStates.get(index) ?? confState
+    invariant(isSameConfState(known, confState), 'another membership at an index', {
+      index,
+      confState,
+    })
     this.#confStates.set(index, known)
   }
 
@@ -426,6 +427,20 @@ export class Cluster {
       invariant(leader.node.termAt(index) === entry.term, 'leader has another entry', { index })
     }
   }
+}
+
+function isSameConfState(a: ConfState, b: ConfState): boolean {
+  return (
+    isSameList(a.voters, b.voters) &&
+    isSameList(a.votersOutgoing, b.votersOutgoing) &&
+    isSameList(a.learners, b.learners) &&
+    isSameList(a.learnersNext, b.learnersNext) &&
+    a.autoLeave === b.autoLeave
+  )
+}
+
+function isSameList(a: readonly MemberId[], b: readonly MemberId[]): boolean {
+  return a.length === b.length && a.every((id, i) => id === b[i])
 }
 
 /** Log Matching: logs that agree on the term at an index agree on everything before it. */

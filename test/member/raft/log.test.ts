@@ -1,5 +1,6 @@
 // RaftLog and the views of a peer, against naive models and at their edges.
 
+import { strictEqual } from 'node:assert'
 import { describe, expect, test } from 'vitest'
 import { InvariantViolation } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -33,17 +34,17 @@ describe('the log', () => {
         const conflict = entries.findIndex((one) => model[one.index - 1]?.term !== one.term)
         log.merge(entries)
         if (conflict !== -1) model.splice(prev + conflict, Infinity, ...entries.slice(conflict))
-        expect(log.lastIndex).toBe(model.length)
-        expect(log.lastTerm).toBe(model.at(-1)?.term ?? 0)
+        // Node.js' assertions: 200,000 of `expect` take seconds.
+        strictEqual(log.lastIndex, model.length)
+        strictEqual(log.lastTerm, model.at(-1)?.term ?? 0)
         log.takeUnstored(++ready)
         log.commitTo(log.committed + prng.next(model.length - log.committed + 1))
         const taken = log.takeCommitted(prng.next(200))
         log.appliedTo(Math.max(log.applied, log.applying))
-        for (const one of taken) expect(one).toBe(model[one.index - 1])
+        for (const one of taken) strictEqual(one, model[one.index - 1])
         if (prng.next(3) === 0) log.compact(prng.next(log.applied + 1))
         for (let index = log.start.index; index <= model.length + 1; index++) {
-          const expected = index === 0 ? 0 : model[index - 1]?.term
-          expect(log.term(index)).toBe(expected)
+          strictEqual(log.term(index), index === 0 ? 0 : model[index - 1]?.term)
         }
         expect(log.term(log.start.index - 1)).toBeUndefined()
       }
