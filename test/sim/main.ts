@@ -14,8 +14,7 @@ import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { systemPrng } from '../../lib/prng.ts'
 import { describeFault } from './fault-plan.ts'
 import { planOf } from './plan.ts'
-import { type RunCounts, type RunFailure, type RunResult, runPlan } from './run.ts'
-import { shrink } from './shrink.ts'
+import type { RunCounts, RunFailure, RunOptions, RunResult } from './run.ts'
 
 const { env } = process
 const SHRINK_RUNS_MAX = 300
@@ -29,6 +28,11 @@ interface Report {
   readonly counts: RunCounts
   readonly failure: string | undefined
   readonly checker: string | undefined
+}
+
+/** Loads the member's sources, which a process that only hands out seeds does not need. */
+async function runPlan(options: RunOptions): Promise<RunResult> {
+  return (await import('./run.ts')).runPlan(options)
 }
 
 async function replay(seed: number): Promise<void> {
@@ -173,6 +177,7 @@ async function explain(seed: number): Promise<void> {
     console.log(`seed ${seed} does not fail again: the simulation is not deterministic`)
     return
   }
+  const { shrink } = await import('./shrink.ts')
   const shrunk = await shrink({ plan, failure, runsMax: SHRINK_RUNS_MAX })
   const faults = shrunk.faults.length === 0 ? 'none' : shrunk.faults.join(',')
   const { trace } = await runPlan({ plan, faults: shrunk.faults, traceLevel: 'timeline' })
