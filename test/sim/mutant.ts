@@ -23,7 +23,7 @@ export interface Mutant {
   readonly shownBy?: number
   /** It is told this story instead of random faults. */
   readonly story?: 'cutOffAndBack' | 'overtaking' | 'splitWhileJoint'
-  /** Bounds are small in this build, by this seed (small-limits.ts). They are constants, so it gets its own process. */
+  /** Bounds are small in this build, by this seed (small-limits.ts). Each such seed costs the tests a process. */
   readonly limits?: number
   /** It runs in test/transport-sim, where members are their transport alone. */
   readonly isTransport?: boolean

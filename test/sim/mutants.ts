@@ -92,8 +92,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'commit-past-match',
     what: 'heartbeats tell a commit index beyond what the follower’s log was compared for',
     file: `${RAFT}/replication.ts`,
-    from: "const commit = Math.min(progress.match, state.log.effective)\n    const { id, term } = state\n    state.send({ type: 'MsgHeartbeat'",
-    to: "const commit = state.log.effective\n    const { id, term } = state\n    state.send({ type: 'MsgHeartbeat'",
+    from: 'const commit = Math.min(progress.match, state.log.effective)\n    const to = progress.id',
+    to: 'const commit = state.log.effective\n    const to = progress.id',
     caughtBy: [
       'RaftbaseError',
       'leader completeness',
@@ -406,7 +406,7 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: ['overtaking'],
     seedsMax: 3,
     story: 'overtaking',
-    limits: 1,
+    limits: 6,
   },
   {
     name: 'released-what-is-applied',

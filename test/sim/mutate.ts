@@ -1,13 +1,16 @@
-// Loaded before anything else (node --import): makes the build that the environment asks for. SIM_MUTANT names a mutant,
-// LIMITS is the seed of small limits; neither: the sources stay as they are.
+// Loaded before anything else (node --import): makes the build that the environment asks for. LIMITS is the seed of small
+// limits. SIM_MUTANT names a mutant; `switched` stands for all that need these limits, each behind a switch. With neither
+// variable the sources stay as they are.
 
 import { MUTANTS } from './mutants.ts'
 import { install } from './patches.ts'
 import { smallLimits } from './small-limits.ts'
+import { installSwitches } from './switches.ts'
 
 const { SIM_MUTANT: name = '', LIMITS: limits = '' } = process.env
+const isSwitched = name === 'switched'
 const mutant = MUTANTS.find((one) => one.name === name)
-if (name !== '' && mutant === undefined) throw new Error(`no mutant ${name}`)
+if (name !== '' && !isSwitched && mutant === undefined) throw new Error(`no mutant ${name}`)
 const seed = limits === '' ? mutant?.limits : Number(limits)
 if (Number.isNaN(seed)) throw new Error(`LIMITS=${limits} is no number`)
 const patches = [
@@ -15,3 +18,4 @@ const patches = [
   ...(seed === undefined ? [] : smallLimits(seed)),
 ]
 if (patches.length > 0) install(patches)
+if (isSwitched) installSwitches(MUTANTS.filter((one) => one.limits === seed))

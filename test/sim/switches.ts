@@ -11,16 +11,36 @@ export interface SwitchedPatch extends Patch {
   readonly name: string
 }
 
+/** By mutant, why one of its patches does not fit the source. That fails its own test, and not those of the others. */
+const misfits = new Map<string | undefined, unknown>()
+
 /** To be called before anything of the member is loaded. All mutants are off. */
 export function installSwitches(mutants: readonly Mutant[]): void {
   const patches = mutants.flatMap((mutant) =>
     [mutant, ...(mutant.also ?? [])].map((patch) => ({ ...patch, name: mutant.name })),
   )
-  rewriteOnLoad(patches, withSwitches)
+  rewriteOnLoad(patches, (source, here) =>
+    withSwitches(
+      source,
+      here.filter((patch) => fits(source, patch)),
+    ),
+  )
 }
 
-/** From now on this mutant is on and all others are off. */
+function fits(source: string, patch: SwitchedPatch): boolean {
+  try {
+    const { start, end } = bodyAround(source, patch)
+    placeOf(source.slice(start, end), patch)
+    return true
+  } catch (error) {
+    misfits.set(patch.name, error)
+    return false
+  }
+}
+
+/** From now on this mutant is on and all others are off. Throws if the build could not take it. */
 export function switchTo(name: string | undefined): void {
+  if (misfits.has(name)) throw misfits.get(name)
   Object.assign(globalThis, { simMutant: name })
 }
 

@@ -1,7 +1,8 @@
 // The simulator has teeth: every broken build of mutants.ts is caught by the checkers named there, within the seeds named
-// there. One process tries them one after the other (switches.ts). A mutant with small bounds gets its own.
+// there. One process tries them one after the other (switches.ts). Bounds are constants: each seed of small ones has its own.
 
 import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
 import { afterAll, expect, type TestContext, test } from 'vitest'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { MUTANTS } from './mutants.ts'
@@ -10,42 +11,41 @@ import type { Question, Verdict } from './teeth.ts'
 const here = import.meta.dirname
 const OPTIONS = { timeout: 240_000 }
 
-/** It waits for the next question. One that has not answered is never used again. */
-let idle: ChildProcess | undefined
-afterAll(() => void idle?.kill())
+/** By the seed of small bounds, the process that waits for the next question. One that has not answered is ended. */
+const idle = new Map<number | undefined, ChildProcess>()
+afterAll(async () => {
+  for (const child of idle.values()) {
+    child.disconnect()
+    await once(child, 'exit')
+  }
+})
 
-function start(build: string, env: Readonly<Record<string, string>> = {}): ChildProcess {
-  const execArgv = [...QUICK_FLAGS, '--import', `${here}/${build}`]
-  return fork(`${here}/teeth.ts`, { execArgv, env: { ...process.env, ...env } })
+function start(limits: number | undefined): ChildProcess {
+  const execArgv = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`]
+  const env = { ...process.env, SIM_MUTANT: 'switched', LIMITS: String(limits ?? '') }
+  return fork(`${here}/teeth.ts`, { execArgv, env })
 }
 
-function ask(child: ChildProcess, question: Question, context: TestContext): Promise<Verdict> {
+function ask(question: Question, context: TestContext, limits?: number): Promise<Verdict> {
+  const child = idle.get(limits) ?? start(limits)
+  idle.delete(limits)
   context.onTestFinished(() => {
-    if (child !== idle) child.kill()
+    if (idle.get(limits) !== child) child.kill()
   })
   return new Promise((resolve, reject) => {
     const onExit = (code: number | null): void => reject(new Error(`teeth.ts ended with ${code}`))
     child.once('exit', onExit).once('message', (verdict: Verdict) => {
       child.off('exit', onExit)
+      idle.set(limits, child)
       resolve(verdict)
     })
     child.send(question)
   })
 }
 
-async function askShared(question: Question, context: TestContext): Promise<Verdict> {
-  const child = idle ?? start('mutate-all.ts')
-  idle = undefined
-  const verdict = await ask(child, question, context)
-  idle = child
-  return verdict
-}
-
 test.for(MUTANTS)('a build in which $what is caught ($name)', OPTIONS, async (mutant, context) => {
   const { name, limits } = mutant
-  const { seed, checker, what } = await (limits === undefined
-    ? askShared({ name }, context)
-    : ask(start('mutate.ts', { SIM_MUTANT: name }), { name }, context))
+  const { seed, checker, what } = await ask({ name }, context, limits)
   process.stdout.write(
     `${name}: seed ${String(seed)}, ${String(checker)}: ${String(what).slice(0, 100)}\n`,
   )
@@ -54,5 +54,5 @@ test.for(MUTANTS)('a build in which $what is caught ($name)', OPTIONS, async (mu
 })
 
 test('after all mutants, with every switch off, nothing is caught', OPTIONS, async (context) => {
-  expect(await askShared({ name: 'no-flush', isOff: true }, context)).toEqual({})
+  expect(await ask({ name: 'no-flush', isOff: true }, context)).toEqual({})
 })

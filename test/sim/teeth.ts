@@ -1,5 +1,5 @@
 // The process of teeth.test.ts. It is sent the name of a mutant, runs seeds against it until a checker catches it, and
-// answers with the verdict. Its build has that mutant alone (mutate.ts), or many with a switch (mutate-all.ts).
+// answers with the verdict. Its build has a switch for each mutant (mutate.ts).
 
 import { runSeed } from '../transport-sim/run.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
