@@ -2,12 +2,14 @@
 
 import { expect, test, vi } from 'vitest'
 import { RaftbaseError, startMember } from '../../../member/src/embed/index.ts'
-import { settingsOf, startEmbedded } from './support/embedded.ts'
+import { settingsOf, sharedMember, startEmbedded } from './support/embedded.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 
+const emptied = sharedMember()
+
 test('text, bytes and JSON come back as they were written', async () => {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   const { revision } = await kv.put('config/limit', '42')
   expect(await kv.get('config/limit')).toMatchObject({ value: '42', revision, version: 1 })
   await kv.put('config/limits', { cpu: 2, names: ['a'] })
@@ -19,7 +21,7 @@ test('text, bytes and JSON come back as they were written', async () => {
 })
 
 test('keys are listed in their order and as of one moment, however many pages they fill', async () => {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   const names = Array.from({ length: 2500 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
   await Promise.all(names.map((name) => kv.put(name, 'x')))
   const seen: string[] = []
@@ -34,7 +36,7 @@ test('keys are listed in their order and as of one moment, however many pages th
 })
 
 test('a write that expects another state is refused and changes nothing', async () => {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   const { revision } = await kv.put('a', '1', { ifRevision: 0 })
   await expect(kv.put('a', '2', { ifRevision: 0 })).rejects.toMatchObject({
     code: 'CONDITION_FAILED',
@@ -47,7 +49,7 @@ test('a write that expects another state is refused and changes nothing', async 
 })
 
 test('transactions that meet all happen, one after the other', async () => {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   await kv.put('sum', 0)
   const add = (): Promise<number> =>
     kv.transaction(async (transaction) => {
@@ -61,7 +63,7 @@ test('transactions that meet all happen, one after the other', async () => {
 })
 
 test('a watch tells of what is there and then of every change, until its signal', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   await member.kv.put('jobs/1', 'a')
   const aborter = new AbortController()
   const told: string[] = []
@@ -82,7 +84,7 @@ test('a watch tells of what is there and then of every change, until its signal'
 })
 
 test('one program leads at a time, the next as soon as the first has ended, with a greater token', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   let leading = 0
   const work = async ({ token }: { readonly token: number }): Promise<number> => {
     expect(++leading).toBe(1)
@@ -96,7 +98,7 @@ test('one program leads at a time, the next as soon as the first has ended, with
 })
 
 test('a lock that is taken away aborts its signal, and nothing can be written through it any more', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   const held = member.lock('invoice/17', async ({ signal, kv }) => {
     await kv.put('invoice', 'begun')
     await member.kv.delete({ prefix: 'lock/invoice/17/' })
@@ -214,7 +216,7 @@ test('a member that its cluster gives up says so, and the program goes on', asyn
 })
 
 test('what could not be kept, or not be logged, is refused at once', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   for (const value of [new Map(), Number.NaN, 5n]) {
     const put = member.kv.put('a', value as never)
     await expect(put).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })

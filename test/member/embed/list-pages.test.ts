@@ -2,16 +2,18 @@
 
 import { expect, test, vi } from 'vitest'
 import type { Keys } from '../../../member/src/client/keys.ts'
-import { startEmbedded } from './support/embedded.ts'
+import { sharedMember } from './support/embedded.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
+
+const emptied = sharedMember()
 
 /** Two pages and a part of a third. */
 const NAMES = Array.from({ length: 2100 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
 const BATCH_KEYS = 100
 
 async function filled(): Promise<Keys> {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   for (let from = 0; from < NAMES.length; from += BATCH_KEYS) {
     await Promise.all(NAMES.slice(from, from + BATCH_KEYS).map((name) => kv.put(name, 'x')))
   }

@@ -7,8 +7,7 @@ import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import { Keys } from '../../../member/src/client/keys.ts'
 import { MachineLog } from '../../../member/src/client/machine-log.ts'
 import { Machine } from '../../../member/src/client/machine.ts'
-import { startMember } from '../../../member/src/embed/index.ts'
-import { settingsOf } from './support/embedded.ts'
+import { sharedMember } from './support/embedded.ts'
 
 const SUM = {
   name: 'sum',
@@ -17,16 +16,13 @@ const SUM = {
   apply: (state: { sum: number }, add: number) => (state.sum += add),
 }
 
-/** A client of a new member, whose time of day the test sets. */
+const emptied = sharedMember()
+
+/** A client of a member without keys, whose time of day the test sets. */
 async function connected() {
-  const [settings] = await settingsOf(1)
-  const member = await startMember(settings)
-  const endpoints = [String(settings!.clientUrl)]
+  const endpoints = [(await emptied()).clientUrl]
   const channel = new Http2Channel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
-  onTestFinished(async () => {
-    channel.close()
-    await member[Symbol.asyncDispose]()
-  })
+  onTestFinished(() => channel.close())
   const time = { wallMs: 0 }
   const clock = { monotonicMs: () => systemClock.monotonicMs(), wallMs: () => time.wallMs }
   const caller = new Caller(channel, { ...SYSTEM_WORLD, clock })

@@ -2,9 +2,11 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, type MachineDefinition, startMember } from '../../../member/src/embed/index.ts'
-import { settingsOf, startEmbedded } from './support/embedded.ts'
+import { settingsOf, sharedMember, startEmbedded } from './support/embedded.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
+
+const emptied = sharedMember()
 
 interface Stock {
   left: number
@@ -53,7 +55,7 @@ test('three programs apply the same commands in the same order, and each propose
 })
 
 test('a program that comes later begins from a snapshot and what came after it', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   const machine = await member.machine(stock(5000))
   for (let i = 0; i < 12; i++) {
     const orders = Array.from({ length: 100 }, (_, n) => machine.propose({ buyer: `${i}/${n}` }))
@@ -73,7 +75,7 @@ test('a program that comes later begins from a snapshot and what came after it',
 })
 
 test('a program that does not know the rules in force ends before it differs, and says why', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   const old = await member.machine(stock(10))
   const recent = await member.machine(stock(10, 2))
   await recent.propose({ buyer: 'a' })

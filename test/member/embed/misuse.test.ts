@@ -8,9 +8,11 @@ import {
   RaftbaseError,
   startMember,
 } from '../../../member/src/embed/index.ts'
-import { settingsOf, startEmbedded } from './support/embedded.ts'
+import { settingsOf, sharedMember } from './support/embedded.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
+
+const emptied = sharedMember()
 
 /** Nobody listens there, and nobody is asked: what is wrong is found before. */
 function unconnected(): Cluster {
@@ -146,10 +148,9 @@ test.each([
 })
 
 test('an address that is taken is called as the program called it', async () => {
-  const [settings] = await settingsOf(1)
-  await using _member = await startMember(settings)
+  const { clientUrl } = await emptied()
   const [other] = await settingsOf(1)
-  await expect(startMember({ ...other, clientUrl: settings!.clientUrl })).rejects.toMatchObject({
+  await expect(startMember({ ...other, clientUrl })).rejects.toMatchObject({
     code: 'ADDRESS_IN_USE',
     message: expect.stringMatching(/give clientUrl another/),
     details: { field: 'clientUrl' },
@@ -157,7 +158,7 @@ test('an address that is taken is called as the program called it', async () => 
 })
 
 test('a transaction that has ended takes nothing more', async () => {
-  const [{ kv }] = await startEmbedded(1)
+  const { kv } = (await emptied()).member
   let late: Promise<void> | undefined
   await kv.transaction((transaction) => {
     transaction.put('a', '1')
@@ -169,7 +170,7 @@ test('a transaction that has ended takes nothing more', async () => {
 })
 
 test('an apply that returns a promise all the same ends its machine, and nobody is told a result', async () => {
-  const [member] = await startEmbedded(1)
+  const { member } = await emptied()
   const machine = await member.machine({ ...definition, apply: () => Promise.resolve(1) })
   await expect(machine.propose(1)).rejects.toThrow(/apply has returned a promise/)
   await expect(machine.closed).rejects.toMatchObject({
