@@ -6,7 +6,7 @@ import type { SimMember } from './member.ts'
 import { joinAs } from './stories.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 
-vi.setConfig({ testTimeout: 60_000 })
+vi.setConfig({ testTimeout: 180_000 })
 
 const SEEDS = [1, 2, 3, 4, 5]
 

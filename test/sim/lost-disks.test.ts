@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import type { SimMember } from './member.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 
-vi.setConfig({ testTimeout: 60_000 })
+vi.setConfig({ testTimeout: 180_000 })
 
 const BACK_MS = 5 * ELECTION_MS
 

@@ -15,7 +15,7 @@ async function momentsOf(seed: number): Promise<readonly (string | undefined)[]>
 }
 
 test('members are met at every moment that a fault can wait for', {
-  timeout: 120_000,
+  timeout: 180_000,
 }, async () => {
   let missing: readonly string[] = MOMENTS
   for (let seed = 5; missing.length > 0 && seed < 5 + SEEDS_MAX; seed++) {

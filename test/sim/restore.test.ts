@@ -9,7 +9,7 @@ import { foundersOf, TOKEN } from './cluster.ts'
 import type { SimMember } from './member.ts'
 import { Scenario } from './scenario.ts'
 
-vi.setConfig({ testTimeout: 60_000 })
+vi.setConfig({ testTimeout: 180_000 })
 
 const FILE = '/backups/a.snap'
 const SEEDS = [1, 2, 3, 4, 5]

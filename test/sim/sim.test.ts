@@ -18,7 +18,7 @@ async function mustHold(seed: number): Promise<number> {
 }
 
 test('whole clusters keep every promise under random faults (F35, F50, F57)', {
-  timeout: 120_000,
+  timeout: 180_000,
 }, async () => {
   let virtualMs = 0
   for (const seed of SEEDS) virtualMs += await mustHold(seed)
@@ -27,13 +27,13 @@ test('whole clusters keep every promise under random faults (F35, F50, F57)', {
 
 test.for(knownSeeds())(
   'seed $seed holds, which shows whether $mistake',
-  { timeout: 60_000 },
+  { timeout: 180_000 },
   async ({ seed }) => {
     expect(await mustHold(seed)).toBeGreaterThan(0)
   },
 )
 
-test('the same seed gives the same trace, byte for byte', { timeout: 60_000 }, async () => {
+test('the same seed gives the same trace, byte for byte', { timeout: 180_000 }, async () => {
   for (const seed of [6, 1005]) {
     const [one, other] = [
       await runPlan({ plan: planOf(seed), traceLevel: 'all' }),

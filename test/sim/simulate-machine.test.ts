@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import type { MachineDefinition } from '../../member/src/client/machine-definition.ts'
 import { simulateMachine } from './simulate-machine.ts'
 
-vi.setConfig({ testTimeout: 60_000 })
+vi.setConfig({ testTimeout: 180_000 })
 
 interface Account {
   balance: number

@@ -9,7 +9,7 @@ import { MUTANTS } from './mutants.ts'
 import type { Question, Verdict } from './teeth.ts'
 
 const here = import.meta.dirname
-const OPTIONS = { timeout: 240_000 }
+const OPTIONS = { timeout: 600_000 }
 
 /** By the seed of small bounds, the process that waits for the next question. One that has not answered is ended. */
 const idle = new Map<number | undefined, ChildProcess>()

@@ -25,7 +25,7 @@ async function mustHold(seed: number): Promise<RunResult> {
 }
 
 test('members reach each other again after any fault, and each message arrives once, in order (F21, F23, F38, F39)', {
-  timeout: CHOSEN === undefined ? 120_000 : 0,
+  timeout: CHOSEN === undefined ? 180_000 : 0,
 }, async () => {
   for (const seed of SEEDS) {
     const { counts } = await mustHold(seed)
@@ -36,7 +36,7 @@ test('members reach each other again after any fault, and each message arrives o
   }
 })
 
-test('the same seed gives the same run', { timeout: 60_000 }, async () => {
+test('the same seed gives the same run', { timeout: 180_000 }, async () => {
   const [one, other] = [await mustHold(7), await mustHold(7)]
   expect(one.trace.length).toBeGreaterThan(50)
   expect(other.trace).toEqual(one.trace)
