@@ -10,6 +10,7 @@ import { registerProcessMetrics } from '../../lib/process-metrics.ts'
 import { RAFT_CLUSTERS } from './api/resource-types.ts'
 import type { ObjectKey } from './api/kube-object.ts'
 import { registerBackupFigures } from './backup/figures.ts'
+import { Timetables } from './backup/cron.ts'
 import { BackupReconciler } from './backup/reconciler.ts'
 import { ClusterCounts } from './cluster-counts.ts'
 import type { OperatorConfig } from './config.ts'
@@ -136,6 +137,7 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
   })
   const backupOptions = { memberRepository, docsUrl, version: VERSION }
   const backupReconciler = new BackupReconciler({
+    timetables: new Timetables(),
     api,
     caches,
     recorder,

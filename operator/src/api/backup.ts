@@ -187,10 +187,10 @@ export function takenMs({ metadata, status }: RaftBackup): number {
 }
 
 export function newestFirst(backups: readonly RaftBackup[]): readonly RaftBackup[] {
-  return backups.toSorted(
-    (left, right) =>
-      takenMs(right) - takenMs(left) || (left.metadata.name < right.metadata.name ? 1 : -1),
-  )
+  return backups
+    .map((backup) => ({ backup, ms: takenMs(backup), name: backup.metadata.name }))
+    .toSorted((left, right) => right.ms - left.ms || (left.name < right.name ? 1 : -1))
+    .map(({ backup }) => backup)
 }
 
 /** `object` with the prefix or the subPath of `location` before it. */

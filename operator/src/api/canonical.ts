@@ -1,34 +1,147 @@
-// Objects as text that is equal exactly when the objects are, and short fingerprints of it. Pure.
+// Objects as text that is equal exactly when the objects are, and short fingerprints of it. Every pass compares and fingerprints
+// whole objects, so neither builds the text. Pure.
+
+type Fields = Readonly<Record<string, unknown>>
 
 /** JSON with the keys of every object in order; undefined fields are left out. */
 export function canonicalJson(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map((item) => canonicalJson(item ?? null)).join(',')}]`
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null'
+  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`
+  if (!isFields(value)) return JSON.stringify(value) ?? 'null'
   let text = ''
-  for (const key of Object.keys(value).toSorted()) {
-    const field = (value as Readonly<Record<string, unknown>>)[key]
+  for (const key of sortedKeys(value)) {
+    const field = value[key]
     if (field === undefined) continue
     text += `${text === '' ? '{' : ','}${JSON.stringify(key)}:${canonicalJson(field)}`
   }
   return text === '' ? '{}' : `${text}}`
 }
 
-/** 16 hex digits. For telling versions of our own objects apart; it resists accidents, not attackers. */
-export function fingerprint(value: unknown): string {
-  const text = canonicalJson(value)
-  // Two FNV-1a hashes with different offsets, mixed once more at the end.
-  let first = 0x811c9dc5
-  let second = 0x01000193
-  for (let position = 0; position < text.length; position += 1) {
-    const code = text.charCodeAt(position)
-    first = Math.imul(first ^ code, 0x01000193)
-    second = Math.imul(second ^ (code + position), 0x85ebca6b)
+/** Whether both have the same {@link canonicalJson}. */
+export function isSameJson(left: unknown, right: unknown): boolean {
+  if (left === right) return true
+  if (Array.isArray(left) && Array.isArray(right)) {
+    return left.length === right.length && left.every((item, i) => isSameJson(item, right[i]))
   }
-  first = Math.imul(first ^ (second >>> 15), 0x2c1b3c6d)
-  second = Math.imul(second ^ (first >>> 13), 0x297a2d39)
-  return hex(first) + hex(second)
+  if (!isFields(left) || !isFields(right)) return canonicalJson(left) === canonicalJson(right)
+  let unmatched = 0
+  for (const key of Object.keys(right)) if (right[key] !== undefined) unmatched += 1
+  for (const key of Object.keys(left)) {
+    const field = left[key]
+    if (field === undefined) continue
+    const other = Object.hasOwn(right, key) ? right[key] : undefined
+    if (other === undefined || !isSameJson(field, other)) return false
+    unmatched -= 1
+  }
+  return unmatched === 0
 }
 
+/**
+ * 16 hex digits of the {@link canonicalJson}. For telling versions of our own objects apart; it resists accidents, not attackers.
+ * Stored objects carry it: another result would make the operator write them all again.
+ */
+export function fingerprint(value: unknown): string {
+  const hash = new JsonHash()
+  hash.addValue(value)
+  return hash.digest()
+}
+
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const PRINTABLE_MIN = 0x20
+const SURROGATE_MIN = 0xd800
+const FIRST_PRIME = 0x01000193
+const SECOND_PRIME = 0x85ebca6b | 0
+
+/** Two FNV-1a hashes with different offsets, mixed once more at the end. */
+class JsonHash {
+  #first = 0x811c9dc5 | 0
+  #second = 0x01000193
+  #position = 0
+
+  addValue(value: unknown): void {
+    if (typeof value === 'string') this.#addString(value)
+    else if (Array.isArray(value)) this.#addList(value)
+    else if (isFields(value)) this.#addFields(value)
+    else this.#addText(canonicalJson(value))
+  }
+
+  digest(): string {
+    const first = Math.imul(this.#first ^ (this.#second >>> 15), 0x2c1b3c6d)
+    const second = Math.imul(this.#second ^ (first >>> 13), 0x297a2d39)
+    return hex(first >>> 16) + hex(first) + hex(second >>> 16) + hex(second)
+  }
+
+  #addList(items: readonly unknown[]): void {
+    this.#addText('[')
+    for (let i = 0; i < items.length; i += 1) {
+      if (i > 0) this.#addText(',')
+      this.addValue(items[i])
+    }
+    this.#addText(']')
+  }
+
+  #addFields(fields: Fields): void {
+    this.#addText('{')
+    const start = this.#position
+    for (const key of sortedKeys(fields)) {
+      const field = fields[key]
+      if (field === undefined) continue
+      if (this.#position > start) this.#addText(',')
+      this.#addString(key)
+      this.#addText(':')
+      this.addValue(field)
+    }
+    this.#addText('}')
+  }
+
+  /** In quotes. Most strings have nothing that JSON escapes; the others begin again with their JSON. */
+  #addString(text: string): void {
+    let position = this.#position
+    let first = Math.imul(this.#first ^ QUOTE, FIRST_PRIME)
+    let second = Math.imul(this.#second ^ (QUOTE + position++), SECOND_PRIME)
+    for (let i = 0; i < text.length; i += 1) {
+      const code = text.charCodeAt(i)
+      if (code < PRINTABLE_MIN || code === QUOTE || code === BACKSLASH || code >= SURROGATE_MIN) {
+        this.#addText(JSON.stringify(text))
+        return
+      }
+      first = Math.imul(first ^ code, FIRST_PRIME)
+      second = Math.imul(second ^ (code + position++), SECOND_PRIME)
+    }
+    this.#first = Math.imul(first ^ QUOTE, FIRST_PRIME)
+    this.#second = Math.imul(second ^ (QUOTE + position), SECOND_PRIME)
+    this.#position = position + 1
+  }
+
+  #addText(text: string): void {
+    for (let i = 0; i < text.length; i += 1) {
+      const code = text.charCodeAt(i)
+      this.#first = Math.imul(this.#first ^ code, FIRST_PRIME)
+      this.#second = Math.imul(this.#second ^ (code + this.#position++), SECOND_PRIME)
+    }
+  }
+}
+
+/** Up to so many keys, an insertion sort is several times quicker than `sort`. */
+const FEW_KEYS = 24
+
+function sortedKeys(fields: Fields): readonly string[] {
+  const keys = Object.keys(fields)
+  if (keys.length > FEW_KEYS) return keys.toSorted()
+  for (let next = 1; next < keys.length; next += 1) {
+    const key = keys[next]!
+    let at = next
+    for (; at > 0 && keys[at - 1]! > key; at -= 1) keys[at] = keys[at - 1]!
+    keys[at] = key
+  }
+  return keys
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** The lower 16 bits. */
 function hex(value: number): string {
-  return (value >>> 0).toString(16).padStart(8, '0')
+  return (value & 0xffff).toString(16).padStart(4, '0')
 }

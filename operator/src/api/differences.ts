@@ -20,7 +20,7 @@ export function includes(live: unknown, desired: unknown): boolean {
 
 /** Null asks for a field that is not there. */
 export function differences(live: unknown, desired: unknown, path = ''): readonly Difference[] {
-  if (desired === undefined || (isAbsent(live) && isEmpty(desired))) return []
+  if (isPlainlyIncluded(live, desired) || (isAbsent(live) && isEmpty(desired))) return []
   const difference = [{ path, live, desired }]
   if (Array.isArray(desired)) {
     if (!Array.isArray(live)) return difference
@@ -38,6 +38,20 @@ export function differences(live: unknown, desired: unknown, path = ''): readonl
   return Object.entries(desired).flatMap(([key, value]) =>
     differences(live[key], value, joined(path, key)),
   )
+}
+
+/** The usual case, found without building paths: the same values at the same places. False says nothing. */
+function isPlainlyIncluded(live: unknown, desired: unknown): boolean {
+  if (desired === undefined || live === desired) return true
+  if (Array.isArray(desired)) {
+    if (!Array.isArray(live) || live.length !== desired.length) return false
+    return desired.every((item: unknown, position) => isPlainlyIncluded(live[position], item))
+  }
+  if (!isFields(desired) || !isFields(live)) return false
+  for (const key of Object.keys(desired)) {
+    if (!isPlainlyIncluded(live[key], desired[key])) return false
+  }
+  return true
 }
 
 /** Of `stored` the fields that `desired` names, so that a later look can tell whether they are still the same. */

@@ -30,6 +30,7 @@ export function bytesOf(quantity: Quantity): number | undefined {
 
 /** Whether both say the same amount, compared as exactly as Kubernetes keeps them: `0.7` and `700m` do. */
 export function isSameQuantity(left: unknown, right: unknown): boolean {
+  if (left === right) return QUANTITY.test(String(left))
   const billionths = billionthsOf(left)
   return billionths !== undefined && billionths === billionthsOf(right)
 }

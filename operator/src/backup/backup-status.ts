@@ -3,7 +3,7 @@
 import type { BackupTaken } from '../../../lib/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { BackupPhase, RaftBackup, RaftBackupStatus } from '../api/backup.ts'
-import { canonicalJson } from '../api/canonical.ts'
+import { isSameJson } from '../api/canonical.ts'
 import { bytesText } from '../api/quantity.ts'
 import type { JobFacts } from './job-facts.ts'
 import type { Destination } from './jobs.ts'
@@ -34,7 +34,7 @@ export function changing(
     condition('Failed', phase === 'Failed'),
   ]
   const status = { ...backup.status, ...change, message, conditions }
-  if (canonicalJson(status) === canonicalJson(backup.status)) return []
+  if (isSameJson(status, backup.status)) return []
   return [{ type: 'writeBackup', of: backup, status, events }]
 }
 

@@ -10,11 +10,36 @@ export interface Timetable {
   upTo(ms: number): number | undefined
 }
 
-/** The timetable, or what is wrong with the fields in words for people. */
-export function readTimetable(
-  { schedule, timeZone }: { readonly schedule: string; readonly timeZone: string },
-  nowMs: number,
-): Timetable | { readonly problem: string } {
+interface Fields {
+  readonly schedule: string
+  readonly timeZone: string
+}
+
+/** What is wrong with the fields, in words for people. */
+interface Problem {
+  readonly problem: string
+}
+
+/** Beyond these, all are dropped and made again when they are asked for. */
+const TIMETABLES_MAX = 256
+const ANSWERS_MAX = 64
+
+/** Keeps timetables and their answers, which depend on nothing but the question: every pass asks the same again. */
+export class Timetables {
+  readonly #known = new Map<string, Timetable | Problem>()
+
+  read(fields: Fields, nowMs: number): Timetable | Problem {
+    const { schedule, timeZone } = fields
+    const key = JSON.stringify([schedule, timeZone])
+    const timetable = this.#known.get(key) ?? timetableOf(fields)
+    if (!this.#known.has(key) && this.#known.size >= TIMETABLES_MAX) this.#known.clear()
+    this.#known.set(key, timetable)
+    if ('problem' in timetable || timetable.after(nowMs) !== undefined) return timetable
+    return { problem: `spec.schedule "${schedule}" names a day that never comes: choose another` }
+  }
+}
+
+function timetableOf({ schedule, timeZone }: Fields): Timetable | Problem {
   if (timeZone !== 'UTC' && !isTimeZone(timeZone)) {
     const cure = 'use a name of the IANA database, such as Europe/Berlin'
     return { problem: `spec.timeZone ${timeZone} is not known: ${cure}` }
@@ -33,12 +58,21 @@ export function readTimetable(
     const cause = (error instanceof Error ? error.message : '').replace(/^CronPattern: /, '')
     return { problem: `spec.schedule "${schedule}" cannot be read: ${cause}` }
   }
-  const timetable: Timetable = {
-    after: (ms) => cron.nextRun(new Date(ms))?.getTime(),
-    upTo: (ms) => cron.previousRuns(1, new Date(ms - (ms % 1000) + 1000))[0]?.getTime(),
+  return {
+    after: remembering((ms) => cron.nextRun(new Date(ms))),
+    upTo: remembering((ms) => cron.previousRuns(1, new Date(ms - (ms % 1000) + 1000))[0]),
   }
-  if (timetable.after(nowMs) !== undefined) return timetable
-  return { problem: `spec.schedule "${schedule}" names a day that never comes: choose another` }
+}
+
+function remembering(find: (ms: number) => Date | null | undefined): Timetable['after'] {
+  const answers = new Map<number, number | undefined>()
+  return (ms) => {
+    if (!answers.has(ms)) {
+      if (answers.size >= ANSWERS_MAX) answers.clear()
+      answers.set(ms, find(ms)?.getTime())
+    }
+    return answers.get(ms)
+  }
 }
 
 function isTimeZone(timeZone: string): boolean {

@@ -10,6 +10,7 @@ import type {
 import type { Condition } from '../api/conditions.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
+import type { Timetables } from './cron.ts'
 import type { JobFacts } from './job-facts.ts'
 
 export interface BackupOptions {
@@ -22,6 +23,7 @@ export interface BackupOptions {
 export interface Observed {
   readonly nowMs: number
   readonly options: BackupOptions
+  readonly timetables: Timetables
   /** The one that they name; undefined where there is none. */
   readonly cluster: RaftCluster | undefined
   /** Of all RaftClusters of the namespace. */

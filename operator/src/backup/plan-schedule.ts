@@ -12,11 +12,11 @@ import {
   SCHEDULED_AT_ANNOTATION,
   takenMs,
 } from '../api/backup.ts'
-import { canonicalJson } from '../api/canonical.ts'
+import { isSameJson } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
 import { RAFT_BACKUPS } from '../api/resource-types.ts'
-import { readTimetable, type Timetable } from './cron.ts'
+import type { Timetable } from './cron.ts'
 import {
   type Action,
   type BackupEvent,
@@ -55,7 +55,7 @@ interface Course {
 
 export function planSchedule(schedule: RaftBackupSchedule, observed: Observed): Plan {
   const { metadata, status: before } = schedule
-  const own = newestFirst(observed.backups).filter((backup) => isMadeBy(backup, schedule))
+  const own = newestFirst(observed.backups.filter((backup) => isMadeBy(backup, schedule)))
   const course = courseOf(schedule, own, observed)
   const good = own.filter(isGood)
   const observedGeneration = metadata.generation ?? 0
@@ -74,7 +74,7 @@ export function planSchedule(schedule: RaftBackupSchedule, observed: Observed): 
   })
   const events = [...(course.events ?? []), ...eventsOf(course.finding, before.verdict)]
   const actions = [...(course.actions ?? [])]
-  if (canonicalJson(status) !== canonicalJson(before)) {
+  if (!isSameJson(status, before)) {
     actions.push({ type: 'writeSchedule', of: schedule, status, events })
   }
   return { actions, afterMs: course.afterMs }
@@ -90,7 +90,7 @@ function courseOf(
     isPast(ms, observed.nowMs),
   )
   const lastMs = runs.length === 0 ? undefined : runs.reduce((left, right) => Math.max(left, right))
-  const timetable = readTimetable(spec, observed.nowMs)
+  const timetable = observed.timetables.read(spec, observed.nowMs)
   if ('problem' in timetable) {
     const message = timetable.problem
     return { lastMs, finding: { status: 'False', reason: 'InvalidSchedule', message } }
@@ -176,7 +176,7 @@ function answersTo({ schedule, own }: Active, observed: Observed): readonly Raft
       !own.includes(backup) &&
       isGood(backup) &&
       (!verify || backup.status.verified === true) &&
-      canonicalJson(backup.status.location) === canonicalJson(location),
+      isSameJson(backup.status.location, location),
   )
   return [...own, ...others]
 }

@@ -33,7 +33,7 @@ import {
 } from './model.ts'
 
 export function planTakes(observed: Observed): Plan {
-  const open = newestFirst(observed.backups).filter(isUnderWay).toReversed()
+  const open = newestFirst(observed.backups.filter(isUnderWay)).toReversed()
   const running = open.filter(({ status }) => status.phase === 'Running')
   const actions = running.flatMap((backup) => follow(backup, observed))
   let ahead = running[0]

@@ -27,6 +27,7 @@ import type { ReconcileContext, Reconciler, ReconcileResult } from '../controlle
 import { isKubeError, saidBy } from '../kube/errors.ts'
 import type { EventRecorder } from '../kube/event-recorder.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
+import type { Timetables } from './cron.ts'
 import { jobFactsOf } from './job-facts.ts'
 import { type Action, type BackupOptions, type Observed, refusalKey } from './model.ts'
 import { planBackups } from './plan.ts'
@@ -44,6 +45,7 @@ interface BackupReconcilerOptions extends BackupOptions {
   readonly caches: CacheSet
   readonly recorder: EventRecorder
   readonly clock: Clock
+  readonly timetables: Timetables
   readonly log: Logger
   readonly docsUrl: string | undefined
 }
@@ -80,7 +82,7 @@ export class BackupReconciler implements Reconciler {
   }
 
   async #observe(key: ObjectKey, list: List): Promise<Observed> {
-    const { clock, memberRepository, version } = this.#options
+    const { clock, timetables, memberRepository, version } = this.#options
     const isOurs = ({ metadata, spec }: Pick<RaftBackup, 'metadata' | 'spec'>) =>
       spec.clusterRef.name === key.name && metadata.deletionTimestamp === undefined
     const schedules = (await list(RAFT_BACKUP_SCHEDULES)).map(readRaftBackupSchedule).filter(isOurs)
@@ -100,6 +102,7 @@ export class BackupReconciler implements Reconciler {
     return {
       nowMs: clock.wallMs(),
       options: { memberRepository, version },
+      timetables,
       cluster: clusters.find(({ metadata }) => metadata.name === key.name),
       clusterNames: clusters.map(({ metadata }) => metadata.name),
       backups,

@@ -36,11 +36,11 @@ function placeOf({ status: { location = {} } }: RaftBackup): string {
 function oldOnes(good: readonly RaftBackup[], retention: Retention): readonly RaftBackup[] {
   const { keepLast = 0, keepDays } = retention
   const kept = lastGoodOnes(good)
-  return good.filter((backup, position) => {
-    const ageMs = takenMs(good[0]!) - takenMs(backup)
-    const isYoung = keepDays !== undefined && ageMs < keepDays * DAY_MS
-    return position >= keepLast && !isYoung && !kept.has(backup)
-  })
+  const isYoung = (backup: RaftBackup): boolean =>
+    keepDays !== undefined && takenMs(good[0]!) - takenMs(backup) < keepDays * DAY_MS
+  return good.filter(
+    (backup, position) => position >= keepLast && !kept.has(backup) && !isYoung(backup),
+  )
 }
 
 /**

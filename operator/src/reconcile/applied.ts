@@ -3,7 +3,7 @@
 // each difference costs one apply, which changes nothing where nothing has been changed.
 
 import type { Clock } from '../../../lib/clock.ts'
-import { canonicalJson } from '../api/canonical.ts'
+import { isSameJson } from '../api/canonical.ts'
 import { type Difference, differences, describeDifferences, storedOf } from '../api/differences.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../api/labels.ts'
@@ -70,8 +70,7 @@ export class AppliedObjects {
     const wanted = wantedOf(object)
     const kept = storedOf(stored, wanted)
     // Its version proves nothing: where a policy changes a field, the API server notes the time of an apply without effect.
-    const isWritten =
-      before === undefined || canonicalJson(storedOf(before, wanted)) !== canonicalJson(kept)
+    const isWritten = before === undefined || !isSameJson(storedOf(before, wanted), kept)
     const left = differences(stored, wanted)
     const atMs = this.#clock.monotonicMs()
     const isAgain = known !== undefined && known.mark === mark && why !== 'create' && isWritten

@@ -4,7 +4,6 @@
 import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import { canonicalJson } from '../api/canonical.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
@@ -343,7 +342,7 @@ export class ClusterReconciler implements Reconciler {
     if (written === undefined) return cluster
     memory.written = { over: resourceVersion, cluster: written }
     memory.told = {
-      text: canonicalJson(status),
+      status,
       resourceVersion: written.metadata.resourceVersion,
       atMs: clock.monotonicMs(),
     }

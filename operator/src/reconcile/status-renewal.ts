@@ -2,7 +2,7 @@
 // a status that nobody renews any more can be told from one that is true. What decides by the status never sees that time.
 
 import type { Clock } from '../../../lib/clock.ts'
-import { canonicalJson } from '../api/canonical.ts'
+import { isSameJson } from '../api/canonical.ts'
 import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
 
 /** Each renewal is a request for each RaftCluster. */
@@ -10,7 +10,7 @@ const RENEWAL_MS = 60_000
 
 /** What this process wrote last for a cluster. */
 export interface Told {
-  readonly text: string
+  readonly status: RaftClusterStatus
   /** What the API server made of it. */
   readonly resourceVersion: string | undefined
   readonly atMs: number
@@ -23,13 +23,14 @@ export function statusToWrite(
   { told, clock }: { readonly told: Told | undefined; readonly clock: Clock },
 ): RaftClusterStatus | undefined {
   const { checkedAt, ...before } = stored
-  const text = canonicalJson(status)
   // An API server with an older definition drops the fields that it does not know: they would be missing for ever.
   const isTold =
-    told !== undefined && told.text === text && told.resourceVersion === metadata.resourceVersion
+    told !== undefined &&
+    told.resourceVersion === metadata.resourceVersion &&
+    isSameJson(told.status, status)
   const isRecent = told !== undefined && clock.monotonicMs() - told.atMs < RENEWAL_MS
   const isConfirmed = isRecent || isYoung(checkedAt, clock.wallMs())
-  if (isConfirmed && (isTold || canonicalJson(before) === text)) return undefined
+  if (isConfirmed && (isTold || isSameJson(before, status))) return undefined
   return { ...status, checkedAt: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z` }
 }
 

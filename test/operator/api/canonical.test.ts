@@ -1,7 +1,7 @@
 // Objects and amounts as text and numbers that can be compared.
 
 import { expect, test } from 'vitest'
-import { canonicalJson, fingerprint } from '../../../operator/src/api/canonical.ts'
+import { canonicalJson, fingerprint, isSameJson } from '../../../operator/src/api/canonical.ts'
 import { bytesOf, millisecondsOf } from '../../../operator/src/api/quantity.ts'
 
 test('objects are told apart by content, not by the order of their fields', () => {
@@ -10,6 +10,43 @@ test('objects are told apart by content, not by the order of their fields', () =
   const prints = Array.from({ length: 2000 }, (_, count) => fingerprint({ count }))
   expect(new Set(prints).size).toBe(2000)
   expect(prints.every((print) => /^[0-9a-f]{16}$/.test(print))).toBe(true)
+})
+
+const MANY_FIELDS = Object.fromEntries(
+  Array.from({ length: 40 }, (_, i) => [`k${(i * 7) % 40}`, i]),
+)
+
+test.each([
+  ['ce3bc5d1775b88fc', {}],
+  ['f01e58a156df56ac', 'a"b\\c\n'],
+  ['49f231fbb9075862', ['Größe', '😀', '\ud800']],
+  ['4045be5680c062d7', { b: [1.5, null, undefined, true], a: { c: undefined, 9: 0, 10: -0 } }],
+  ['cc3a89e1dae6893f', MANY_FIELDS],
+])('fingerprint %s stays, because stored objects carry such ones', (stored, value) => {
+  expect(fingerprint(value)).toBe(stored)
+})
+
+test('two values are the same exactly when their canonical JSON is', () => {
+  const scalars = [undefined, null, Number.NaN, 0, -0, 1, '1', '', false]
+  const inner: unknown[] = [
+    ...scalars,
+    [],
+    {},
+    [null],
+    [undefined],
+    { a: 1 },
+    { b: 1 },
+    { constructor: 1 },
+  ]
+  const objects = inner.flatMap((a) => [{ a }, { a, b: 1 }, { b: 1, a }, [a], [a, 1]])
+  const values = [...inner, ...objects]
+  const wrong = values.flatMap((left) =>
+    values.flatMap((right) => {
+      const isSame = canonicalJson(left) === canonicalJson(right)
+      return isSameJson(left, right) === isSame ? [] : [[left, right]]
+    }),
+  )
+  expect(wrong).toEqual([])
 })
 
 test.each([

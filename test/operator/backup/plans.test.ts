@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import { Registry } from '../../../lib/metrics.ts'
 import { JOBS, RAFT_CLUSTERS } from '../../../operator/src/api/resource-types.ts'
-import { readTimetable } from '../../../operator/src/backup/cron.ts'
+import { Timetables } from '../../../operator/src/backup/cron.ts'
 import { registerBackupFigures } from '../../../operator/src/backup/figures.ts'
 import { BACKUP_EVENT_REASONS } from '../../../operator/src/backup/model.ts'
 import { SimCaches } from '../crash/sim-caches.ts'
@@ -114,7 +114,7 @@ describe('a timetable', () => {
     '%s in %s runs at %s, %s and %s UTC, and at no time between',
     (schedule, timeZone, ...times) => {
       const runs = times.map((time) => Date.parse(`${time}:00Z`))
-      const timetable = readTimetable({ schedule, timeZone }, runs[0]!)
+      const timetable = new Timetables().read({ schedule, timeZone }, runs[0]!)
       if ('problem' in timetable) throw new Error(timetable.problem)
       for (const [position, runMs] of runs.slice(0, -1).entries()) {
         const nextMs = runs[position + 1]!

@@ -17,6 +17,7 @@ import {
   RAFT_BACKUPS,
   RAFT_CLUSTERS,
 } from '../../../operator/src/api/resource-types.ts'
+import { Timetables } from '../../../operator/src/backup/cron.ts'
 import { BackupReconciler } from '../../../operator/src/backup/reconciler.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { Json } from '../../support/fake-api-json.ts'
@@ -30,6 +31,8 @@ type Fields = Record<string, Json | undefined>
 export const NAMESPACE = 'prod'
 export const BUCKET = { s3: { bucket: 'backups', credentialsSecretRef: { name: 's3' } } }
 const PASSES_MAX = 60
+/** Of all worlds: it only spares arithmetic. */
+const TIMETABLES = new Timetables()
 
 /** Of a cluster that serves. */
 export function servingStatus(clusterId = 'c1'): Fields {
@@ -202,6 +205,7 @@ export class World {
           this.lines.push(`    event of ${regarding.kind}: ${type} ${reason}`),
       },
       clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+      timetables: TIMETABLES,
       log: silentLog,
       docsUrl: undefined,
       memberRepository: 'raftbase/member',

@@ -28,7 +28,7 @@ class Writer {
     const resourceVersion = `of write ${this.writes}`
     const metadata = { ...this.cluster.metadata, resourceVersion }
     this.cluster = { ...this.cluster, metadata, status: Object.fromEntries(kept) }
-    this.#told = { text: JSON.stringify(status), resourceVersion, atMs: this.nowMs - START_MS }
+    this.#told = { status, resourceVersion, atMs: this.nowMs - START_MS }
   }
 
   /** A pass every ten seconds. */

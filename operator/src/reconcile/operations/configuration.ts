@@ -1,7 +1,7 @@
 // What the members' configuration file shall say and under which number, and who has taken it over. A change of it restarts
 // nobody; until every voter has acknowledged it, it is pending. Pure.
 
-import { canonicalJson } from '../../api/canonical.ts'
+import { isSameJson } from '../../api/canonical.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { CONFIGURATION } from '../../resources/children.ts'
 import { CONFIG_FILE, readConfiguration, settingsOf } from '../../resources/configuration.ts'
@@ -19,8 +19,7 @@ export function configurationOf(facts: Facts): Configuration {
   const recorded = recordedConfiguration(facts)
   const acknowledged = observed.sightings.map(({ report }) => report?.configFile?.epoch ?? 0)
   const newest = Math.max(0, ...acknowledged)
-  const isSame =
-    recorded !== undefined && canonicalJson(recorded.settings) === canonicalJson(settings)
+  const isSame = recorded !== undefined && isSameJson(recorded.settings, settings)
   if (isSame && recorded.epoch >= newest) return recorded
   return { epoch: Math.max(recorded?.epoch ?? 0, newest) + 1, settings }
 }

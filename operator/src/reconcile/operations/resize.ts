@@ -2,6 +2,7 @@
 // else is under way: a full disk may be what everything else waits for. The rest is an operation: the StatefulSet is made anew
 // around its running pods, because its claim template cannot be changed, and members move to new volumes one at a time. Pure.
 
+import type { KubeObject } from '../../api/kube-object.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { STATEFUL_SET } from '../../resources/children.ts'
 import type { RenderContext } from '../../resources/render.ts'
@@ -39,6 +40,7 @@ const SOON_SECONDS = 0.25
 interface Planned extends Facts {
   readonly work: { readonly operation: OperationStatus | undefined }
   readonly render: RenderContext
+  readonly desiredStatefulSet: () => KubeObject
 }
 
 /**
@@ -46,12 +48,12 @@ interface Planned extends Facts {
  * the API server has accepted, but for its volumes.
  */
 export function planRecreation(model: Planned): StepResult {
-  const { statefulSet, observed, history, work, render } = model
+  const { statefulSet, observed, history, work } = model
   if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined)
     return NOTHING
   const isNew = history === 'bootstrapping' && observed.claims.every(isUnbound)
   if (!isNew && work.operation?.version === undefined) return NOTHING
-  if (!isRecreationNeeded(model) || !isTemplateApplied(statefulSet, render)) return NOTHING
+  if (!isRecreationNeeded(model) || !isTemplateApplied(model)) return NOTHING
   const { name, uid = '' } = statefulSet.metadata
   const { title, type: resource } = STATEFUL_SET
   return stop(SOON_SECONDS, 'RecreateStatefulSet', [

@@ -4,7 +4,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import { invariant } from '../../../../lib/assert.ts'
 import type { MembershipDocument, MembershipEntry } from '../../../../lib/membership-file.ts'
-import { canonicalJson } from '../../api/canonical.ts'
+import { isSameJson } from '../../api/canonical.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
@@ -81,7 +81,7 @@ function epochOf(facts: Facts, draft: RenderContext): number {
 }
 
 function isSameTold(recorded: MembershipDocument, draft: MembershipDocument): boolean {
-  return canonicalJson({ ...recorded, epoch: 0 }) === canonicalJson({ ...draft, epoch: 0 })
+  return isSameJson({ ...recorded, epoch: 0 }, { ...draft, epoch: 0 })
 }
 
 /**
@@ -120,18 +120,24 @@ function ownedBelow({ observed, token }: Facts): number {
  * What the pods are made from is what the spec says now. Their number is no part of it: it may be about to change, or have been
  * changed by somebody else.
  */
-export function isTemplateApplied(
-  statefulSet: KubeObject | undefined,
-  context: RenderContext,
-): boolean {
+export function isTemplateApplied(model: {
+  readonly statefulSet: KubeObject | undefined
+  readonly render: RenderContext
+  readonly desiredStatefulSet: () => KubeObject
+}): boolean {
+  const { statefulSet, render } = model
   if (statefulSet === undefined) return false
-  const counts = [context.replicas, replicasOf(statefulSet) ?? context.replicas]
-  return counts.some((replicas) => isLastApplied(statefulSet, { ...context, replicas }))
+  if (markOf(statefulSet) === markOf(model.desiredStatefulSet())) return true
+  const replicas = replicasOf(statefulSet) ?? render.replicas
+  return replicas !== render.replicas && isLastApplied(statefulSet, { ...render, replicas })
 }
 
 function isLastApplied(live: KubeObject, context: RenderContext): boolean {
-  const mark = desired(STATEFUL_SET, context).metadata.annotations?.[APPLIED_ANNOTATION]
-  return live.metadata.annotations?.[APPLIED_ANNOTATION] === mark
+  return markOf(live) === markOf(desired(STATEFUL_SET, context))
+}
+
+function markOf({ metadata }: KubeObject): string | undefined {
+  return metadata.annotations?.[APPLIED_ANNOTATION]
 }
 
 export function replicasOf(statefulSet: KubeObject | undefined): number | undefined {

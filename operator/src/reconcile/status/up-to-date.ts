@@ -3,7 +3,7 @@
 
 import type { FindingOf } from '../../api/conditions.ts'
 import { describeDifferences, differences } from '../../api/differences.ts'
-import { desired, STATEFUL_SET } from '../../resources/children.ts'
+import { STATEFUL_SET } from '../../resources/children.ts'
 import { configurationLag } from '../operations/configuration.ts'
 import { isOverdue } from '../operations/deadline.ts'
 import { isHeld } from '../actions.ts'
@@ -76,7 +76,7 @@ function templateChange(model: Model): string | undefined {
   if (observed.rejection !== undefined && isHeld(observed, STATEFUL_SET.title)) {
     return `the template stays as it is: ${observed.rejection.what} was refused`
   }
-  if (statefulSet !== undefined && !isTemplateApplied(statefulSet, model.render)) {
+  if (statefulSet !== undefined && !isTemplateApplied(model)) {
     const missing = missingSecrets(model)
     if (model.hasFormed && missing.length > 0) {
       return `the template stays as it is: its pods would wait for Secret ${missing.join(' and ')}; see TLSReady`
@@ -164,8 +164,8 @@ function updatedMessage(model: Model): string {
 }
 
 /** What the API server has stored otherwise than it was written, of what the pods are made from. */
-function overriddenFields({ statefulSet, renderer, render }: Model): string {
+function overriddenFields({ statefulSet, renderer, desiredStatefulSet }: Model): string {
   if (statefulSet === undefined || renderer.isForeign) return ''
-  const found = differences(statefulSet, desired(STATEFUL_SET, render))
+  const found = differences(statefulSet, desiredStatefulSet())
   return describeDifferences(found.filter(({ path }) => path.startsWith('spec.template.')))
 }

@@ -71,7 +71,7 @@ export function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
     const isThere = live !== undefined && live.metadata.deletionTimestamp === undefined
     return isThere && kind.isKept !== true ? [deleteChild(kind, live)] : []
   }
-  const object = desired(kind, render)
+  const object = kind === STATEFUL_SET ? model.desiredStatefulSet() : desired(kind, render)
   const apply = { type: 'apply', title: kind.title, resource: kind.type } as const
   const told = kind === STATEFUL_SET ? withOrigin(object, render.cluster.spec) : object
   if (live === undefined) return [{ ...apply, object: told, why: 'create' }]

@@ -1,5 +1,7 @@
 // Everything a step of a pass goes by: the facts, what is under way, and what the objects shall say because of both. Pure.
 
+import type { KubeObject } from '../../api/kube-object.ts'
+import { desired, STATEFUL_SET } from '../../resources/children.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import type { Observed } from '../observed.ts'
 import { whyNotMutual, withMode } from '../tls/client-mode.ts'
@@ -26,6 +28,8 @@ export interface Model extends Facts {
   readonly modeDeferred: string | undefined
   readonly renderer: Renderer
   readonly render: RenderContext
+  /** Rendered once, when first asked for: it is the largest object, and both status and steps compare with it. */
+  readonly desiredStatefulSet: () => KubeObject
 }
 
 export function buildModel(observed: Observed): Model {
@@ -49,5 +53,8 @@ export function buildModel(observed: Observed): Model {
   const restore = restoreOf(facts)
   const recovery = recoveryOf(facts, waitsForPeople(facts) || facts.isDeleting)
   const life = { restore, recovery, hibernatedReplicas, isAsleep }
-  return { ...facts, ...life, work, versions, modeDeferred, renderer, render }
+  let statefulSet: KubeObject | undefined
+  const desiredStatefulSet = () => (statefulSet ??= desired(STATEFUL_SET, render))
+  const wanted = { renderer, render, desiredStatefulSet }
+  return { ...facts, ...life, ...wanted, work, versions, modeDeferred }
 }
