@@ -11,7 +11,7 @@ import { troubleOfContext } from '../../../lib/tls/context-trouble.ts'
 import { isValidFor } from '../../../lib/tls/judge.ts'
 import type { CertificateFacts, GivenLeafFacts, GivenNeed } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
-import { factsOf, fingerprintOf, readCertificates, readField, readPair } from './secret-data.ts'
+import { factsOf, fingerprintOf, parsePair, readCertificates, readField } from './secret-data.ts'
 
 interface GivenAuthority {
   /** Name of the Secret. */
@@ -88,7 +88,7 @@ export function readGivenAuthority(
   if (kind !== 'ec' && kind !== 'rsa') {
     return { ...name, problem: 'the key is neither EC nor RSA' }
   }
-  return { ...name, certificate: factsOf(chain[0].toString()) }
+  return { ...name, certificate: factsOf(chain[0]) }
 }
 
 const MISSING = 'there is no such Secret'
@@ -119,7 +119,7 @@ function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafF
   if (problems.length > 0) return { ...name, problem: problems.join('; ') }
   return {
     secret: need.secret,
-    certificate: factsOf(certificate.toString()),
+    certificate: factsOf(certificate),
     trusts: trustsOf(trusted),
   }
 }
@@ -156,8 +156,8 @@ function readTls(secret: KubeObject): TlsFields {
 
 /** Whether the Secret still holds what was judged. */
 export function isAsJudged(secret: KubeObject, judged: GivenLeafFacts): boolean {
-  const pair = readPair(secret, 'tls')
-  if (pair === undefined || factsOf(pair.certificate).sha256 !== judged.certificate?.sha256) {
+  const pair = parsePair(secret, 'tls')
+  if (pair === undefined || fingerprintOf(pair.chain[0]) !== judged.certificate?.sha256) {
     return false
   }
   return trustsOf(readCertificates(secret, 'ca.crt')).join() === judged.trusts.join()

@@ -2,10 +2,10 @@
 // any of it.
 
 import { Buffer } from 'node:buffer'
-import { X509Certificate } from 'node:crypto'
+import type { X509Certificate } from 'node:crypto'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { type CredentialFile, readCredentials } from '../../../lib/pki/credential-file.ts'
-import { pemOf, readPair as readPairOf } from '../../../lib/pki/pair.ts'
+import { type Pair, pemOf, readPair as readPairOf } from '../../../lib/pki/pair.ts'
 import type { CertificateFacts } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 
@@ -17,11 +17,17 @@ export function mustReadPair(secret: KubeObject, prefix: string): CertificatePai
 
 /** The certificate of the key first, then those above it. */
 export function readPair(secret: KubeObject, prefix: string): CertificatePair | undefined {
+  const pair = parsePair(secret, prefix)
+  return pair && { certificate: pemOf(pair.chain), key: pair.keyPem }
+}
+
+/** The same, with its certificates parsed. */
+export function parsePair(secret: KubeObject, prefix: string): Pair | undefined {
   const [name, keyName] = [`${prefix}.crt`, `${prefix}.key`]
   const [file, key] = [readField(secret, name), readField(secret, keyName)]
   if (file === undefined || key === undefined) return undefined
   const read = readPairOf({ file, name }, key)
-  return read.ok ? { certificate: pemOf(read.pair.chain), key: read.pair.keyPem } : undefined
+  return read.ok ? read.pair : undefined
 }
 
 /** What a field holds; undefined when it is missing or empty. */
@@ -41,8 +47,7 @@ export function encode(text: string): string {
   return Buffer.from(text).toString('base64')
 }
 
-export function factsOf(pem: string): CertificateFacts {
-  const certificate = new X509Certificate(pem)
+export function factsOf(certificate: X509Certificate): CertificateFacts {
   return {
     sha256: fingerprintOf(certificate),
     notBefore: certificate.validFromDate.toISOString(),

@@ -18,6 +18,7 @@ import {
   fingerprintOf,
   hostsOf,
   mustReadPair,
+  parsePair,
   readCertificates,
   readPair,
 } from './secret-data.ts'
@@ -31,27 +32,26 @@ const BACKDATE_MS = 300_000
 
 /** Undefined when it does not hold a usable authority. */
 export function readAuthority(secret: KubeObject): AuthorityFacts | undefined {
-  const current = readPair(secret, 'tls')
-  if (current === undefined || !new X509Certificate(current.certificate).ca) return undefined
-  const next = readPair(secret, 'next')
+  const current = parsePair(secret, 'tls')?.chain[0]
+  if (current?.ca !== true) return undefined
+  const next = parsePair(secret, 'next')?.chain[0]
   const [previous] = readCertificates(secret, 'previous.crt')
   return {
-    current: factsOf(current.certificate),
-    ...(next === undefined ? {} : { next: factsOf(next.certificate) }),
-    ...(previous === undefined ? {} : { previous: factsOf(previous.toString()) }),
+    current: factsOf(current),
+    ...(next === undefined ? {} : { next: factsOf(next) }),
+    ...(previous === undefined ? {} : { previous: factsOf(previous) }),
   }
 }
 
-/** `authority` is the Secret that may have signed it. */
-export function readLeaf(secret: KubeObject, authority: KubeObject | undefined): LeafFacts {
-  const pair = readPair(secret, 'tls')
+/** One of `signers` may have signed it. */
+export function readLeaf(secret: KubeObject, signers: readonly X509Certificate[]): LeafFacts {
+  const certificate = parsePair(secret, 'tls')?.chain[0]
   const trusts = readCertificates(secret, 'ca.crt').map(fingerprintOf)
-  if (pair === undefined) return { trusts, hosts: [], problem: 'no certificate with its key' }
-  const certificate = new X509Certificate(pair.certificate)
-  const signers = authority === undefined ? [] : trustedBy(authority)
+  if (certificate === undefined)
+    return { trusts, hosts: [], problem: 'no certificate with its key' }
   const signer = signers.find((one) => hasSigned(one, certificate))
   return {
-    certificate: factsOf(pair.certificate),
+    certificate: factsOf(certificate),
     hosts: hostsOf(certificate),
     trusts,
     ...(signer === undefined ? {} : { signer: fingerprintOf(signer) }),
@@ -150,7 +150,7 @@ function authorityFields(prefix: 'tls' | 'next', pair: CertificatePair): SecretD
 }
 
 /** Who signs, who will and who did. */
-function trustedBy(authority: KubeObject): readonly X509Certificate[] {
+export function trustedBy(authority: KubeObject): readonly X509Certificate[] {
   return ['tls.crt', 'next.crt', 'previous.crt'].flatMap((field) =>
     readCertificates(authority, field).slice(0, 1),
   )

@@ -28,7 +28,7 @@ import { SECRETS } from '../api/resource-types.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import { readGivenAuthority, readGivenSecrets } from '../pki/given.ts'
-import { connectWith, readAuthority, readLeaf } from '../pki/secrets.ts'
+import { ReadSecrets } from '../pki/read-secrets.ts'
 import type { PlannedEvent } from './actions.ts'
 import {
   basisOf,
@@ -75,6 +75,8 @@ export class Certificates {
   readonly #options: CertificatesOptions
   /** By uid of the RaftCluster. */
   readonly #remembered = new Map<string, Remembered>()
+  /** By uid of the RaftCluster. */
+  readonly #parsed = new Map<string, ReadSecrets>()
 
   constructor(options: CertificatesOptions) {
     this.#options = options
@@ -103,6 +105,7 @@ export class Certificates {
 
   forget(uid: string): void {
     this.#remembered.delete(uid)
+    this.#parsed.delete(uid)
   }
 
   /** What is worth telling. Throws a KubeError when it did not happen. */
@@ -113,7 +116,7 @@ export class Certificates {
   ): Promise<readonly PlannedEvent[]> {
     const { clock } = this.#options
     const { namespace, name, uid } = cluster.metadata
-    this.forget(uid)
+    this.#remembered.delete(uid)
     const get = (secret: string | undefined) =>
       secret === undefined ? undefined : this.#get(namespace, secret, signal)
     const [authority, given, basis] = await Promise.all([
@@ -182,7 +185,7 @@ export class Certificates {
     uses: readonly LeafUse[],
     signal: AbortSignal,
   ): Promise<CertificatesFound> {
-    const { namespace, name } = cluster.metadata
+    const { namespace, name, uid } = cluster.metadata
     const { api, clock } = this.#options
     const get = (secret: string) => this.#get(namespace, secret, signal)
     const needs = givenNeeds(cluster)
@@ -208,9 +211,11 @@ export class Certificates {
       secret === undefined ? [] : [[use, secret] as const],
     )
     const own = there.find(([use]) => use === 'operator')?.[1]
+    const parsed = this.#parsed.get(uid) ?? new ReadSecrets()
+    this.#parsed.set(uid, parsed)
     return {
       facts: {
-        ...(authority === undefined ? {} : { authority: authorityOf(authority, cluster) }),
+        ...(authority === undefined ? {} : { authority: authorityOf(authority, cluster, parsed) }),
         ...defined({ request, formerRequest: former, given: authorityGiven }),
         ...(given?.leaves === undefined ? {} : { givenLeaves: given.leaves }),
         leaves: Object.fromEntries(
@@ -219,12 +224,12 @@ export class Certificates {
             {
               ...headOf(secret, cluster),
               ...takenFrom(secret),
-              facts: readLeaf(secret, authority),
+              facts: parsed.leaf(secret, authority),
             },
           ]),
         ),
       },
-      credentials: own === undefined ? undefined : connectWith(own),
+      credentials: own === undefined ? undefined : parsed.credentials(own),
     }
   }
 
@@ -268,8 +273,9 @@ function namesOf(cluster: RaftCluster, uses: readonly LeafUse[]): string {
 function authorityOf(
   secret: KubeObject,
   cluster: RaftCluster,
+  parsed: ReadSecrets,
 ): NonNullable<TlsObserved['authority']> {
-  const facts = readAuthority(secret)
+  const facts = parsed.authority(secret)
   const { annotations } = secret.metadata
   const rotatedFor = annotations?.[ROTATE_ANNOTATION]
   return {

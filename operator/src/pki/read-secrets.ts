@@ -1,0 +1,46 @@
+// What was found in the Secrets of one cluster, kept for as long as they are of the same version. Parsing certificates and keys
+// costs more than the rest of a pass, and most reads of a Secret find it unchanged.
+
+import type { X509Certificate } from 'node:crypto'
+import type { AuthorityFacts, LeafFacts } from '../api/certificates.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+import { connectWith, readAuthority, readLeaf, trustedBy } from './secrets.ts'
+
+export class ReadSecrets {
+  readonly #authority = new LastResult<AuthorityFacts | undefined>()
+  readonly #signers = new LastResult<readonly X509Certificate[]>()
+  readonly #credentials = new LastResult<ReturnType<typeof connectWith>>()
+  /** By name; a cluster has four at most. */
+  readonly #leaves = new Map<string, LastResult<LeafFacts>>()
+
+  authority(secret: KubeObject): AuthorityFacts | undefined {
+    return this.#authority.of([secret], () => readAuthority(secret))
+  }
+
+  /** `authority` is the Secret that may have signed it. */
+  leaf(secret: KubeObject, authority: KubeObject | undefined): LeafFacts {
+    const last = this.#leaves.get(secret.metadata.name) ?? new LastResult<LeafFacts>()
+    this.#leaves.set(secret.metadata.name, last)
+    if (authority === undefined) return last.of([secret], () => readLeaf(secret, []))
+    const signers = this.#signers.of([authority], () => trustedBy(authority))
+    return last.of([secret, authority], () => readLeaf(secret, signers))
+  }
+
+  credentials(secret: KubeObject): ReturnType<typeof connectWith> {
+    return this.#credentials.of([secret], () => connectWith(secret))
+  }
+}
+
+class LastResult<Result> {
+  #last: { readonly versions: string; readonly result: Result } | undefined
+
+  /** `read` looks at nothing but `secrets`. One without a version is read each time. */
+  of(secrets: readonly KubeObject[], read: () => Result): Result {
+    if (secrets.some(({ metadata }) => metadata.resourceVersion === undefined)) return read()
+    const versions = secrets
+      .map(({ metadata }) => `${metadata.uid} ${metadata.resourceVersion}`)
+      .join()
+    if (this.#last?.versions !== versions) this.#last = { versions, result: read() }
+    return this.#last.result
+  }
+}
