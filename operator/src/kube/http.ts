@@ -11,7 +11,6 @@ import { KubeError } from './errors.ts'
 /** An answer larger than this is refused: 500 objects of more than 100 KiB each. */
 export const ANSWER_BYTES_MAX = 64 * 1024 * 1024
 const SOCKETS_MAX = 32
-const IDLE_SOCKETS_MAX = 8
 const TCP_KEEP_ALIVE_MS = 15_000
 /** The API server closes idle connections after 90 s or more; we do it first, so that a request never meets a closed one. */
 const IDLE_SOCKET_MS = 60_000
@@ -121,7 +120,8 @@ function agentOptions(): http.AgentOptions {
     keepAlive: true,
     keepAliveMsecs: TCP_KEEP_ALIVE_MS,
     maxSockets: SOCKETS_MAX,
-    maxFreeSockets: IDLE_SOCKETS_MAX,
+    // Requests come in bursts. With fewer, each burst would pay for new TLS handshakes.
+    maxFreeSockets: SOCKETS_MAX,
     timeout: IDLE_SOCKET_MS,
   }
 }
