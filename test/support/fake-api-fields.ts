@@ -60,8 +60,9 @@ export function applyFields(options: {
   for (const [path, leaf] of leavesWanted) {
     leavesLive.set(path, leaf)
     if (UNOWNED.has(path)) continue
-    if (contested.has(path)) owners.set(path, new Set([manager]))
-    else owners.set(path, (owners.get(path) ?? new Set()).add(manager))
+    const managers = contested.has(path) ? undefined : owners.get(path)
+    if (managers === undefined) owners.set(path, new Set([manager]))
+    else managers.add(manager)
   }
   return { live: unflatten(leavesLive.values()), conflicts: [] }
 }
@@ -79,36 +80,75 @@ interface Leaf {
 /** The name of a field; or the key of an item of a keyed list; or an item of a set. */
 type Part = string | { readonly key: string } | { readonly item: string }
 
-/** By a path that shows a key as `[key]` and an item as `{item}`; dots in the name of a field are another character there. */
+/** Where a value may be. Every object of a kind has the same places, so each is spelled out once. */
+class Place {
+  /** Shows a key as `[key]` and an item as `{item}`; dots in the name of a field are another character there. */
+  readonly path: string
+  /** Without keys and items, as the lists above are named. */
+  readonly plain: string
+  readonly parts: readonly Part[]
+  readonly #fields = new Map<string, Place>()
+  readonly #entries = new Map<Json | undefined, Place>()
+
+  constructor({ path, plain, parts }: Pick<Place, 'path' | 'plain' | 'parts'>) {
+    this.path = path
+    this.plain = plain
+    this.parts = parts
+  }
+
+  field(name: string): Place {
+    let place = this.#fields.get(name)
+    if (place === undefined) {
+      const part = name.replaceAll('.', SEPARATOR)
+      const below = (above: string): string => (above === '' ? part : `${above}.${part}`)
+      const parts = [...this.parts, name]
+      place = new Place({ path: below(this.path), plain: below(this.plain), parts })
+      this.#fields.set(name, place)
+    }
+    return place
+  }
+
+  /** Of a keyed list by its key, of a set by itself. */
+  entry(kind: 'key' | 'item', value: Json | undefined): Place {
+    let place = this.#entries.get(value)
+    if (place === undefined) {
+      const shown = JSON.stringify(value)
+      const path = kind === 'key' ? `${this.path}.[${shown}]` : `${this.path}.{${shown}}`
+      const parts = [...this.parts, kind === 'key' ? { key: shown } : { item: shown }]
+      place = new Place({ path, plain: this.plain, parts })
+      this.#entries.set(value, place)
+    }
+    return place
+  }
+}
+
+const ROOT = new Place({ path: '', plain: '', parts: [] })
+
+/** By the path of each. */
 function flatten(fields: Fields): Map<string, Leaf> {
   const leaves = new Map<string, Leaf>()
-  // Plain: without keys and items, as the lists above are named.
-  const visit = (value: Json | undefined, path: string, plain: string, parts: readonly Part[]) => {
-    if (value === undefined) return
-    const key = Array.isArray(value) ? KEYED_LISTS[plain] : undefined
-    if (Array.isArray(value) && key !== undefined) {
-      for (const item of value) {
-        if (!isRecord(item)) continue
-        const shown = JSON.stringify(item[key])
-        visit(item, `${path}.[${shown}]`, plain, [...parts, { key: shown }])
-      }
-    } else if (Array.isArray(value) && SET_LISTS.includes(plain)) {
-      for (const value_ of value) {
-        const item = JSON.stringify(value_)
-        leaves.set(`${path}.{${item}}`, { parts: [...parts, { item }], value: value_ })
-      }
-    } else if (isRecord(value) && Object.keys(value).length > 0) {
-      for (const name of Object.keys(value)) {
-        const part = name.replaceAll('.', SEPARATOR)
-        const below = path === '' ? part : `${path}.${part}`
-        visit(value[name], below, plain === '' ? part : `${plain}.${part}`, [...parts, name])
-      }
-    } else {
-      leaves.set(path, { parts, value })
-    }
-  }
-  visit(fields, '', '', [])
+  addLeaves(leaves, ROOT, fields)
   return leaves
+}
+
+function addLeaves(leaves: Map<string, Leaf>, place: Place, value: Json | undefined): void {
+  if (value === undefined) return
+  const key = Array.isArray(value) ? KEYED_LISTS[place.plain] : undefined
+  const names = isRecord(value) ? Object.keys(value) : undefined
+  if (Array.isArray(value) && key !== undefined) {
+    for (const item of value) {
+      if (isRecord(item)) addLeaves(leaves, place.entry('key', item[key]), item)
+    }
+  } else if (Array.isArray(value) && SET_LISTS.includes(place.plain)) {
+    for (const item of value) {
+      const { path, parts } = place.entry('item', item)
+      leaves.set(path, { parts, value: item })
+    }
+  } else if (names !== undefined && names.length > 0) {
+    for (const name of names) addLeaves(leaves, place.field(name), (value as Fields)[name])
+  } else {
+    leaves.set(place.path, { parts: place.parts, value })
+  }
 }
 
 /** In the place of a dot in the name of a field. */
@@ -119,7 +159,8 @@ function unflatten(leaves: Iterable<Leaf>): Fields {
   const items = new Map<Json[], Map<string, Fields>>()
   for (const { parts, value } of leaves) {
     let at: Json | undefined = root
-    for (const [i, part] of parts.entries()) {
+    for (let i = 0; i < parts.length; i += 1) {
+      const part = parts[i]!
       const next = parts[i + 1]
       if (typeof part !== 'string') {
         if (!Array.isArray(at)) break
@@ -136,8 +177,8 @@ function unflatten(leaves: Iterable<Leaf>): Fields {
 }
 
 function itemOf(items: Map<Json[], Map<string, Fields>>, list: Json[], key: string): Fields {
-  const known = items.get(list) ?? new Map<string, Fields>()
-  items.set(list, known)
+  let known = items.get(list)
+  if (known === undefined) items.set(list, (known = new Map()))
   let item = known.get(key)
   if (item === undefined) {
     item = {}

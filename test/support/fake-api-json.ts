@@ -28,7 +28,7 @@ export function equalJson(left: Json | undefined, right: Json | undefined): bool
     return left.length === right.length && left.every((item, i) => equalJson(item, right[i]))
   }
   if (!isRecord(left) || !isRecord(right)) return false
-  const names = new Set([...Object.keys(left), ...Object.keys(right)])
-  for (const name of names) if (!equalJson(left[name], right[name])) return false
+  for (const name in left) if (!equalJson(left[name], right[name])) return false
+  for (const name in right) if (left[name] === undefined && right[name] !== undefined) return false
   return true
 }

@@ -75,8 +75,10 @@ const HISTORY_MAX = 10_000
 
 export class FakeApiStore {
   readonly #objects = new Map<string, StoredObject>()
-  /** By collection, those that were listed since they changed last: most are looked at far more often. */
-  readonly #listed = new Map<string, readonly (readonly [path: string, StoredObject])[]>()
+  /** The same by collection, then by namespace and name: most are looked at far more often than they change. */
+  readonly #index = new Map<string, Map<string, Map<string, StoredObject>>>()
+  /** By collection, then by namespace, what was listed since the collection changed last. */
+  readonly #listed = new Map<string, Map<string, readonly StoredObject[]>>()
   readonly #owners = new Map<string, FieldOwners>()
   #history: Change[] = []
   #revision = 1000
@@ -98,27 +100,26 @@ export class FakeApiStore {
   }
 
   get(target: Target): StoredObject {
-    const object = this.#objects.get(pathOf(target))
+    const object = this.find(target)
     if (object === undefined) throw notFound(target)
     return object
   }
 
-  find(target: Target): StoredObject | undefined {
-    return this.#objects.get(pathOf(target))
+  find({ collection, namespace, name }: Target): StoredObject | undefined {
+    return this.#index.get(collection)?.get(namespace)?.get(name)
   }
 
   /** Of one collection, in the order of their names; every namespace unless one is given. */
-  list(collection: string, namespace = ''): StoredObject[] {
-    let all = this.#listed.get(collection)
-    if (all === undefined) {
-      all = [...this.#objects]
-        .filter(([path]) => path.startsWith(`${collection}|`))
-        .toSorted(([a], [b]) => (a < b ? -1 : 1))
-      this.#listed.set(collection, all)
+  list(collection: string, namespace = ''): readonly StoredObject[] {
+    const listed = within(this.#listed, collection)
+    let found = listed.get(namespace)
+    if (found === undefined) {
+      const prefix = namespace === '' ? `${collection}|` : `${collection}|${namespace}|`
+      const paths = [...this.#objects.keys()].filter((path) => path.startsWith(prefix))
+      found = paths.toSorted().map((path) => this.#objects.get(path)!)
+      listed.set(namespace, found)
     }
-    const prefix = `${collection}|${namespace}|`
-    const found = namespace === '' ? all : all.filter(([path]) => path.startsWith(prefix))
-    return found.map(([, object]) => object)
+    return found
   }
 
   /** Changes of a collection after `revision`, oldest first. */
@@ -214,9 +215,11 @@ export class FakeApiStore {
       if (version !== before.metadata.resourceVersion) throw conflict(target)
     }
     const owners = this.#owners.get(path) ?? new Map<string, Set<string>>()
+    const isStatus = request.subresource === 'status'
+    const blank = { apiVersion: content['apiVersion'], kind: content['kind'], metadata: {} }
     const { live, conflicts } = applyFields({
-      live: before ?? { apiVersion: content['apiVersion'], kind: content['kind'], metadata: {} },
-      wanted: request.subresource === 'status' ? { status: content['status'] } : content,
+      live: isStatus ? { status: before?.['status'] } : (before ?? blank),
+      wanted: isStatus ? { status: content['status'] } : content,
       owners,
       manager: `${request.fieldManager}${request.subresource}`,
       force: request.force,
@@ -235,7 +238,8 @@ export class FakeApiStore {
     }
     this.#owners.set(path, owners)
     if (before === undefined) return this.create(target, live)
-    return this.#update(target, before, live as StoredObject)
+    const { status: _status, ...rest } = before
+    return this.#update(target, before, (isStatus ? { ...rest, ...live } : live) as StoredObject)
   }
 
   /** Marks or removes it. Returns the object as it was or is now. */
@@ -271,10 +275,10 @@ export class FakeApiStore {
   collectGarbage(): void {
     while (this.#collectedRevision !== this.#revision) {
       this.#leaveOrphans()
-      const living = [...this.#objects.values()].filter(
-        ({ metadata }) => metadata.finalizers?.includes('foregroundDeletion') !== true,
-      )
-      const uids = new Set(living.map(({ metadata }) => metadata.uid))
+      const uids = new Set<string>()
+      for (const { metadata } of this.#objects.values()) {
+        if (metadata.finalizers?.includes('foregroundDeletion') !== true) uids.add(metadata.uid)
+      }
       const orphan = [...this.#objects].find(([, { metadata }]) => {
         const owners = ownersOf(metadata)
         if (metadata.deletionTimestamp !== undefined || owners.length === 0) return false
@@ -340,6 +344,7 @@ export class FakeApiStore {
   #put(target: Target, object: StoredObject, before: StoredObject | undefined): StoredObject {
     object.metadata.resourceVersion = String(++this.#revision)
     this.#objects.set(pathOf(target), object)
+    within(within(this.#index, target.collection), target.namespace).set(target.name, object)
     this.#listed.delete(target.collection)
     this.#tell({ type: before === undefined ? 'ADDED' : 'MODIFIED', target, object, before })
     return object
@@ -349,6 +354,7 @@ export class FakeApiStore {
     const resourceVersion = String(++this.#revision)
     const object = { ...before, metadata: { ...before.metadata, resourceVersion } }
     this.#objects.delete(pathOf(target))
+    this.#index.get(target.collection)?.get(target.namespace)?.delete(target.name)
     this.#listed.delete(target.collection)
     this.#owners.delete(pathOf(target))
     this.#tell({ type: 'DELETED', target, object, before })
@@ -381,13 +387,20 @@ export class FakeApiStore {
 /** Their uids. */
 export function ownersOf(metadata: StoredMeta): readonly string[] {
   const owners = Array.isArray(metadata['ownerReferences']) ? metadata['ownerReferences'] : []
-  return owners.flatMap((owner) => (isRecord(owner) ? [textOf(owner['uid'])] : []))
+  return owners.filter(isRecord).map((owner) => textOf(owner['uid']))
 }
 
 /** All but metadata and status: what a generation counts. */
 function contentOf(object: StoredObject): Record<string, Json | undefined> {
   const { metadata: _metadata, status: _status, ...content } = object
   return content
+}
+
+/** Made when it is not there yet. */
+function within<Value>(maps: Map<string, Map<string, Value>>, key: string): Map<string, Value> {
+  let map = maps.get(key)
+  if (map === undefined) maps.set(key, (map = new Map()))
+  return map
 }
 
 function pathOf({ collection, namespace, name }: Target): string {

@@ -22,10 +22,17 @@ interface Files {
   readonly certificate: X509Certificate
   readonly fromMs: number
   readonly toMs: number
+  readonly notAfter: string
   readonly sha256: string
   readonly trusts: readonly X509Certificate[]
   readonly trustedSha256: readonly string[]
+  /** The same in one string. */
+  readonly trustedText: string
+  /** By `trustedText` of others, whether they trust its certificate. */
+  readonly trustedBy: Map<string, boolean>
 }
+
+type Parse = (pem: string) => X509Certificate
 
 interface Mount {
   readonly name: string
@@ -57,9 +64,14 @@ export class SimCertificates {
   }
   readonly #read = new Map<string, Files>()
   /** By what lies in the files: the same ones are shown again and again. */
-  readonly #parsed = new Map<string, Files>()
+  readonly #parsed = new Map<string, Map<string, Files>>()
+  readonly #certificates = new Map<string, X509Certificate>()
+  readonly #parse: Parse = (pem) => {
+    const certificate = this.#certificates.get(pem) ?? new X509Certificate(pem)
+    this.#certificates.set(pem, certificate)
+    return certificate
+  }
   readonly #named = new Map<string, boolean>()
-  readonly #met = new Map<string, boolean>()
   #authority: Authority | undefined
   #authorityVersion: string | undefined
   /** What must never happen and did. */
@@ -110,8 +122,8 @@ export class SimCertificates {
     const use = (name: 'peer' | 'server') => {
       const files = mount.files.get(name)
       if (files === undefined) return undefined
-      const notAfter = files.certificate.validToDate.toISOString()
-      return { certificate: { sha256: files.sha256, notAfter }, trusts: [...files.trustedSha256] }
+      const { sha256, notAfter } = files
+      return { certificate: { sha256, notAfter }, trusts: [...files.trustedSha256] }
     }
     const [peer, client] = [use('peer'), use('server')]
     return { ...(peer === undefined ? {} : { peer }), ...(client === undefined ? {} : { client }) }
@@ -194,8 +206,8 @@ export class SimCertificates {
     if (secret.metadata.resourceVersion === this.#authorityVersion) return
     this.#authorityVersion = secret.metadata.resourceVersion
     const owners = (secret.metadata['ownerReferences'] ?? []) as unknown as { uid: string }[]
-    const current = pairIn(secret, 'tls')
-    const next = pairIn(secret, 'next')
+    const current = pairIn(secret, 'tls', this.#parse)
+    const next = pairIn(secret, 'next', this.#parse)
     const owner = owners[0]?.uid ?? ''
     const before = this.#authority?.owner === owner ? this.#authority : undefined
     this.#holds(current !== undefined, 'the authority has its key')
@@ -204,7 +216,7 @@ export class SimCertificates {
       this.#holds(before.next === current, 'only the next authority takes the place of the current')
       const previous = textIn(secret, 'previous.crt')
       this.#holds(
-        previous !== undefined && sha256Of(new X509Certificate(previous)) === before.current,
+        previous !== undefined && sha256Of(this.#parse(previous)) === before.current,
         'the authority before stays trusted',
       )
     } else if (before?.next !== undefined) {
@@ -215,14 +227,13 @@ export class SimCertificates {
 
   #meets(shown: Files, trusting: Files, nowMs: number): boolean {
     if (nowMs < shown.fromMs || nowMs > shown.toMs) return false
-    const key = `${shown.sha256} ${trusting.trustedSha256.join()}`
-    let met = this.#met.get(key)
+    let met = shown.trustedBy.get(trusting.trustedText)
     if (met === undefined) {
       met = trusting.trusts.some(
         (authority) =>
           shown.certificate.checkIssued(authority) && shown.certificate.verify(authority.publicKey),
       )
-      this.#met.set(key, met)
+      shown.trustedBy.set(trusting.trustedText, met)
     }
     return met
   }
@@ -231,7 +242,7 @@ export class SimCertificates {
     const version = `${secret.metadata.name} ${secret.metadata.resourceVersion}`
     const known = this.#read.get(version)
     if (known !== undefined) return known
-    if (pairIn(secret, 'tls') === undefined) {
+    if (pairIn(secret, 'tls', this.#parse) === undefined) {
       this.#holds(false, `${secret.metadata.name} holds a certificate and its key`)
       return undefined
     }
@@ -241,9 +252,9 @@ export class SimCertificates {
   }
 
   #filesOf(certificate: string, authorities: string): Files {
-    const key = `${certificate}|${authorities}`
-    let files = this.#parsed.get(key)
-    if (files === undefined) this.#parsed.set(key, (files = filesOf(certificate, authorities)))
+    const known = this.#parsed.get(certificate) ?? new Map<string, Files>()
+    const files = known.get(authorities) ?? filesOf(certificate, authorities, this.#parse)
+    this.#parsed.set(certificate, known.set(authorities, files))
     return files
   }
 
@@ -276,25 +287,29 @@ function addressOf(pod: StoredObject): string | undefined {
   return (pod['status'] as { podIP?: string } | undefined)?.podIP
 }
 
-function filesOf(certificate: string, authorities: string): Files {
+function filesOf(certificate: string, authorities: string, parse: Parse): Files {
   const blocks = authorities.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----\n?/g) ?? []
-  const trusts = blocks.map((block) => new X509Certificate(block))
-  const own = new X509Certificate(certificate)
+  const trusts = blocks.map(parse)
+  const trustedSha256 = trusts.map(sha256Of)
+  const own = parse(certificate)
   return {
     certificate: own,
     fromMs: own.validFromDate.getTime(),
     toMs: own.validToDate.getTime(),
+    notAfter: own.validToDate.toISOString(),
     sha256: sha256Of(own),
     trusts,
-    trustedSha256: trusts.map(sha256Of),
+    trustedSha256,
+    trustedText: trustedSha256.join(),
+    trustedBy: new Map(),
   }
 }
 
 /** Fingerprint of a certificate that lies there with its key. */
-function pairIn(secret: StoredObject, field: 'tls' | 'next'): string | undefined {
+function pairIn(secret: StoredObject, field: 'tls' | 'next', parse: Parse): string | undefined {
   const [certificate, key] = [textIn(secret, `${field}.crt`), textIn(secret, `${field}.key`)]
   if (certificate === undefined || key === undefined) return undefined
-  const parsed = new X509Certificate(certificate)
+  const parsed = parse(certificate)
   return parsed.checkPrivateKey(createPrivateKey(key)) ? sha256Of(parsed) : undefined
 }
 

@@ -5,7 +5,7 @@ import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { fingerprint } from '../../../operator/src/api/canonical.ts'
 import { merge } from '../support/observation.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
-import { cloneJson, type Json } from '../../support/fake-api-json.ts'
+import { cloneJson, equalJson, type Json } from '../../support/fake-api-json.ts'
 
 type Fields = Record<string, Json | undefined>
 
@@ -118,6 +118,7 @@ export class SimKubernetes {
         observedGeneration: set.metadata.generation ?? 0,
         updateRevision: revision,
       }
+      if (equalJson(set['status'], status)) continue
       this.#store.patch(this.#target(STATEFUL_SETS, set.metadata.name), { status }, 'status')
     }
   }
@@ -290,7 +291,8 @@ function nodeOf(pod: StoredObject): string | undefined {
 
 export function tagOf(pod: StoredObject): string {
   const { containers } = pod['spec'] as unknown as { containers: readonly { image: string }[] }
-  return containers[0]!.image.split(':').at(-1)!
+  const { image } = containers[0]!
+  return image.slice(image.lastIndexOf(':') + 1)
 }
 
 /** Tags of the images that pods have. */

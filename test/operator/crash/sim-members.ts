@@ -109,9 +109,8 @@ export class SimMembers implements MemberClient {
         started.isDeaf = this.deafTags.has(tagOf(pod))
       }
       const { annotations } = metadata as { annotations?: Record<string, string> }
-      const nudge = ['membership-epoch', 'config-epoch']
-        .map((name) => annotations?.[`raftbase.io/${name}`])
-        .join()
+      const membershipEpoch = annotations?.['raftbase.io/membership-epoch'] ?? ''
+      const nudge = `${membershipEpoch},${annotations?.['raftbase.io/config-epoch'] ?? ''}`
       this.#look(this.#processes.get(metadata.name), nudge)
     }
     for (const process of this.#processes.values()) this.#decide(process)
@@ -135,12 +134,12 @@ export class SimMembers implements MemberClient {
 
   /** Clusters that the volumes there are belong to. */
   clustersOnVolumes(): ReadonlySet<number> {
-    const there = new Set(this.#kubernetes.claims().map(({ metadata }) => metadata.uid))
-    return new Set(
-      [...this.#volumes].flatMap(([uid, { cluster }]) =>
-        there.has(uid) && cluster !== undefined ? [cluster] : [],
-      ),
-    )
+    const clusters = new Set<number>()
+    for (const { metadata } of this.#kubernetes.claims()) {
+      const cluster = this.#volumes.get(metadata.uid)?.cluster
+      if (cluster !== undefined) clusters.add(cluster)
+    }
+    return clusters
   }
 
   /** The member finds its data damaged at its next start. */

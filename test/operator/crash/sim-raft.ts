@@ -64,9 +64,9 @@ export class SimRaft {
   }
 
   get voters(): readonly string[] {
-    return [...this.configuration.members].flatMap(([id, { role }]) =>
-      role === 'voter' ? [id] : [],
-    )
+    const voters: string[] = []
+    for (const [id, { role }] of this.configuration.members) if (role === 'voter') voters.push(id)
+    return voters
   }
 
   /** One moment of those disks that run and reach each other. */
@@ -77,8 +77,9 @@ export class SimRaft {
       if (disk.id !== undefined && this.removed.has(disk.id)) disk.isTombstoned = true
     }
     const able = running.filter((disk) => !disk.isTombstoned && this.#takesPart(disk))
-    const voting = able.filter(({ id }) => this.voters.includes(id!))
-    if (voting.length < Math.floor(this.voters.length / 2) + 1) {
+    const { voters } = this
+    const voting = able.filter(({ id }) => voters.includes(id!))
+    if (voting.length < Math.floor(voters.length / 2) + 1) {
       this.leader = undefined
       return
     }
