@@ -1,16 +1,14 @@
 // Whether objects that are over are let go of: by this a test finds what a queue or a table keeps for ever.
 
 import { setImmediate } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { exposeCollector } from '../../lib/v8-settings.ts'
 
 /**
  * How many of these are still held by somebody. Functions that have returned hold nothing; a variable of one that goes on, the
  * test itself for one, does.
  */
 export async function countHeld(objects: readonly WeakRef<object>[]): Promise<number> {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
+  const collect = exposeCollector()
   let held = objects.length
   for (let i = 0; i < 5 && held > 0; i++) {
     // What an await holds on to is free in the next turn.

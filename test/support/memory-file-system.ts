@@ -405,8 +405,14 @@ class MemoryFile implements FileHandle {
   }
 }
 
+/** It has no stack: every start looks for some files that are not there, and a stack costs more than the operation. */
 function missing(path: string): RaftbaseError {
-  return new RaftbaseError('NOT_FOUND', 'file or directory does not exist', { details: { path } })
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  const details = { path }
+  const error = new RaftbaseError('NOT_FOUND', 'file or directory does not exist', { details })
+  Error.stackTraceLimit = stackTraceLimit
+  return error
 }
 
 function failed(message: string, path: string): RaftbaseError {
