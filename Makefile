@@ -76,7 +76,7 @@ build: $(INSTALLED) ## compile to dist/
 
 .PHONY: test
 test: bundle $(OTHER_NODE) ## every test that needs no container engine and no cluster; TESTS="NAME ..." for some
-	@vitest run $(TESTS)
+	@$(if $(TESTS),vitest run $(TESTS),node test/run-all.ts)
 
 .PHONY: test-unit
 test-unit: $(INSTALLED) $(OTHER_NODE) ## the tests that start no process of their own, but for the long search of crash points
@@ -84,19 +84,19 @@ test-unit: $(INSTALLED) $(OTHER_NODE) ## the tests that start no process of thei
 
 .PHONY: test-faults
 test-faults: bundle ## every fault scenario with real members, as long as it should last, and every crash point
-	@summary=$$(mktemp); RAFTBASE_FAULTS=long RAFTBASE_FAULT_SUMMARY=$$summary vitest run --project processes --project timed-processes; \
+	@summary=$$(mktemp); RAFTBASE_FAULTS=long RAFTBASE_FAULT_SUMMARY=$$summary vitest run test/faults; \
 	  status=$$?; sort -V $$summary; rm -f $$summary; exit $$status
-	@RAFTBASE_FAULTS=long SIM_TEETH=wide vitest run --project modules test/operator/crash test/operator/interrupted \
+	@RAFTBASE_FAULTS=long SIM_TEETH=wide vitest run test/operator/crash test/operator/interrupted \
 	  test/sim/teeth
-	@RAFTBASE_FAULTS=long vitest run --project modules test/etcd-api/timing
+	@RAFTBASE_FAULTS=long vitest run test/etcd-api/timing
 
 .PHONY: test-soak
 test-soak: bundle ## kube-apiserver on three members under random faults; MINUTES=60; needs KUBEBUILDER_ASSETS
-	@RAFTBASE_SOAK_MINUTES=$(or $(MINUTES),60) vitest run --project processes test/faults/kubernetes -t soak
+	@RAFTBASE_SOAK_MINUTES=$(or $(MINUTES),60) vitest run test/faults/kubernetes -t soak
 
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others
-	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run --project modules test/package
+	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run test/package
 
 .PHONY: test-clients
 test-clients: $(INSTALLED) ## etcd's clients in Python, Go and Java against members; needs python3, go and mvn
@@ -105,7 +105,7 @@ test-clients: $(INSTALLED) ## etcd's clients in Python, Go and Java against memb
 	@go -C test/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
 	@mvn -q -B -f test/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
 	@RAFTBASE_TEST_PYTHON=$(CURDIR)/$(CLIENTS)/python/bin/python RAFTBASE_TEST_GO_CLIENT=$(CURDIR)/$(CLIENTS)/go-client \
-	  RAFTBASE_TEST_JAVA_LIBRARIES=$(CURDIR)/$(CLIENTS)/java vitest run --project modules test/clients
+	  RAFTBASE_TEST_JAVA_LIBRARIES=$(CURDIR)/$(CLIENTS)/java vitest run test/clients
 
 .PHONY: test-node-http2
 test-node-http2: bundle ## the tests of etcd's API on members with -client-http2=node; TESTS="NAME ..." for some

@@ -1,6 +1,6 @@
-// Every test that needs no container engine and no cluster. Those whose verdicts know no time run together, also the scenarios
-// with real member processes; then those that measure time, each by itself. With RAFTBASE_TEST_RESULTS set to a directory,
-// each run also leaves its results there as JSON, for programs that count them (.ci/run).
+// Every test that needs no container engine and no cluster. `make test` runs the projects side by side (test/run-all.ts); a
+// single run of vitest takes one after the other. With RAFTBASE_TEST_RESULTS set to a directory, each run also leaves its
+// results there as JSON, for programs that count them (.ci/run).
 
 import { defineConfig } from 'vitest/config'
 import { LongestFirst } from './test/support/longest-first.ts'
@@ -9,15 +9,19 @@ import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
 /** Scenarios with real members whose verdicts need the processors for themselves. */
-const TIMED = [
-  'load',
-  'overload',
-  'probes',
-  'processes',
-  'recovery',
-  'slow-clients',
-  'slow-disk',
-].map((name) => `test/faults/${name}.test.ts`)
+const TIMED = ['overload', 'probes', 'processes', 'recovery', 'slow-clients', 'slow-disk'].map(
+  (name) => `test/faults/${name}.test.ts`,
+)
+
+/** On simulated time: it does not matter how long they are kept from a processor. */
+const SIMULATED = ['test/{sim,transport-sim}/**/*.test.ts']
+
+/** These never wait either. */
+const COMPUTING = [
+  'test/member/{apply,mvcc,raft,wal,wire}/**/*.test.ts',
+  'test/operator/{crash,reconcile}/**/*.test.ts',
+  'test/operator/backup/crash.test.ts',
+]
 
 const ISOLATED = processWideTests()
 
@@ -30,8 +34,18 @@ const shared = {
   isolate: false,
 }
 
-/** Twice the processors of a small machine: many tests wait for timeouts and for other processes. */
-const together = { maxWorkers: 4, sequence: { groupOrder: 0 } }
+/** More than a small machine has processors: these tests wait for timeouts and for other processes. */
+const waiting = { maxWorkers: 5, sequence: { groupOrder: 0 } }
+
+/** They run at a low priority, so a test may take many times its processor time. */
+const computing = {
+  execArgv: QUICK_FLAGS,
+  maxWorkers: 2,
+  sequence: { groupOrder: 1 },
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
+  exclude: ISOLATED,
+}
 
 export default defineConfig({
   test: {
@@ -42,32 +56,24 @@ export default defineConfig({
       {
         test: {
           ...shared,
-          ...together,
+          ...waiting,
           name: 'modules',
           execArgv: QUICK_FLAGS,
           include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', 'test/bench/**', 'test/faults/**', ...ISOLATED],
+          exclude: ['test/{e2e,bench}/**', ...TIMED, ...SIMULATED, ...COMPUTING, ...ISOLATED],
         },
       },
-      { test: { ...shared, ...together, name: 'isolated', include: ISOLATED, isolate: true } },
+      { test: { ...shared, ...waiting, name: 'isolated', include: ISOLATED, isolate: true } },
+      { test: { ...shared, ...computing, name: 'simulated', include: SIMULATED } },
+      { test: { ...shared, ...computing, name: 'computing', include: COMPUTING } },
       {
         test: {
           ...shared,
-          ...together,
-          name: 'processes',
-          execArgv: QUICK_FLAGS,
-          include: ['test/faults/**/*.test.ts'],
-          exclude: TIMED,
-        },
-      },
-      {
-        test: {
-          ...shared,
-          name: 'timed-processes',
+          name: 'timed',
           include: TIMED,
           maxWorkers: 1,
           fileParallelism: false,
-          sequence: { groupOrder: 1 },
+          sequence: { groupOrder: 2 },
         },
       },
     ],

@@ -58,12 +58,19 @@ const SECONDS: Readonly<Record<string, number>> = {
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
-    return sorted.toSorted((a, b) => groupOf(a) - groupOf(b) || secondsOf(b) - secondsOf(a))
+    return sorted.toSorted(
+      (a, b) => groupOf(a) - groupOf(b) || placeOf(a) - placeOf(b) || secondsOf(b) - secondsOf(a),
+    )
   }
 }
 
 function groupOf({ project }: TestSpecification): number {
   return project.config.sequence.groupOrder
+}
+
+/** vitest keeps a worker, with all that it has compiled, only if the next file is of the same project. */
+function placeOf({ project }: TestSpecification): number {
+  return project.vitest.projects.indexOf(project)
 }
 
 function secondsOf({ moduleId }: TestSpecification): number {

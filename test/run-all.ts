@@ -1,0 +1,52 @@
+// `make test`: the projects of vitest.config.ts in two parts, each with two runs of vitest side by side. Tests with real
+// processes wait much and cost more the longer they are held up, so they have priority. Tests that only compute take the
+// processor time that is left. One run cannot do that: vitest has one queue for all its workers.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import config from '../vitest.config.ts'
+
+const VITEST = join(import.meta.dirname, '../node_modules/vitest/vitest.mjs')
+
+interface Run {
+  readonly projects: readonly string[]
+  readonly nice: number
+}
+
+const PARTS: readonly (readonly Run[])[] = [
+  [
+    { projects: ['timed'], nice: 0 },
+    { projects: ['simulated'], nice: 10 },
+  ],
+  [
+    { projects: ['modules', 'isolated'], nice: 0 },
+    { projects: ['computing'], nice: 5 },
+  ],
+]
+
+const failed: string[] = []
+
+/** Prints whole lines, each behind the name of the run's first project. */
+async function run({ projects, nice }: Run): Promise<void> {
+  const name = projects[0]!
+  const vitest = [process.execPath, VITEST, 'run', ...projects.map((one) => `--project=${one}`)]
+  const child = spawn('nice', ['-n', `${nice}`, ...vitest], { stdio: ['ignore', 'pipe', 'pipe'] })
+  for (const input of [child.stdout, child.stderr]) {
+    createInterface({ input }).on('line', (line) => console.log(`${name}: ${line}`))
+  }
+  const [code] = (await once(child, 'close')) as [number | null]
+  if (code !== 0) failed.push(name)
+}
+
+const planned = new Set(PARTS.flat().flatMap(({ projects }) => projects))
+for (const project of config.test!.projects as { test: { name: string } }[]) {
+  if (!planned.has(project.test.name))
+    throw new Error(`no run for the project ${project.test.name}`)
+}
+for (const part of PARTS) await Promise.all(part.map(run))
+console.log(
+  failed.length === 0 ? 'all runs passed' : `FAILED: see the lines of ${failed.join(', ')}`,
+)
+process.exitCode = failed.length === 0 ? 0 : 1
