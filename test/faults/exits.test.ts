@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { FAILPOINTS, type FailpointName } from '../../lib/failpoints.ts'
+import { pollReady } from '../support/poll.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { type Figure, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
@@ -78,7 +79,7 @@ const BUSY = {
   members: 3,
   flags: ['-snapshot-log-bytes=65536', '-auto-compaction-retention=1s'],
   environment: { RAFTBASE_FAILPOINTS: '' },
-  load: { workers: 4, keys: 4, valueBytes: 4000, probeEveryMs: 0, thinkMs: 5, timeoutMs: 3000 },
+  load: { workers: 4, keys: 4, valueBytes: 4000, probeEveryMs: 0, timeoutMs: 3000 },
 } as const
 /** Acknowledged operations a second at each visit. */
 const VISIT_RATE = 20
@@ -351,9 +352,6 @@ test('a member that hits its memory limit while it applies is back within 5 s (F
 })
 
 async function isReady(member: MemberProcess): Promise<void> {
-  const ask = async (): Promise<true | undefined> => {
-    const response = await fetch(`${member.api}/readyz`).catch(() => undefined)
-    return response?.status === 200 ? true : undefined
-  }
-  await eventually(`${member.name} is ready`, ask, { timeoutMs: PATIENCE_MS })
+  const ask = () => pollReady(member.api)
+  await eventually(`${member.name} is ready`, ask, { timeoutMs: PATIENCE_MS, everyMs: 20 })
 }

@@ -99,7 +99,7 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
   const options = {
     members: 3,
     flags: ['-snapshot-log-bytes=4194304', '-auto-compaction-retention=1s'],
-    load: { workers: 2, keys: 3, probeEveryMs: 0, thinkMs: 50, timeoutMs: 5000 },
+    load: { workers: 2, keys: 3, probeEveryMs: 0, roundMs: 50, timeoutMs: 5000 },
     rate: 5,
   } as const
   await FaultRun.scenario('F59', options, async (run) => {

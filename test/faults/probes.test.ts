@@ -4,7 +4,6 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import {
   eventually,
@@ -23,7 +22,7 @@ const ANSWER_MS = 50
 const ASKED = 25
 /** Of Node.js, by default. */
 const FILE_THREADS = 4
-const HUNG_DISK = fileURLToPath(new URL('../support/hung-disk.ts', import.meta.url))
+const HUNG_DISK = new URL('../support/hung-disk.ts', import.meta.url)
 /** Of a stop, from the signal to the end of the process. */
 const STOP_MS = 10_000
 
@@ -38,7 +37,7 @@ async function start(count: number): Promise<{ c: ProcessCluster; probePorts: re
   const c = cluster
   const probePorts = await freePorts(count)
   for (const [i, member] of c.members.entries()) {
-    member.environment = { NODE_OPTIONS: `--import=${HUNG_DISK}` }
+    member.preload = HUNG_DISK
     c.start(member, [...c.flags(member), `-listen-metrics-urls=http://127.0.0.1:${probePorts[i]}`])
   }
   await c.agreedLeader()

@@ -167,7 +167,7 @@ test('a leader whose event loop is blocked for two seconds is replaced once at m
 })
 
 test('requests under way through every member while the leader dies end soon and honestly (F8)', async () => {
-  const load = { workers: 24, thinkMs: 0 }
+  const load = { workers: 24, roundMs: 0 }
   await FaultRun.scenario('F8', { members: 3, load }, async (run) => {
     await run.once(async () => {
       const leader = await run.leader(run.members)

@@ -1,10 +1,9 @@
 // A member that reads its log tells how it is all the while: the event loop turns often enough for an answer within 50 ms, and
 // what it answers is the truth about a member that has not read its log yet.
 
-import { Agent, request } from 'node:http'
-import { fileURLToPath } from 'node:url'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
+import { PlainHttp } from '../support/plain-http.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
@@ -12,7 +11,7 @@ import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 30_000 })
 
-const LOOP_GAPS = fileURLToPath(new URL('../support/loop-gaps.ts', import.meta.url))
+const LOOP_GAPS = new URL('../support/loop-gaps.ts', import.meta.url)
 /** Of 1,000 bytes each. */
 const ENTRIES = IS_LONG ? 300_000 : 12_000
 const CLIENTS = 64
@@ -28,30 +27,16 @@ afterEach(async () => {
 })
 
 /** As many puts as that, as fast as they go. */
-async function fill({ apiPort }: MemberProcess): Promise<void> {
-  const agent = new Agent({ keepAlive: true, maxSockets: CLIENTS })
-  const value = Buffer.alloc(1000, 'x')
+async function fill({ api }: MemberProcess): Promise<void> {
+  const http = new PlainHttp()
+  const put = { origin: api, method: 'PUT', body: 'x'.repeat(1000), timeoutMs: 60_000 }
   let next = 0
-  const put = (key: number): Promise<void> =>
-    new Promise((resolve, reject) => {
-      const options = {
-        agent,
-        port: apiPort,
-        host: '127.0.0.1',
-        method: 'PUT',
-        path: `/v1/kv/k${key}`,
-      }
-      const sent = request(options, (response) => {
-        response.resume().once('end', () => resolve())
-      })
-      sent.once('error', reject).end(value)
-    })
   await Promise.all(
     Array.from({ length: CLIENTS }, async () => {
-      while (next < ENTRIES) await put(next++)
+      while (next < ENTRIES) await http.send({ ...put, path: `/v1/kv/k${next++}` })
     }),
   )
-  agent.destroy()
+  http.close()
 }
 
 interface Told extends Answer {
@@ -60,7 +45,7 @@ interface Told extends Answer {
 
 /** Starts a member that has something to read and asks for its status all the while; resolves once it is ready. */
 async function watchStart(c: ProcessCluster, member: MemberProcess): Promise<readonly Told[]> {
-  c.nodeFlags = [...c.nodeFlags, `--import=${LOOP_GAPS}`]
+  member.preload = LOOP_GAPS
   const { pid } = c.start(member)
   const asker = new Asker({ url: `${member.api}/v1/status`, pid: pid!, everyMs: 5 })
   onTestFinished(() => asker.stop())

@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { runCommand } from '../support/command.ts'
 import { PORTS_IN_DATA } from '../support/free-ports.ts'
+import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 30_000 })
@@ -25,6 +26,7 @@ interface Expected {
   readonly compacted: number
 }
 
+const http = new PlainHttp()
 let directory: string
 let expected: { readonly solo: Expected; readonly trio: Expected }
 
@@ -36,11 +38,13 @@ beforeAll(async () => {
   expect([code, stderr]).toEqual([0, ''])
   expected = JSON.parse(readFileSync(join(directory, 'expected.json'), 'utf8')) as typeof expected
 })
+afterAll(() => http.close())
 afterAll(() => rm(directory, { recursive: true, force: true }))
 
 async function read({ api }: MemberProcess, key: string, query = ''): Promise<string> {
-  const response = await fetch(`${api}/v1/kv/${encodeURIComponent(key)}${query}`)
-  return response.ok ? response.text() : `${response.status}`
+  const path = `/v1/kv/${encodeURIComponent(key)}${query}`
+  const { status, body } = await http.send({ origin: api, method: 'GET', path, timeoutMs: 30_000 })
+  return status === 200 ? body : `${status}`
 }
 
 async function findsEverything(member: MemberProcess, { keys, historic, compacted }: Expected) {

@@ -47,7 +47,7 @@ function median(values: readonly number[]): number {
 }
 
 test('a follower that flushes a hundred times slower slows nobody down (F32)', async () => {
-  const load = { workers: 8, thinkMs: 0 }
+  const load = { workers: 8, roundMs: 0 }
   await FaultRun.scenario('F32', { ...CONTROLLED, load }, async (run) => {
     const leader = await run.leader(run.members)
     const [slow] = run.others(leader) as [MemberProcess]

@@ -3,7 +3,6 @@
 
 import { spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import { expect, test, vi } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
 import { eventually } from '../support/process-cluster.ts'
@@ -150,9 +149,8 @@ test.skipIf(probe.status !== 0)(
 )
 
 test('a wall clock that jumps an hour on every member changes nothing (F48)', async () => {
-  const preload = fileURLToPath(new URL('support/moved-clock.ts', import.meta.url))
-  const environment = { NODE_OPTIONS: `--import=${preload}` }
-  await FaultRun.scenario('F48', { members: 3, environment }, async (run) => {
+  const preload = new URL('support/moved-clock.ts', import.meta.url)
+  await FaultRun.scenario('F48', { members: 3, preload }, async (run) => {
     const leader = await run.leader(run.members)
     const { term } = await run.status(leader)
     await run.loaded()

@@ -19,13 +19,12 @@ vi.setConfig({ testTimeout: 120_000 })
 const SEED = Number(process.env['RAFTBASE_TEST_SEED'] ?? 15)
 
 const PRELOAD = new URL('../support/tell-held-objects.ts', import.meta.url)
-const environment = { NODE_OPTIONS: `--import=${PRELOAD.href}` }
 
 test('a member outlives odd requests on each of its ports', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   const member = cluster.members[0]!
-  member.environment = environment
+  member.preload = PRELOAD
   const [probePort] = await freePorts(1)
   const probes = `-listen-metrics-urls=http://127.0.0.1:${probePort}`
   cluster.start(member, [...cluster.flags(member), probes])
@@ -42,7 +41,7 @@ test('and so does one that leaves HTTP/2 to Node.js', async () => {
   const cluster = await ProcessCluster.create(1, ['-client-http2=node'])
   onTestFinished(() => cluster.destroy())
   const member = cluster.members[0]!
-  member.environment = environment
+  member.preload = PRELOAD
   cluster.startAll()
   await cluster.agreedLeader()
   await outlives(member, [{ port: member.clientPort }])
@@ -50,7 +49,7 @@ test('and so does one that leaves HTTP/2 to Node.js', async () => {
 })
 
 test('and so does one that encrypts', async () => {
-  const { member, api } = await startMember(certificateFlags, environment)
+  const { member, api } = await startMember(certificateFlags, PRELOAD)
   const tls = { ca: ca.certificate, cert: client.certificate, key: client.key }
   const ports = [member.clientPort, member.apiPort, member.peerPort]
   await outlives(

@@ -74,12 +74,15 @@ export function clusterScript(example: string): string {
     n=0 members=
     ${started.join('\n    ')}
     trap 'kill $members; wait' EXIT
-    # Slurped, because jq 1.6 takes no input at all for a yes.
-    leads() { curl -s localhost:$1/cluster/nodes | jq -se '.[0] | map_values(any(.status == "leader") and all(.status != "unreachable")).nodes' >/dev/null 2>&1; }
+    # Asked again and again, so without jq, which is slow to start.
+    leads() {
+      local nodes=$(curl -s localhost:$1/cluster/nodes)
+      [[ $nodes == *'"status":"leader"'* && $nodes != *'"status":"unreachable"'* ]]
+    }
     for port in 8080 8081 8082; do until leads $port; do sleep 0.05; done; done
     # n1 leads, as in the documents: whoever does hands over to it.
     n1_leads() {
-      until [ "$(curl -s localhost:8080/cluster/nodes | jq -r '.nodes[] | select(.status == "leader").name')" = n1 ]; do
+      until [[ $(curl -s localhost:8080/v1/status) == *'"role":"leader"'* ]]; do
         for port in 8081 8082; do
           curl -s -o /dev/null -X POST -H 'content-type: application/json' -d '{"target":"n1"}' localhost:$port/cluster/leader
         done

@@ -1,4 +1,4 @@
-// Loaded into a process before its program (node --import): at the message { hang: […] }, of as many pipes as Node.js has threads
+// Loaded into a process before its program: at the message { hang: […] }, of as many pipes as Node.js has threads
 // for files, each of these threads waits for a pipe that nobody ever opens. From then on nothing that this process asks of any
 // file comes back, as on a disk that hangs.
 

@@ -1,4 +1,4 @@
-// Loaded into a process before its program (node --import): notes how much processor time of the main thread passes between two
+// Loaded into a process before its program: notes how much processor time of the main thread passes between two
 // turns of the event loop, and prints the largest on SIGUSR2. Processor time, not time: what else the machine does is no part
 // of it.
 

@@ -1,10 +1,13 @@
 // Loaded into a process before its program (node --import): makes it the version after this one, which is the same but for the
 // feature level that it understands. For as long as there is no second version to run beside this one.
 
-import { registerHooks } from 'node:module'
+import { flushCompileCache, registerHooks } from 'node:module'
 
 const TARGET = new URL('../../member/src/apply/request.ts', import.meta.url).href
 const PLACE = 'export const FEATURE_LEVEL = 1\n'
+
+// Node.js keeps compiled sources at an exit, and tests kill their members.
+setInterval(flushCompileCache, 1000).unref()
 
 registerHooks({
   load(url, context, nextLoad) {

@@ -15,6 +15,7 @@ import { pollJson } from './poll.ts'
 export { freePorts }
 
 const MAIN = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
+const PRELOADED = fileURLToPath(new URL('preloaded-member.js', import.meta.url))
 
 /** Between two questions to a member that does not listen yet: it needs the processor more than the one who asks. */
 const STARTING_MS = 40
@@ -42,6 +43,8 @@ export interface MemberProcess {
   child: ChildProcess | undefined
   /** What its next process runs instead of the members of this version. */
   program: string | undefined
+  /** A module that its next process loads before the member of this version. */
+  preload: URL | undefined
   /** Variables of the next process beside this one's. */
   environment: Readonly<Record<string, string>>
   /** A program and its arguments that start the next process instead of this test. */
@@ -110,6 +113,7 @@ export class ProcessCluster {
         api,
         child: undefined,
         program: undefined,
+        preload: undefined,
         environment: {},
         launcher: [],
         output: '',
@@ -173,11 +177,18 @@ export class ProcessCluster {
 
   /** Starts the member's process without waiting for it to answer. */
   start(member: MemberProcess, flags: readonly string[] = this.flags(member)): ChildProcess {
-    const node = [process.execPath, ...this.nodeFlags, member.program ?? this.program]
+    const { preload } = member
+    const main = preload === undefined ? (member.program ?? this.program) : PRELOADED
+    const node = [process.execPath, ...this.nodeFlags, main]
     const [program, ...args] = [...member.launcher, ...node, ...flags]
     const child = spawn(program!, args, {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: { ...inherited(), ...NODE_ENVIRONMENT, ...member.environment },
+      env: {
+        ...inherited(),
+        ...NODE_ENVIRONMENT,
+        ...member.environment,
+        TEST_PRELOAD: preload?.href,
+      },
     })
     const keep = (chunk: Buffer): void => {
       member.output += chunk.toString()

@@ -1,10 +1,11 @@
-// Released versions as they were: their sources out of the repository's own history, run with the dependencies that are
+// Released versions as they were: their sources out of the repository's own history, bundled with the dependencies that are
 // installed here. A clone without its history has none; who needs one says so and goes without.
 
-import { mkdtemp, rm, symlink } from 'node:fs/promises'
+import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { rolldown } from 'rolldown'
 import { runCommand } from './command.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
@@ -38,9 +39,21 @@ export async function checkOutRelease(
   await symlink(join(REPOSITORY, 'node_modules'), join(directory, 'node_modules'))
   return {
     version,
-    program: join(directory, 'member/raftbase.js'),
+    program: await bundle(directory),
     remove: () => rm(directory, { recursive: true, force: true }),
   }
+}
+
+/** Returns the program. From its sources each process would need seconds to start. */
+async function bundle(directory: string): Promise<string> {
+  const input = join(directory, 'raftbase.js')
+  const main = "const { main } = await import('./member/src/main.ts')"
+  await writeFile(input, `${main}\nprocess.exit(await main(process.argv.slice(2)))\n`)
+  const transform = { define: { 'import.meta.main': 'false' } }
+  const build = await rolldown({ input, platform: 'node', tsconfig: false, transform })
+  await build.write({ dir: join(directory, 'bundle'), format: 'esm' })
+  await build.close()
+  return join(directory, 'bundle/raftbase.js')
 }
 
 async function succeeds(

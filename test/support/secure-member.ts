@@ -35,12 +35,12 @@ export function get(url: string, options: RequestOptions = {}): Promise<Answered
 /** Starts a member that serves https everywhere but at its probes, and resolves once it is ready. */
 export async function startMember(
   flags: (cluster: ProcessCluster) => readonly string[],
-  environment: MemberProcess['environment'] = {},
+  preload?: URL,
 ) {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   const [member] = cluster.members as [MemberProcess]
-  member.environment = environment
+  member.preload = preload
   const [probePort] = await freePorts(1)
   const probes = `http://127.0.0.1:${probePort}`
   const secured = cluster.flags(member).map((flag) => flag.replaceAll('http:', 'https:'))

@@ -1,4 +1,4 @@
-// Loaded into a process before everything else (NODE_OPTIONS=--import): tells the process that started it what it holds, whenever
+// Loaded into a process before everything else: tells the process that started it what it holds, whenever
 // that sends a message.
 
 import { heldObjects } from './held-objects.ts'

@@ -6,10 +6,13 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { PlainHttp } from '../../support/plain-http.ts'
 import { eventually, freePorts } from '../../support/process-cluster.ts'
 
 /** The program, where one is found. */
 export const ETCD = findEtcd()
+
+const http = new PlainHttp()
 
 function findEtcd(): string | undefined {
   const folders = [
@@ -123,12 +126,10 @@ async function viewOf({
   clientPort,
 }: EtcdProcess): Promise<{ readonly id: string; readonly leader: string | undefined } | undefined> {
   try {
-    const response = await fetch(`http://127.0.0.1:${clientPort}/v3/maintenance/status`, {
-      method: 'POST',
-      body: '{}',
-      signal: AbortSignal.timeout(1000),
-    })
-    const status = (await response.json()) as { header: { member_id: string }; leader?: string }
+    const origin = `http://127.0.0.1:${clientPort}`
+    const path = '/v3/maintenance/status'
+    const { body } = await http.send({ origin, method: 'POST', path, body: '{}', timeoutMs: 1000 })
+    const status = JSON.parse(body) as { header: { member_id: string }; leader?: string }
     return { id: status.header.member_id, leader: status.leader }
   } catch {
     return undefined // Not up yet, or gone: the caller asks again until its deadline.

@@ -1,9 +1,11 @@
 // Writers that rewrite and delete a few keys as fast as they can and remember nothing, for scenarios that need history rather than
 // answers. Their keys are none of the load's.
 
-import { Agent, request as httpRequest } from 'node:http'
+import { PlainHttp } from '../../support/plain-http.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import type { FaultRun } from './fault-run.ts'
+
+const TIMEOUT_MS = 15_000
 
 export class Churner {
   readonly #options: {
@@ -12,7 +14,7 @@ export class Churner {
     readonly keys: number
     readonly valueBytes: number
   }
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: 64 })
+  readonly #http = new PlainHttp()
   #workers: Promise<void>[] = []
   #isStopped = false
   /** Acknowledged writes, and the bytes of their values. */
@@ -31,7 +33,7 @@ export class Churner {
       while (churner.count < count) await churner.#write(via, churner.count)
     }
     await Promise.all(Array.from({ length: 32 }, write))
-    churner.#agent.destroy()
+    churner.#http.close()
   }
 
   constructor(options: {
@@ -50,7 +52,7 @@ export class Churner {
   async stop(): Promise<void> {
     this.#isStopped = true
     await Promise.all(this.#workers)
-    this.#agent.destroy()
+    this.#http.close()
   }
 
   async #work(worker: number): Promise<void> {
@@ -64,25 +66,18 @@ export class Churner {
     const { keys, valueBytes } = this.#options
     const isDelete = number % 10 === 9
     const length = isDelete ? 0 : 1 + ((number * 7919) % valueBytes)
-    const url = `${via.api}/v1/kv/churn-${number % keys}`
-    const status = await this.#send(url, isDelete ? undefined : Buffer.alloc(length, number))
-    if (status === 200) {
+    const answer = await this.#http
+      .send({
+        origin: via.api,
+        method: isDelete ? 'DELETE' : 'PUT',
+        path: `/v1/kv/churn-${number % keys}`,
+        body: isDelete ? undefined : String(number % 9).repeat(length),
+        timeoutMs: TIMEOUT_MS,
+      })
+      .catch(() => undefined) // Only what was acknowledged counts.
+    if (answer?.status === 200) {
       this.count++
       this.bytes += length
     }
-  }
-
-  /** The status; 0 when there was no answer. */
-  #send(url: string, body: Buffer | undefined): Promise<number> {
-    const method = body === undefined ? 'DELETE' : 'PUT'
-    return new Promise((resolve) => {
-      const call = httpRequest(url, { method, agent: this.#agent }, (response) => {
-        response.resume()
-        response.once('end', () => resolve(response.statusCode ?? 0))
-        response.once('error', () => resolve(0))
-      })
-      call.on('error', () => resolve(0))
-      call.end(body)
-    })
   }
 }

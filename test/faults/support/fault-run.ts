@@ -8,6 +8,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { freeze } from '../../support/freeze.ts'
+import { pollReady } from '../../support/poll.ts'
 import { writtenBy } from '../../sim/checkers/revision-order.ts'
 import { checkLinearizable } from '../../sim/checkers/linearizability.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
@@ -36,6 +37,8 @@ export interface FaultRunOptions {
   readonly flags?: readonly string[]
   /** Variables of each member's processes. */
   readonly environment?: Environment | ((member: MemberProcess) => Environment)
+  /** A module that each member's processes load first. */
+  readonly preload?: URL
   /** What the members run at first, instead of this version. */
   readonly program?: string
   /** A program and its arguments that start each member's processes. */
@@ -102,6 +105,7 @@ export class FaultRun {
       member.environment = typeof environment === 'function' ? environment(member) : environment
       member.launcher = options.launcher ?? []
       member.program = options.program
+      member.preload = options.preload
     }
     const run = new FaultRun({ id, cluster, links, options })
     // A test that runs out of time never gets to its own end.
@@ -207,14 +211,11 @@ export class FaultRun {
   /** Resolves once the member can serve linearizable requests; returns how long that took. */
   async ready(member: MemberProcess): Promise<Figure> {
     const fromMs = performance.now()
-    await eventually(
-      `${member.name} is ready`,
-      async () => {
-        const response = await fetch(`${member.api}/readyz`).catch(() => undefined)
-        return response?.status === 200 ? true : undefined
-      },
-      { timeoutMs: PATIENCE_MS, everyMs: 25, explain: () => this.explain() },
-    )
+    await eventually(`${member.name} is ready`, () => pollReady(member.api), {
+      timeoutMs: PATIENCE_MS,
+      everyMs: 25,
+      explain: () => this.explain(),
+    })
     const toMs = performance.now()
     return { ms: toMs - fromMs, fromMs, toMs }
   }
@@ -280,12 +281,14 @@ export class FaultRun {
       if (write === undefined) continue
       newest.set(write.key, Math.max(newest.get(write.key) ?? 0, write.revision))
     }
+    const listed = new Map<MemberProcess, ReadonlyMap<string, number>>()
+    for (const via of members) listed.set(via, await this.load.readProbes(via))
     const left = members.flatMap((via) => [...newest.keys()].map((key) => ({ via, key })))
     const missing: string[] = []
     const read = async (): Promise<void> => {
       for (let next = left.pop(); next !== undefined; next = left.pop()) {
         const { via, key } = next
-        const revision = await this.#revisionSeen(via, key)
+        const revision = listed.get(via)!.get(key) ?? (await this.#revisionSeen(via, key))
         if (revision === undefined || revision < newest.get(key)!)
           missing.push(`${via.name} ${key}: seen at revision ${revision}`)
       }

@@ -1,8 +1,9 @@
 // Clients of a run: a probe write every 10 ms, sent on schedule whether or not earlier ones returned, and workers that put,
-// delete and read a few keys one operation after the other. Everything is recorded in one history.
+// delete and read a few keys, in rounds. Everything is recorded in one history.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import { History, type Operation, type Request } from '../../sim/checkers/history.ts'
+import { IS_LONG } from './duration.ts'
 import { RestClient } from './rest-client.ts'
 
 export interface LoadOptions {
@@ -16,8 +17,8 @@ export interface LoadOptions {
   readonly timeoutMs: number
   /** One in so many reads of the workers is serializable; 0: none. */
   readonly serializableOneIn: number
-  /** Pause of a worker between its operations. */
-  readonly thinkMs: number
+  /** Workers that are free begin an operation together, every so often; 0: each as soon as it is free. */
+  readonly roundMs: number
 }
 
 export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
@@ -27,8 +28,13 @@ export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
   valueBytes: 0,
   timeoutMs: 5000,
   serializableOneIn: 4,
-  thinkMs: 2,
+  // Short rounds take all the processor time there is, which other tests need in a run of all.
+  roundMs: IS_LONG ? 2 : 50,
 }
+
+const PROBE_PREFIX = 'probe-'
+/** After an operation that was not done. */
+const BACK_OFF_MS = 20
 
 export interface Gap {
   readonly ms: number
@@ -43,6 +49,8 @@ export class Load {
   valueBytes: number
   readonly #options: LoadOptions
   readonly #prng = new SeededPrng(7)
+  /** When each answered operation ended, in order. */
+  readonly #acknowledgedMs: number[] = []
   #timer: NodeJS.Timeout | undefined
   #workers: Promise<void>[] = []
   #running = 0
@@ -62,17 +70,13 @@ export class Load {
 
   /** Operations that were answered, definitely. */
   get acknowledged(): number {
-    return this.history.operations.filter(({ outcome }) => outcome.type === 'done').length
+    return this.#acknowledgedMs.length
   }
 
   /** Acknowledged operations a second over the last second. */
   get rate(): number {
     const sinceMs = performance.now() - 1000
-    let count = 0
-    for (const { outcome, endedMs } of this.history.operations) {
-      if (outcome.type === 'done' && endedMs! >= sinceMs) count++
-    }
-    return count
+    return this.acknowledged - 1 - this.#acknowledgedMs.findLastIndex((atMs) => atMs < sinceMs)
   }
 
   get probes(): Operation[] {
@@ -134,8 +138,35 @@ export class Load {
     const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs
     const outcome = await this.client.run(via.api, request, timeoutMs)
     this.#running--
-    this.history.end(id, outcome, performance.now())
+    const nowMs = performance.now()
+    this.history.end(id, outcome, nowMs)
+    if (outcome.type === 'done') this.#acknowledgedMs.push(nowMs)
     return this.history.operations[id]!
+  }
+
+  /**
+   * Reads the keys of the probes through one member, a thousand in one request, and records a read of each. Returns the revision
+   * at which each was seen, as far as the member answered. Only after `stop`: the reads are recorded when they are over.
+   */
+  async readProbes(via: {
+    readonly name: string
+    readonly api: string
+  }): Promise<Map<string, number>> {
+    const seen = new Map<string, number>()
+    let page = await this.client.list(via.api, { prefix: PROBE_PREFIX })
+    while (page !== undefined) {
+      const { revision, keys, next } = page
+      const nowMs = performance.now()
+      for (const { key, ...kv } of keys) {
+        const request = { type: 'get', key } as const
+        const id = this.history.invoke({ client: 'reader', via: via.name, request, nowMs })
+        this.history.end(id, { type: 'done', response: { type: 'get', revision, kv } }, nowMs)
+        seen.set(key, revision)
+      }
+      if (next === undefined) break
+      page = await this.client.list(via.api, { prefix: PROBE_PREFIX, after: next })
+    }
+    return seen
   }
 
   /** Sends nothing more by itself and resolves when everything has ended. */
@@ -164,12 +195,12 @@ export class Load {
     const via = this.#endpoint()
     if (via === undefined) return
     const value = this.#value()
-    const request: Request = { type: 'put', key: `probe-${value.slice(0, 12)}`, value }
+    const request: Request = { type: 'put', key: PROBE_PREFIX + value.slice(0, 12), value }
     void this.run({ client: 'probe', via, request })
   }
 
   async #work(client: string): Promise<void> {
-    const { keys, serializableOneIn, thinkMs } = this.#options
+    const { keys, serializableOneIn, roundMs } = this.#options
     while (!this.#stopped) {
       const via = this.#endpoint()
       if (via === undefined) {
@@ -187,7 +218,8 @@ export class Load {
             ? { type: 'delete', key }
             : { type: 'get', key, serializable }
       const { outcome } = await this.run({ client, via, request })
-      const waitMs = outcome.type === 'done' ? thinkMs : 20
+      const untilRoundMs = roundMs === 0 ? 0 : roundMs - (performance.now() % roundMs)
+      const waitMs = outcome.type === 'done' ? untilRoundMs : Math.max(untilRoundMs, BACK_OFF_MS)
       if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs))
     }
   }

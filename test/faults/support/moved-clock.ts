@@ -1,4 +1,4 @@
-// Loaded into a member's process before everything else (NODE_OPTIONS=--import): moves its wall clock when the process that
+// Loaded into a member's process before everything else: moves its wall clock when the process that
 // started it says so. Monotonic time and timers stay as they are, as they do when a person or NTP sets the clock.
 
 const real = Date.now.bind(Date)

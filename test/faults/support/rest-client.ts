@@ -1,37 +1,56 @@
 // One operation through the REST API, with its outcome as honest as the API is: done, certainly not done, or unknown.
 
-import { Agent, type IncomingMessage, request as httpRequest } from 'node:http'
-import type { Outcome, Request } from '../../sim/checkers/history.ts'
+import type { Outcome, ReadValue, Request } from '../../sim/checkers/history.ts'
+import { headerOf, type PlainAnswer, PlainHttp } from '../../support/plain-http.ts'
 
 /** Longer than any deadline that the member keeps. */
 const CLIENT_TIMEOUT_MS = 15_000
 
+/** One answer of `/v1/kv`. */
+export interface Page {
+  readonly revision: number
+  readonly keys: readonly (ReadValue & { readonly key: string })[]
+  readonly next?: string
+}
+
 export class RestClient {
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: 512 })
+  readonly #http = new PlainHttp()
 
   /** Never rejects. */
-  run(api: string, request: Request, timeoutMs: number): Promise<Outcome> {
-    return new Promise((resolve) => {
-      const { method, query } = lineOf(request)
-      const url = `${api}/v1/kv/${encodeURIComponent(request.key)}?timeout=${timeoutMs}ms${query}`
-      const call = httpRequest(url, { method, agent: this.#agent }, (response) => {
-        readBody(response).then(
-          (body) => resolve(outcomeOf(request, response, body)),
-          (error: unknown) => resolve(unknown(error)),
-        )
+  async run(api: string, request: Request, timeoutMs: number): Promise<Outcome> {
+    const { method, query } = lineOf(request)
+    const path = `/v1/kv/${encodeURIComponent(request.key)}?timeout=${timeoutMs}ms${query}`
+    const body = request.type === 'put' ? request.value : undefined
+    let answer: PlainAnswer
+    try {
+      answer = await this.#http.send({
+        origin: api,
+        method,
+        path,
+        body,
+        timeoutMs: CLIENT_TIMEOUT_MS,
       })
-      call.setTimeout(CLIENT_TIMEOUT_MS, () => call.destroy(new Error('no answer in time')))
-      call.on('error', (error: NodeJS.ErrnoException) => {
-        // Refused: it was certainly not sent. Anything else may have reached the member.
-        if (error.code === 'ECONNREFUSED') resolve({ type: 'failed', detail: error.code })
-        else resolve(unknown(error))
-      })
-      call.end(request.type === 'put' ? request.value : undefined)
-    })
+    } catch (error) {
+      // Refused: it was certainly not sent. Anything else may have reached the member.
+      const { code } = error as NodeJS.ErrnoException
+      if (code === 'ECONNREFUSED') return { type: 'failed', detail: code }
+      return { type: 'unknown', detail: String(error) }
+    }
+    return outcomeOf(request, answer)
+  }
+
+  /** A linearizable list of the keys behind `after`; undefined when none was answered. */
+  async list(api: string, range: { prefix: string; after?: string }): Promise<Page | undefined> {
+    const query = new URLSearchParams({ ...range, limit: '1000' })
+    const path = `/v1/kv?${query.toString()}`
+    const answer = await this.#http
+      .send({ origin: api, method: 'GET', path, timeoutMs: CLIENT_TIMEOUT_MS })
+      .catch(() => undefined)
+    return answer?.status === 200 ? (JSON.parse(answer.body) as Page) : undefined
   }
 
   close(): void {
-    this.#agent.destroy()
+    this.#http.close()
   }
 }
 
@@ -42,27 +61,16 @@ function lineOf(request: Request): { method: string; query: string } {
   return { method: 'GET', query }
 }
 
-function readBody(response: IncomingMessage): Promise<string> {
-  return new Promise((resolve, reject) => {
-    let body = ''
-    response.setEncoding('utf8').on('data', (chunk: string) => (body += chunk))
-    response.on('end', () => resolve(body)).on('error', reject)
-  })
-}
-
-function unknown(error: unknown): Outcome {
-  return { type: 'unknown', detail: String(error) }
-}
-
 interface Problem {
   readonly code?: string
   readonly outcome?: string
 }
 
-function outcomeOf(request: Request, response: IncomingMessage, body: string): Outcome {
-  if (response.statusCode === 200) return done(request, response, body)
+function outcomeOf(request: Request, response: PlainAnswer): Outcome {
+  const { body } = response
+  if (response.status === 200) return done(request, response)
   const problem = parseProblem(body)
-  const detail = `${response.statusCode} ${problem.code ?? body.slice(0, 80)}`
+  const detail = `${response.status} ${problem.code ?? body.slice(0, 80)}`
   if (request.type === 'get') {
     return problem.code === 'NOT_FOUND'
       ? {
@@ -74,7 +82,8 @@ function outcomeOf(request: Request, response: IncomingMessage, body: string): O
   return { type: problem.outcome === 'notApplied' ? 'failed' : 'unknown', detail }
 }
 
-function done(request: Request, response: IncomingMessage, body: string): Outcome {
+function done(request: Request, response: PlainAnswer): Outcome {
+  const { body } = response
   if (request.type === 'get') {
     const kv = {
       value: body,
@@ -100,6 +109,6 @@ function parseProblem(body: string): Problem {
   }
 }
 
-function number(response: IncomingMessage, name: string): number {
-  return Number(response.headers[`raftbase-${name}`])
+function number(response: PlainAnswer, name: string): number {
+  return Number(headerOf(response, `raftbase-${name}`))
 }

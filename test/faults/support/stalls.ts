@@ -3,7 +3,7 @@
 // both are printed. From the kernel's own account (/proc/PID/schedstat); where there is none, from how late timers of this
 // process fire.
 
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 
 const SAMPLE_MS = 10
 
@@ -17,6 +17,9 @@ interface Sample {
 export class StallProbe {
   readonly #pids: () => readonly number[]
   readonly #samples: Sample[] = []
+  /** Descriptors by process: to open a file costs more than to read it. */
+  readonly #accounts = new Map<number, number>()
+  readonly #bytes = Buffer.alloc(128)
   readonly #timer: NodeJS.Timeout
   #dueMs = performance.now() + SAMPLE_MS
 
@@ -28,6 +31,8 @@ export class StallProbe {
 
   stop(): void {
     clearInterval(this.#timer)
+    for (const fd of this.#accounts.values()) closeSync(fd)
+    this.#accounts.clear()
   }
 
   /**
@@ -50,21 +55,29 @@ export class StallProbe {
   #sample(): void {
     const atMs = performance.now()
     const waitedMs = new Map<number, number>()
-    for (const pid of [process.pid, ...this.#pids()]) {
-      const waited = waitedMsOf(pid)
+    const pids = [process.pid, ...this.#pids()]
+    for (const [pid, fd] of this.#accounts) {
+      if (pids.includes(pid)) continue
+      closeSync(fd)
+      this.#accounts.delete(pid)
+    }
+    for (const pid of pids) {
+      const waited = this.#waitedMsOf(pid)
       if (waited !== undefined) waitedMs.set(pid, waited)
     }
     const lateMs = Math.max(0, atMs - this.#dueMs - 1)
     this.#dueMs = atMs + SAMPLE_MS
     this.#samples.push({ atMs, waitedMs, lateMs })
   }
-}
 
-/** How long the main thread of a process was ready to run and did not; undefined if the system does not say. */
-function waitedMsOf(pid: number): number | undefined {
-  try {
-    return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e6
-  } catch {
-    return undefined // No such account here, or the process has ended.
+  /** How long the main thread of a process was ready to run and did not; undefined if the system does not say. */
+  #waitedMsOf(pid: number): number | undefined {
+    try {
+      if (!this.#accounts.has(pid)) this.#accounts.set(pid, openSync(`/proc/${pid}/schedstat`, 'r'))
+      const length = readSync(this.#accounts.get(pid)!, this.#bytes, 0, this.#bytes.length, 0)
+      return Number(this.#bytes.toString('latin1', 0, length).split(' ')[1]) / 1e6
+    } catch {
+      return undefined // No such account here, or the process has ended.
+    }
   }
 }
