@@ -336,6 +336,7 @@ async function openMember(
     initialMembers: plan.members,
     joinPeers: plan.peers,
     electsAtOnce: true,
+    beatsAtOnce: true,
     attributes: {
       peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
       clientUrls: config.advertiseClientUrls,

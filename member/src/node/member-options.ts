@@ -26,6 +26,8 @@ export interface MemberOptions {
   readonly askFounder?: (founder: Founder) => Promise<KnownBy | undefined>
   /** Whether the founders of a new cluster campaign as soon as they meet, and not after an election timeout. */
   readonly electsAtOnce?: boolean
+  /** Whether a leader sends heartbeats as soon as a peer has connected, which then need not wait to learn who leads. */
+  readonly beatsAtOnce?: boolean
   /** What this member tells the others about itself. */
   readonly attributes: {
     readonly peerUrls: readonly string[]

@@ -46,6 +46,8 @@ export interface DriverOptions {
   readonly id: MemberId
   readonly origin: string
   readonly raft: RawNode
+  /** As in MemberOptions. */
+  readonly beatsAtOnce?: boolean
   readonly wal: LogWriter
   readonly transport: Transport
   readonly applier: Applier
@@ -200,6 +202,11 @@ export class Driver implements TransportHandler {
 
   onPeerReconnected(peer: MemberId): void {
     this.#guard(() => {
+      if (this.#options.beatsAtOnce === true) {
+        this.#beforeInput()
+        this.#raft.beatEarly()
+        this.#schedule()
+      }
       if (peer !== this.#leader) return
       // What was carried on the old connection may be lost; the leader proposes each request once.
       this.#options.proposals.sendAgain(this.#raft.status().term)
