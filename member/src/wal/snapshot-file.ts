@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { join } from 'node:path'
 import { invariant } from '../../../lib/assert.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Index, SnapshotMeta } from '../raft/types.ts'
 import { flushed, namesIn, removeIfPresent, withFile } from './files.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
@@ -93,7 +93,13 @@ export class SnapshotStore {
     })
     const temporary = this.#temporaryPath()
     await this.#write(temporary, encodeSnapshotStream(header, chunks), () => undefined)
-    return { meta: header.meta, path: await this.#name(temporary, header.meta) }
+    try {
+      return { meta: header.meta, path: await this.#name(temporary, header.meta) }
+    } catch (error) {
+      // After want of space the member goes on, and tries again under another name.
+      if (hasCode(error, 'NO_SPACE')) await removeIfPresent(this.#fs, temporary)
+      throw error
+    }
   }
 
   /**

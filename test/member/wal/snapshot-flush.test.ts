@@ -28,3 +28,11 @@ describe.each(['flush', 'flushDirectory'] as const)('no space at a %s (F26)', (k
     await expect(received).rejects.toMatchObject({ code: 'DISK_FAILED' })
   })
 })
+
+test('a snapshot without room for its name leaves no file behind', async () => {
+  const fs = new MemoryFileSystem()
+  const store = await SnapshotStore.open({ fs, directory: '/data/snap', clusterId })
+  fs.fault = ({ kind }) => (kind === 'rename' ? { type: 'error', code: 'NO_SPACE' } : undefined)
+  await expect(store.save(HEADER, CHUNKS)).rejects.toMatchObject({ code: 'NO_SPACE' })
+  expect(await fs.readDirectory('/data/snap')).toEqual([])
+})
