@@ -26,8 +26,8 @@ const OPEN_FLAGS = {
 type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void
 
 export class DiskFileSystem implements FileSystem {
-  /** Held here, so that no lock is lost to garbage collection. */
-  readonly #locks = new Set<DatabaseSync>()
+  /** With their directories. Held here, so that no lock is lost to garbage collection. */
+  readonly #locks = new Map<DatabaseSync, string>()
 
   async open(path: string, mode: 'read' | 'readWrite' | 'create'): Promise<FileHandle> {
     const fd = await call<number>('open', path, (done) =>
@@ -55,7 +55,10 @@ export class DiskFileSystem implements FileSystem {
     // Every directory made is an entry of its parent. One that is there, and empty, may have been made by a process that was
     // killed before it could flush that, and so may its parents: whoever put something into it was behind that.
     const mustFlush = created?.length ?? Infinity
+    // A directory is made before it is locked.
+    const durable = new Set(this.#locks.values())
     for (let child = path; child !== dirname(child); child = dirname(child)) {
+      if (durable.has(child) && child.length < mustFlush) return
       try {
         await this.flushDirectory(dirname(child))
       } catch (error) {
@@ -99,7 +102,7 @@ export class DiskFileSystem implements FileSystem {
       }
       throw new RaftbaseError('DATA_DIR_UNUSABLE', NO_LOCKS, { details, cause })
     }
-    this.#locks.add(held)
+    this.#locks.set(held, directory)
     return {
       release: async () => {
         if (this.#locks.delete(held)) held.close()

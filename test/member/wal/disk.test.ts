@@ -300,6 +300,11 @@ describe('files', () => {
     flushed.length = 0
     await fs.makeDirectory(path)
     expect(flushed).toEqual([])
+    // The same holds for what lies above a data directory.
+    const lock = await fs.lock(path)
+    await fs.makeDirectory(join(path, 'wal'))
+    await lock.release()
+    expect(flushed).toEqual([path])
   })
 })
 
