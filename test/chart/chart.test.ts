@@ -71,10 +71,23 @@ async function render(...args: readonly string[]): Promise<string> {
   return stdout
 }
 
+/** By arguments: several tests look at the same. */
+const renderings = new Map<string, Promise<string>>()
+
 async function objects(...args: readonly string[]): Promise<readonly Rendered[]> {
-  return parseAllDocuments(await render(...args))
-    .map((document) => document.toJS() as Rendered | null)
-    .filter((object) => object !== null)
+  const key = JSON.stringify(args)
+  if (!renderings.has(key)) renderings.set(key, render(...args))
+  return documentsIn(await renderings.get(key)!).filter((one) => one !== null) as Rendered[]
+}
+
+/** By text: most of every rendering are the definitions, which are slow to parse. */
+const documents = new Map<string, unknown>()
+
+function documentsIn(yaml: string): readonly unknown[] {
+  return yaml.split(/^---\n/m).map((part) => {
+    if (!documents.has(part)) documents.set(part, parse(part))
+    return documents.get(part)
+  })
 }
 
 function text(...path: readonly string[]): string {
@@ -84,7 +97,7 @@ function text(...path: readonly string[]): string {
 const DEFINITIONS = ['raftbackups.yaml', 'raftbackupschedules.yaml', 'raftclusters.yaml']
 
 function definitions(): readonly unknown[] {
-  return DEFINITIONS.map((file): unknown => parse(text('crds', file)))
+  return DEFINITIONS.flatMap((file) => documentsIn(text('crds', file)))
 }
 
 describe.skipIf(SKIPPED !== undefined)('the chart', () => {

@@ -23,10 +23,24 @@ if (CHROMIUM === undefined) {
   )
 }
 
+/** Chromium heeds only the last such list, so this one has to repeat what matters of Playwright's. */
+const DISABLED_FEATURES = [
+  // Each window would load pages of its own for the address bar, which cost more than ours.
+  ['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', 'SpareRendererForSitePerProcess'],
+  // These call other hosts.
+  ['AimEnabled', 'LensOverlay', 'MediaRouter', 'NetworkTimeServiceQuerying'],
+  ['OptimizationHints', 'PreconnectToSearch'],
+  // These change what a page loads, or when it takes input.
+  ['HttpsUpgrades', 'HttpsFirstBalancedModeAutoEnable', 'PaintHolding'],
+  ['AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose'],
+  ['AvoidCorsURLLoaderRestartOnRedirect', 'ThirdPartyStoragePartitioning'],
+].flat()
+
 export async function launch(): Promise<Browser> {
   const { chromium } = await import('playwright-core')
   // Playwright adds the flags that keep Chromium from calling home.
-  return chromium.launch({ executablePath: CHROMIUM!, args: ['--disable-gpu', '--disable-quic'] })
+  const args = ['--disable-gpu', '--disable-quic', `--disable-features=${DISABLED_FEATURES.join()}`]
+  return chromium.launch({ executablePath: CHROMIUM!, args })
 }
 
 /** A page that fails its test if a script throws, the policy blocks something, a dialog opens, or another origin is asked. */

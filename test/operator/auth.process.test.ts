@@ -8,7 +8,6 @@ import { PORTS } from '../../operator/src/api/names.ts'
 import type { RaftClusterStatus } from '../../operator/src/api/raft-cluster.ts'
 import { NAMESPACES, RAFT_CLUSTERS, SECRETS } from '../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
 import { AuthClient } from '../../operator/src/member-client/auth-client.ts'
 import { type Credentials, MemberTrust } from '../../operator/src/member-client/trust.ts'
 import { connectWith } from '../../operator/src/pki/secrets.ts'
@@ -16,7 +15,7 @@ import { VERSION } from '../../operator/src/version.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { get } from '../support/secure-member.ts'
-import { clientOf } from './support.ts'
+import { adminClientOf } from './support.ts'
 import { installKinds } from './support/installed-kinds.ts'
 import { missingMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess } from './support/operator-process.ts'
@@ -138,7 +137,7 @@ function isWhole(size: number) {
 describe.skipIf(SKIPPED !== undefined)('users of real members', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
-    client = clientOf(await openKubeconfigAccess(server.kubeconfig))
+    client = adminClientOf(server)
     await installKinds(server)
     operator = new OperatorProcess({ name: 'only', kubeconfig: server.kubeconfig })
     await operator.hasStarted()

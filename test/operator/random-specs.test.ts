@@ -20,9 +20,8 @@ import {
 } from '../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
 import { isKubeError, saidBy } from '../../operator/src/kube/errors.ts'
-import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
 import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
-import { clientOf } from './support.ts'
+import { adminClientOf } from './support.ts'
 import { CertificateIssuer } from './support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from './support/installed-kinds.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
@@ -72,7 +71,7 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
 
   beforeAll(async () => {
     server = await ApiServer.start()
-    client = clientOf(await openKubeconfigAccess(server.kubeconfig))
+    client = adminClientOf(server)
     await installKinds(server)
     // Pods that name one that does not exist are refused.
     for (const name of ['a', 'b', 'disk', 'x1']) {

@@ -15,9 +15,8 @@ import {
   VOLUME_CLAIMS,
 } from '../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { clientOf } from './support.ts'
+import { adminClientOf } from './support.ts'
 import { AdmissionPolicies, type Mutation, POLICY_FLAGS } from './support/admission-policies.ts'
 import { CertificateIssuer } from './support/certificate-issuer.ts'
 import { installKinds, WRITTEN_KINDS } from './support/installed-kinds.ts'
@@ -103,7 +102,7 @@ describe.skipIf(SKIPPED !== undefined)('a cluster that has formed', TOGETHER, ()
 
   beforeAll(async () => {
     server = await ApiServer.start(POLICY_FLAGS)
-    client = clientOf(await openKubeconfigAccess(server.kubeconfig))
+    client = adminClientOf(server)
     policies = new AdmissionPolicies({ server, client })
     await installKinds(server)
   }, 120_000)

@@ -19,10 +19,9 @@ import {
 } from '../../operator/src/api/resource-types.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
-import { clientOf } from './support.ts'
+import { adminClientOf } from './support.ts'
 import { podSpec, RealScene } from './support/real-scene.ts'
 
 const SKIPPED = missingApiServer('reconciling against a real API server')
@@ -81,7 +80,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
 
   beforeAll(async () => {
     server = await ApiServer.start()
-    client = clientOf(await openKubeconfigAccess(server.kubeconfig))
+    client = adminClientOf(server)
     const made = await server.request(
       'POST',
       '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',

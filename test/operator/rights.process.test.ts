@@ -30,10 +30,13 @@ let server: ApiServer
 /** The served namespace. */
 let prod: NamespaceObjects
 const processes: OperatorProcess[] = []
+let installCount = 0
 
 async function install(values: readonly string[]): Promise<void> {
   const where = ['--namespace', OPERATOR_NAMESPACE, '--kubeconfig', server.kubeconfig]
   const settings = values.flatMap((value) => ['--set', value])
+  // The install and the first upgrade are whole. The definitions stay after them, and are most of Helm's work.
+  if (++installCount > 2) settings.push('--set=crds.enabled=false', '--disable-openapi-validation')
   const args = ['raftbase', CHART, '--create-namespace', ...where, ...settings]
   expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
   await server.servesRaftClusters()
@@ -49,6 +52,18 @@ async function startAsAccount(name: string, args: readonly string[]): Promise<Op
   processes.push(process)
   await until(`${name} leads`, () => process.isLeading, 60_000)
   return process
+}
+
+/** The next operator does not wait for the Lease of a killed one, and has no RaftClusters but those of its test. */
+async function clearAway(): Promise<void> {
+  const leases = `/apis/coordination.k8s.io/v1/namespaces/${OPERATOR_NAMESPACE}/leases`
+  expect(await server.request('DELETE', leases)).toMatchObject({ status: 200 })
+  const clusters = '/apis/raftbase.io/v1alpha1/namespaces/prod/raftclusters'
+  const { items = [] } = (await server.request('DELETE', clusters)).body
+  for (const { metadata } of items as { metadata: { name: string } }[]) {
+    if (!(await prod.exists('RaftCluster', metadata.name))) continue
+    await prod.merge('RaftCluster', metadata.name, { metadata: { finalizers: null } })
+  }
 }
 
 async function refusals(process: OperatorProcess): Promise<string[]> {
@@ -199,6 +214,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
 
   afterEach(async () => {
     for (const process of processes.splice(0)) await process.end()
+    await clearAway()
   })
 
   afterAll(async () => {

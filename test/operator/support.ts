@@ -1,11 +1,13 @@
 // What the tests of the operator's runtime share: a client over an API server, conditions to wait for, objects to store.
 
+import { readFileSync } from 'node:fs'
 import { createLogger, type Logger } from '../../lib/logger.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../lib/clock.ts'
 import type { KubeObject, ObjectMeta } from '../../operator/src/api/kube-object.ts'
 import type { ClusterAccess } from '../../operator/src/kube/cluster-access.ts'
 import { type AnsweredRequest, KubeClient } from '../../operator/src/kube/client.ts'
 import { RateLimit } from '../../operator/src/kube/rate-limit.ts'
+import type { ApiServer } from '../support/api-server.ts'
 
 export const silentLog: Logger = createLogger({ level: 'silent' })
 
@@ -24,6 +26,13 @@ export function plainAccess(
     },
   }
   return access
+}
+
+/** As the user who may do everything. Its kubeconfig would have the authority read and parsed for each request. */
+export function adminClientOf({ url, token, certificateAuthority }: ApiServer): KubeClient {
+  const headers = { authorization: `Bearer ${token}` }
+  const credentials = { headers, tls: { ca: readFileSync(certificateAuthority, 'utf8') } }
+  return clientOf({ ...plainAccess(url), credentials: () => Promise.resolve(credentials) })
 }
 
 export function clientOf(

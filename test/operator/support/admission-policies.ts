@@ -122,8 +122,10 @@ export class AdmissionPolicies {
       { kind, metadata: { name }, spec: { failurePolicy: 'Fail', matchConstraints, ...spec } },
       { kind: `${kind}Binding`, metadata: { name }, spec: binding },
     ]) {
-      const text = JSON.stringify({ apiVersion, ...object })
-      await this.#server.mustKubectl(['create', '-f', '-'], text)
+      const resource = `${object.kind.toLowerCase().replace(/y$/, 'ie')}s`
+      const path = `/apis/${apiVersion}/${resource}?fieldValidation=Strict`
+      const made = await this.#server.request('POST', path, { body: { apiVersion, ...object } })
+      if (made.status !== 201) throw new Error(`${path}: ${JSON.stringify(made.body)}`)
     }
   }
 

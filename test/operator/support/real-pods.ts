@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fingerprint } from '../../../operator/src/api/canonical.ts'
 import type { KubeObject, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import {
+  apiVersionOf,
   CONFIG_MAPS,
   PODS,
   SECRETS,
@@ -21,7 +22,9 @@ import { podSpec } from './real-scene.ts'
 
 const DNS = new URL('cluster-dns.ts', import.meta.url).href
 const MEMBERS_MAX = 3
-const STEP_MS = 150
+const STEP_MS = 50
+/** A step is taken when one of these has changed. */
+const WATCHED = [STATEFUL_SETS, PODS, CONFIG_MAPS, SECRETS] as const
 
 interface PodSpec {
   readonly containers: readonly { readonly args: readonly string[] }[]
@@ -54,14 +57,17 @@ export class RealPods {
   readonly #network = aNetwork()
   readonly #files = new Map<string, string>()
   readonly #lostDisks = new Set<number>()
-  readonly #running: Promise<void>
-  #isStopped = false
+  readonly #running: Promise<unknown>
+  readonly #stopped = new AbortController()
+  #hasNews = true
 
   private constructor(options: RealPodsOptions, processes: ProcessCluster) {
     this.#options = options
     this.processes = processes
     processes.nodeFlags = [...processes.nodeFlags, `--import=${DNS}`]
-    this.#running = this.#run().catch((error: unknown) => void (this.failure = error))
+    const loops = [this.#run(), ...WATCHED.map((type) => this.#watch(type))]
+    const fail = (error: unknown): void => void (this.failure ??= error)
+    this.#running = Promise.all(loops.map((loop) => loop.catch(fail)))
   }
 
   static async start(options: RealPodsOptions): Promise<RealPods> {
@@ -75,19 +81,33 @@ export class RealPods {
   /** Its pod ends, and the next one finds a blank volume. */
   loseDisk(ordinal: number): void {
     this.#lostDisks.add(ordinal)
+    this.#hasNews = true
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true
+    this.#stopped.abort()
     await this.#running
     await this.processes.destroy()
   }
 
   async #run(): Promise<void> {
-    while (!this.#isStopped) {
+    for (; !this.#stopped.signal.aborted; await sleep(STEP_MS)) {
+      if (!this.#hasNews) continue
+      this.#hasNews = false
       const set = await this.#get(STATEFUL_SETS, 'demo')
       if (set !== undefined) await this.#step(set)
-      await sleep(STEP_MS)
+    }
+  }
+
+  /** Each watch begins with what there is, so nothing is missed between two. */
+  async #watch(type: ResourceType): Promise<void> {
+    const { server, namespace } = this.#options
+    const { signal } = this.#stopped
+    const root = `/${type.group === '' ? 'api' : 'apis'}/${apiVersionOf(type)}`
+    const path = `${root}/namespaces/${namespace}/${type.resource}?watch=true&resourceVersion=0`
+    for (; !signal.aborted; await sleep(STEP_MS)) {
+      for await (const _ of server.lines(path, signal)) this.#hasNews = true
+      this.#hasNews = true
     }
   }
 

@@ -27,6 +27,7 @@ import type { ReconcileResult } from '../../../operator/src/controller/reconcile
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { RecordedEvent } from '../../../operator/src/kube/event-recorder.ts'
+import { FencedApi } from '../../../operator/src/kube/fenced-api.ts'
 import type {
   MemberAnswer,
   MemberClient,
@@ -153,6 +154,8 @@ export class RealScene {
   readonly #installed: readonly ResourceType[]
   readonly #clock = new PassingTime()
   #caches: CacheSet | undefined
+  /** Whether the caches may be behind: a pass has asked for a change, or the test had its turn. */
+  #isOutdated = true
   readonly #reconciler: ClusterReconciler
 
   constructor(options: {
@@ -170,7 +173,8 @@ export class RealScene {
     this.key = key
     this.#reconciler = new ClusterReconciler({
       trust: new MemberTrust(),
-      api: client,
+      // The fence is asked before each change.
+      api: new FencedApi(client, () => (this.#isOutdated = true)),
       caches: { of: (type) => this.#caches!.of(type) },
       members: this.members,
       membership: { change: () => Promise.resolve({ kind: 'unknown', detail: 'nobody answers' }) },
@@ -195,6 +199,7 @@ export class RealScene {
   /** So many passes, each with caches that show what is there; what the last one answered. */
   async passes(count: number): Promise<ReconcileResult> {
     let result: ReconcileResult = { kind: 'done' }
+    this.#isOutdated = true
     for (let pass = 0; pass < count; pass += 1) result = await this.#pass()
     return result
   }
@@ -203,7 +208,9 @@ export class RealScene {
   async #pass(): Promise<ReconcileResult> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.passWith(await this.snapshot())
+        const caches = this.#isOutdated ? await this.snapshot() : this.#caches!
+        this.#isOutdated = false
+        return await this.passWith(caches)
       } catch (error) {
         const isPassing = error instanceof KubeError && error.code === 'unavailable'
         if (!isPassing || attempt === ATTEMPTS_MAX) throw error

@@ -8,6 +8,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { buildPlugin } from '../../../operator/plugin/build.ts'
 import { type CommandResult, runCommand } from '../../support/command.ts'
 import { eventually } from '../../support/process-cluster.ts'
+import { QUICK_GO } from '../../support/quick-go.ts'
 
 const TIMEOUT_MS = 180_000
 
@@ -26,7 +27,7 @@ export class Plugin {
   private constructor(folder: string, env: Readonly<Record<string, string>>) {
     this.folder = folder
     const path = [folder, dirname(process.execPath), env['PATH'] ?? process.env['PATH']]
-    this.env = { ...env, PATH: path.join(delimiter), TMPDIR: join(folder, 'tmp') }
+    this.env = { ...QUICK_GO, ...env, PATH: path.join(delimiter), TMPDIR: join(folder, 'tmp') }
   }
 
   static async build(env: Readonly<Record<string, string>> = {}): Promise<Plugin> {

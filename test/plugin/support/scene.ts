@@ -4,9 +4,8 @@
 import { delimiter, join } from 'node:path'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
-import { openKubeconfigAccess } from '../../../operator/src/kube/kubeconfig.ts'
 import { VERSION } from '../../../operator/src/version.ts'
-import { clientOf } from '../../operator/support.ts'
+import { adminClientOf } from '../../operator/support.ts'
 import { OperatorProcess } from '../../operator/support/operator-process.ts'
 import { RealPods } from '../../operator/support/real-pods.ts'
 import { ApiServer } from '../../support/api-server.ts'
@@ -52,7 +51,7 @@ export class Scene {
       metadata: { name: 'node-1' },
       status: this.kubelet.nodeStatus,
     })
-    this.#client = clientOf(await openKubeconfigAccess(kubeconfig))
+    this.#client = adminClientOf(this.server)
     for (const namespace of Object.keys(SPECS)) await this.namespace(namespace)
     const args = ['-watch-namespaces', Object.keys(SPECS).join(',')]
     this.#operator = new OperatorProcess({ name: 'only', kubeconfig, args })
