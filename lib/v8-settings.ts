@@ -3,12 +3,23 @@
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import type { Timers } from './clock.ts'
 
 /** Requests are short-lived, so none is allocated as old. Left alone, the old generation grows to four times what it needs. */
 const SETTINGS = [
   { name: 'allocation-site-pretenuring', flag: '--no-allocation-site-pretenuring' },
   { name: 'heap-growing-percent', flag: '--heap-growing-percent=100' },
 ] as const
+
+/**
+ * They shorten a start and cost nothing later. A regular expression is compiled once and not twice: each `listen` runs that of IPv6
+ * addresses, which is long. A function is observed and compiled from its 64th call on, not its 8th: most of a start runs less often.
+ */
+const FOR_START = ['--no-regexp-tier-up', '--invocation-count-for-feedback-allocation=64']
+
+/** In percent of the limit of the old generation; 0 leaves it to V8. */
+const MARKING_TRIGGER = '--incremental-marking-hard-trigger'
+const POSTPONE_MS = 500
 
 /** Every member loads these, itself or through `listen`. One that is missing here only loads slower. */
 const MODULES = ['cluster', 'crypto', 'dns', 'http', 'perf_hooks', 'tty', 'zlib']
@@ -23,8 +34,17 @@ export function flagsToSet(nodeFlags: readonly string[]): readonly string[] {
 export function tuneV8(): void {
   for (const name of MODULES) process.getBuiltinModule(name)
   for (const flag of flagsToSet(process.execArgv)) setFlagsFromString(flag)
-  // A regular expression is compiled once and not twice. Each `listen` runs that of IPv6 addresses, which is long.
-  setFlagsFromString('--no-regexp-tier-up')
+  for (const flag of FOR_START) setFlagsFromString(flag)
+}
+
+/**
+ * For the next half second the old generation is collected only when it is nearly full. Nearly all that a start allocates stays, and
+ * V8 would mark it in vain while the member meets its peers.
+ */
+export function postponeCollection(timers: Timers): void {
+  if (process.execArgv.join(' ').replaceAll('_', '-').includes(MARKING_TRIGGER)) return
+  setFlagsFromString(`${MARKING_TRIGGER}=95`)
+  timers.after(POSTPONE_MS, () => setFlagsFromString(`${MARKING_TRIGGER}=0`))
 }
 
 /** The function that `--expose-gc` gives, also without that flag. */

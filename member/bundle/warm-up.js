@@ -36,6 +36,7 @@ setTimeout(() => fail('the members did not serve in time'), DEADLINE_MS)
 
 // `main` sets the flags of a member and loads its code, also to say the version.
 await main(['--version'])
+const tag = cachedDataVersionTag()
 const compilers = COMPILERS.filter(turnOff)
 const founders = await startMembers()
 process.emit('SIGTERM')
@@ -44,17 +45,19 @@ await Promise.all(founders)
 process.removeAllListeners('SIGTERM')
 await startMembers()
 for (const name of compilers) setFlagsFromString(`--${name}`)
+// A member changes one more flag for a moment.
+await until(() => cachedDataVersionTag() === tag)
 warm.resolve()
 await warm.promise
-const isKept = (name) => name.startsWith('member-') && name.endsWith(`.${cachedDataVersionTag()}`)
+const isKept = (name) => name.startsWith('member-') && name.endsWith(`.${tag}`)
 if (!readdirSync(bundle).some(isKept)) fail(`nothing was written to ${bundle}`)
 process.exit(0)
 
 /** Returns whether the compiler was on. */
 function turnOff(compiler) {
-  const tag = cachedDataVersionTag()
+  const before = cachedDataVersionTag()
   setFlagsFromString(`--no-${compiler}`)
-  return cachedDataVersionTag() !== tag
+  return cachedDataVersionTag() !== before
 }
 
 /** Resolves when all serve, with a promise of the end of each. */

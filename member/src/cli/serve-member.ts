@@ -8,6 +8,7 @@ import { type RunOptions, runProcess } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { collectWhenQuiet, systemHeap } from '../../../lib/quiet-collection.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import { postponeCollection } from '../../../lib/v8-settings.ts'
 import type { MemberConfig } from '../config.ts'
 import { STOP_TIMEOUT_MS } from '../limits.ts'
 import { lifelineCut } from './lifeline.ts'
@@ -18,6 +19,7 @@ export function serveMember(
   log: Logger,
   start: RunOptions['start'],
 ): Promise<number> {
+  postponeCollection(systemTimers)
   const stopRequested = lifelineCut(process.env)
   return runProcess({
     log,
