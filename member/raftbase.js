@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Starts raftbase on a Node.js that can run it. Plain JavaScript that old versions understand: in a clone they hand over to
-// the one that `make install` put beside it. The npm package has compiled sources, a clone runs the bundle that make has
+// the one that `make install` put beside it. The npm package runs its bundle. A clone runs the one that make has
 // built, or the TypeScript sources as they are if one of them has changed since.
 
 import module from 'node:module'
@@ -13,8 +13,6 @@ const { existsSync } = require('node:fs')
 
 const NODE_MAJOR_MIN = 24
 const LIFELINE_FD = 3
-/** Flags of Node.js for hooks, debuggers and profilers, which want each source as a module of its own. */
-const WANTS_SOURCES = /(^|\s)(-r\b|--(import|require|(experimental-)?loader|inspect|\S*prof))/
 const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MIN
 const source = new URL('src/main.ts', import.meta.url)
 const compiled = new URL('../dist/member/src/main.js', import.meta.url)
@@ -26,7 +24,7 @@ if (isRightNode) {
   if (!isWorkingCopy && !existsSync(compiled)) {
     fail('npm has not compiled it; install it again with --ignore-scripts=false')
   }
-  const { main } = await (isWorkingCopy ? loadWorkingCopy() : import(compiled.href))
+  const { main } = await loadMain()
   process.exit(await main(argv))
 } else {
   const bundled = fileURLToPath(new URL('../node_modules/.bin/node', import.meta.url))
@@ -37,19 +35,17 @@ if (isRightNode) {
   }
 }
 
-/** Failpoints are only here, for tests. A release does not have them. */
-async function loadWorkingCopy() {
-  const hasFailpoints = process.env.RAFTBASE_FAILPOINTS !== undefined
-  const { currentEntries, openBundle, workingBundle } = await import('./bundle/load.js')
+async function loadMain() {
+  // Failpoints are for tests. A release does not have them.
+  const hasFailpoints = isWorkingCopy && process.env.RAFTBASE_FAILPOINTS !== undefined
+  const { currentBundle } = await import('./bundle/load.js')
   const root = fileURLToPath(new URL('..', import.meta.url))
-  const directory = workingBundle(root, { hasFailpoints })
-  const nodeFlags = [...process.execArgv, process.env.NODE_OPTIONS].join(' ')
-  const entries = WANTS_SOURCES.test(nodeFlags) ? undefined : currentEntries(root, directory)
-  if (entries !== undefined) {
-    const load = openBundle(root, directory)
-    if (hasFailpoints) load(entries.failpoints).installFailpoints(process.env)
-    return load(entries.main)
+  const load = currentBundle(root, { isWorkingCopy, hasFailpoints })
+  if (load !== undefined) {
+    if (hasFailpoints) load('failpoints').installFailpoints(process.env)
+    return load('main')
   }
+  if (!isWorkingCopy) return import(compiled.href)
   enableCompileCache(hasFailpoints ? 'raftbase-failpoints' : 'raftbase')
   if (hasFailpoints) (await import('../lib/failpoints.ts')).installFailpoints(process.env)
   return import(source.href)

@@ -3,6 +3,7 @@
 // Plain JavaScript, as load.js has to be.
 //
 //   node member/bundle/build.js            brings the bundles of a working copy up to date, without failpoints and with them
+//   node member/bundle/build.js --package  bundles the compiled sources in dist/, for the npm package
 //   node member/bundle/build.js FOLDER     bundles the compiled sources there, for the image
 
 import { spawnSync } from 'node:child_process'
@@ -10,7 +11,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } fr
 import { SourceMap } from 'node:module'
 import { join, relative, resolve } from 'node:path'
 import { activateFailpoints } from '../../lib/failpoints.ts'
-import { currentEntries, MANIFEST, stampOf, workingBundle, writeAtomically } from './load.js'
+import {
+  currentEntries,
+  MANIFEST,
+  packageBundle,
+  stampOf,
+  workingBundle,
+  writeAtomically,
+} from './load.js'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** What few members use stays in node_modules. */
@@ -40,7 +48,7 @@ export async function buildBundle(options) {
     input: options.entries,
     cwd: root,
     platform: 'node',
-    external: EXTERNAL,
+    external: [...EXTERNAL, ...(options.external ?? [])],
     tsconfig: false,
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     preserveEntrySignatures: 'allow-extension',
@@ -151,8 +159,10 @@ export async function updateWorkingBundles() {
   for (const hasFailpoints of [false, true]) {
     const directory = workingBundle(ROOT, { hasFailpoints })
     if (currentEntries(ROOT, directory) !== undefined) continue
-    const failpoints = hasFailpoints ? { failpoints: 'lib/failpoints.ts' } : {}
-    const entries = { main: 'member/src/main.ts', ...failpoints }
+    const second = hasFailpoints
+      ? { failpoints: 'lib/failpoints.ts' }
+      : { thread: 'member/src/embed/thread.ts' }
+    const entries = { main: 'member/src/main.ts', ...second }
     await buildBundle({
       root: ROOT,
       directory,
@@ -182,7 +192,16 @@ function bundleCompiled(root) {
   return buildBundle({ root, directory: join(root, 'bundle'), entries })
 }
 
+/** npm installs and updates its dependencies, so they stay outside. It has no bytecode: its Node.js is not known yet. */
+function bundlePackage() {
+  const entries = { main: 'dist/member/src/main.js', thread: 'dist/member/src/embed/thread.js' }
+  const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  const external = Object.keys(dependencies)
+  return buildBundle({ root: ROOT, directory: packageBundle(ROOT), entries, external })
+}
+
 if (import.meta.main) {
-  const [compiled] = process.argv.slice(2)
-  await (compiled === undefined ? updateWorkingBundles() : bundleCompiled(resolve(compiled)))
+  const [target] = process.argv.slice(2)
+  if (target === undefined) await updateWorkingBundles()
+  else await (target === '--package' ? bundlePackage() : bundleCompiled(resolve(target)))
 }

@@ -15,6 +15,26 @@ export const MANIFEST = 'manifest.json'
 /** By then a member has been elected or follows, and has served. */
 const KEEP_AFTER_MS = 2000
 const CHECKSUM_BYTES = 4
+/** Flags of Node.js for hooks, debuggers and profilers, which want each source as a module of its own. */
+const WANTS_SOURCES = /(^|\s)(-r\b|--(import|require|(experimental-)?loader|inspect|\S*prof))/
+
+/**
+ * Returns a function that runs an entry of the bundle of a working copy or of the npm package, by its name, and returns its exports.
+ * Undefined where the modules have to run one by one.
+ */
+export function currentBundle(root, { isWorkingCopy, hasFailpoints = false }) {
+  if (WANTS_SOURCES.test([...process.execArgv, process.env.NODE_OPTIONS].join(' ')))
+    return undefined
+  const directory = isWorkingCopy ? workingBundle(root, { hasFailpoints }) : packageBundle(root)
+  const entries = currentEntries(root, directory)
+  if (entries === undefined) return undefined
+  const load = openBundle(root, directory)
+  return (name) => load(entries[name])
+}
+
+export function packageBundle(root) {
+  return join(root, 'dist/bundle')
+}
 
 /** Only beside the sources: a shared directory could be tampered with. */
 export function workingBundle(root, { hasFailpoints }) {

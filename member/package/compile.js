@@ -11,10 +11,12 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTPUTS = ['dist/lib', 'dist/member', 'dist/test'].map((path) => join(ROOT, path))
 /** What programs import, and what their tests do. */
 const ENTRIES = ['member/src/embed/index', 'test/sim/simulate-machine']
+const LOCKED_NODE = join(ROOT, 'node_modules/.bin/node')
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 
 if (existsSync(COMPILER)) {
   compile()
+  bundle()
 } else {
   process.stderr.write('raftbase: not compiled, because npm installed no TypeScript (--omit=dev)\n')
   // A clone runs without; a package does not.
@@ -37,6 +39,16 @@ function compile() {
     const text = readFileSync(declarations, 'utf8')
     writeFileSync(declarations, `/// <reference types="node" />\n${text}`)
   }
+}
+
+/** A member starts from it in a third of the time. Without it the compiled sources run, so only a tarball has to have it. */
+function bundle() {
+  rmSync(join(ROOT, 'dist/bundle'), { recursive: true, force: true })
+  const node = existsSync(LOCKED_NODE) ? LOCKED_NODE : process.execPath
+  const argv = ['member/bundle/build.js', '--package']
+  if (spawnSync(node, argv, { cwd: ROOT, stdio: 'inherit' }).status === 0) return
+  process.stderr.write('raftbase: not bundled, so members start slower\n')
+  if (!['ci', 'install'].includes(process.env.npm_command)) process.exit(1)
 }
 
 /** In declarations the compiler leaves `./a.ts`, which it understands itself, and some editors do not. */

@@ -20,7 +20,7 @@ import { eventually } from '../support/process-cluster.ts'
 
 const TARBALL = process.env.RAFTBASE_TEST_TARBALL
 const ROOT = join(import.meta.dirname, '../..')
-const TARBALL_BYTES_MAX = 2_800_000
+const TARBALL_BYTES_MAX = 3_300_000
 const PACKAGES_MAX = 59
 const INSTALL_MS = 120_000
 const START_MS = 20_000
@@ -41,13 +41,17 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
   }, INSTALL_MS)
   afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 
-  test('has compiled sources with maps and types, and nothing else', () => {
+  test('has compiled sources with maps and types, their bundle, and nothing else', () => {
     const files = type('tar', '-tzf', TARBALL!).trim().split('\n')
     const compiled =
       /^package\/dist\/(?:lib|member\/src|test\/(?:sim|support))\/.*(?<!\.test)\.(?:js|js\.map|d\.ts)$/
-    expect(files.filter((file) => !compiled.test(file)).toSorted()).toEqual([
+    const bundled = /^package\/dist\/bundle\/[\w-]+\.cjs(?:\.lines)?$/
+    expect(files.filter((file) => !compiled.test(file) && !bundled.test(file)).toSorted()).toEqual([
       'package/LICENSE',
       'package/README.md',
+      'package/dist/bundle/manifest.json',
+      'package/member/bundle/load.js',
+      'package/member/bundle/thread.js',
       'package/member/package/embed.js',
       'package/member/package/refuse-old-node.js',
       'package/member/package/simulator.js',

@@ -49,7 +49,13 @@ const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 const MACHINE_MISSING =
   'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
 
-const THREAD = new URL(import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.js', import.meta.url)
+/** Compiled, this file lies in dist/, and the launcher does not. */
+const THREAD = new URL(
+  import.meta.url.endsWith('.ts')
+    ? '../../bundle/thread.js'
+    : '../../../../member/bundle/thread.js',
+  import.meta.url,
+)
 
 /**
  * Resolves once the member has its data directory and listens: requests then wait for the others of its cluster. Rejects with

@@ -88,10 +88,13 @@ function tellState({ node }: RunningMember): void {
   tell()
 }
 
-try {
-  await run()
-} catch (error) {
-  outbox.send({ type: 'refused', error: tellError(error) })
+/** Resolves when the member has ended, and the program has been told. */
+export async function runThread(): Promise<void> {
+  try {
+    await run()
+  } catch (error) {
+    outbox.send({ type: 'refused', error: tellError(error) })
+  }
+  outbox.flush()
+  port.close()
 }
-outbox.flush()
-port.close()
