@@ -1,4 +1,4 @@
-// Bundles the command line with pino into a few files, which load.js runs: a member that finds, reads and links 500
+// Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
 // modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
 // Plain JavaScript, as load.js has to be.
 //
@@ -21,16 +21,20 @@ import {
 } from './load.js'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** What few members use stays in node_modules. */
-const EXTERNAL = [/^@aws-sdk\//, /^(typebox|yaml)$/]
-/** What pino needs only to write to files and threads. Our logger brings its own destination, and these would load much of Node.js. */
-const UNUSED_BY_PINO = new Set([
-  'sonic-boom',
-  'worker_threads',
-  './transport',
-  './lib/transport',
-  './lib/caller',
-])
+/** What few members use stays in node_modules. Fastify's compilers and `inject` are never loaded. */
+const EXTERNAL = [
+  /^@aws-sdk\//,
+  /^@fastify\/(ajv|fast-json-stringify)-compiler$/,
+  /^(light-my-request|typebox|yaml)$/,
+]
+/**
+ * What a package imports only to write to files and threads, or to make a server. We bring the destination of the log and the server,
+ * and these imports would load much of Node.js.
+ */
+const UNUSED_BY = {
+  pino: ['sonic-boom', 'worker_threads', './transport', './lib/transport', './lib/caller'],
+  fastify: ['node:https', 'node:http2'],
+}
 const UNUSED = '\0unused'
 /** A change of these outdates a bundle, as one of its sources does. */
 const TOOLS = ['member/bundle/build.js', 'member/bundle/load.js', 'lib/failpoints.ts']
@@ -53,7 +57,7 @@ export async function buildBundle(options) {
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     preserveEntrySignatures: 'allow-extension',
     transform: { define: { 'import.meta.main': 'false' } },
-    plugins: [trimPino(), readSources(options, sources)],
+    plugins: [leaveOutUnused(), readSources(options, sources)],
   })
   const { output } = await build.generate({
     format: 'cjs',
@@ -82,7 +86,7 @@ export async function buildBundle(options) {
   for (const chunk of output.filter((file) => file.type === 'chunk')) {
     writeAtomically(join(directory, chunk.fileName), toAscii(chunk.code))
     writeAtomically(join(directory, `${chunk.fileName}.lines`), JSON.stringify(lineTableOf(chunk)))
-    if (chunk.isEntry) entries[chunk.name] = chunk.fileName
+    if (chunk.isEntry || chunk.name === 'fastify') entries[chunk.name] = chunk.fileName
   }
   const watched = options.canChange ? [...sources] : []
   const stamps = watched.map(([path, text]) => [path, stampIfSame(join(root, path), text)])
@@ -90,11 +94,13 @@ export async function buildBundle(options) {
   removeOld(directory, new Set(output.map(({ fileName }) => fileName)))
 }
 
-function trimPino() {
+function leaveOutUnused() {
   return {
-    name: 'trim pino',
-    resolveId: (name, importer) =>
-      UNUSED_BY_PINO.has(name) && importer?.includes('/node_modules/pino/') ? UNUSED : null,
+    name: 'unused',
+    resolveId(name, importer = '') {
+      const owner = /.*\/node_modules\/(pino|fastify)\//.exec(importer)?.[1]
+      return UNUSED_BY[owner]?.includes(name) ? UNUSED : null
+    },
     load: (id) => (id === UNUSED ? 'module.exports = function () {}' : null),
   }
 }

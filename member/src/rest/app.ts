@@ -1,9 +1,10 @@
-// The REST API: finds the route of a request, admits it and runs its handler. Keys are bytes, so paths are decoded in target.ts.
+// The REST API: admits each request, and hands it to Fastify (framework.ts), which calls the handler of its route.
 // Every answer is written here, and every refusal is a problem document, also those of the HTTP parser. Listening is the caller's.
 
 import { Buffer } from 'node:buffer'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { asBuffer } from '../../../lib/bytes.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { refuseForeignPage } from '../../../lib/foreign-page.ts'
@@ -18,7 +19,9 @@ import { clientErrorText } from './client-error.ts'
 import { consoleRoutes, redirectToConsole, withoutBasicChallenge } from './console.ts'
 import { methodsAt, routerPath } from './endpoints.ts'
 import { type Answer, isFault, problemAnswer } from './errors.ts'
+import { type FastifyReply, type FastifyRequest, openFramework } from './framework.ts'
 import { Gate, timeoutMsOf } from './gate.ts'
+import { putKey } from './kv.ts'
 import { KeyStreams } from './key-streams.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS, type RestLimits } from './limits.ts'
@@ -50,9 +53,6 @@ const ATTEMPTS_MAX = 3
 /** Of a read or a write that was carried out, whatever it found. */
 const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
 
-/** Answers that have no body, and so no length. */
-const BODILESS: ReadonlySet<number> = new Set([204, 304])
-
 /**
  * The application, not yet listening: call `listen({ host, port })`, and `close()` at the end. After `close()` requests
  * that wait for the cluster are refused with SHUTTING_DOWN, those in flight have `closeGraceMs`, then connections are cut.
@@ -75,6 +75,9 @@ class RestApp {
   readonly #keyStreams: KeyStreams
   readonly #metrics: RestMetrics
   readonly #ledger: RequestLedger
+  /** Of Fastify, once it is loaded. */
+  #routing: RequestListener | undefined
+  #loading: Promise<RequestListener> | undefined
   #connectionCount = 0
   #isClosing = false
 
@@ -134,7 +137,7 @@ class RestApp {
         const scope = this.#enter(request, response)
         // Nobody waits for an answer, and its connection is about to end.
         if (scope.standing === 'ignored') return
-        this.#gate.pass(scope, () => void this.#handle(scope))
+        this.#gate.pass(scope, () => this.#guard(response, () => this.#serve(scope)))
       })
     }
     server.on('request', onRequest)
@@ -164,20 +167,24 @@ class RestApp {
   #guard(response: ServerResponse, act: () => void): void {
     try {
       act()
-    } catch (err) {
-      this.#log.error({ err }, 'request failed outside of its handler')
-      if (response.headersSent) {
-        response.destroy()
-        return
-      }
-      const { status, headers, body } = problemAnswer(err)
-      response.writeHead(status, {
-        ...headers,
-        'content-length': Buffer.byteLength(body),
-        connection: 'close',
-      })
-      response.end(body)
+    } catch (error) {
+      this.#fail(response, error)
     }
+  }
+
+  #fail(response: ServerResponse, err: unknown): void {
+    this.#log.error({ err }, 'request failed outside of its handler')
+    if (response.headersSent) {
+      response.destroy()
+      return
+    }
+    const { status, headers, body } = problemAnswer(err)
+    response.writeHead(status, {
+      ...headers,
+      'content-length': Buffer.byteLength(body),
+      connection: 'close',
+    })
+    response.end(body)
   }
 
   #enter(request: IncomingMessage, response: ServerResponse): RequestScope {
@@ -188,21 +195,71 @@ class RestApp {
     return this.#ledger.enter({ request, response, route, nowMs: this.#clock.monotonicMs() })
   }
 
-  /** Never rejects. */
-  async #handle(scope: RequestScope): Promise<void> {
-    const { response } = scope
-    let answer: Answer | StreamedAnswer | undefined
-    let failure: unknown
+  #serve(scope: RequestScope): void {
+    const { request, response, route } = scope
+    if (route?.handle === putKey) void this.#handlePut(scope)
+    else if (this.#routing === undefined) void this.#serveOnceLoaded(scope)
+    else this.#routing(request, response)
+  }
+
+  /** Never rejects. If Fastify cannot be loaded, this request fails and the next one tries again. */
+  async #serveOnceLoaded(scope: RequestScope): Promise<void> {
+    try {
+      this.#loading ??= openFramework({
+        server: this.app.server,
+        routes: [...this.#routesAt.values()].flat(),
+        handler: (request, reply) => this.#handle(request, reply),
+        onError: (err, reply) => {
+          this.#log.error({ err }, 'request failed in the framework')
+          this.#send(reply, problemAnswer(err))
+        },
+      })
+      this.#routing = await this.#loading
+    } catch (error) {
+      this.#loading = undefined
+      this.#fail(scope.response, error)
+      return
+    }
+    if (!scope.isAborted) this.#guard(scope.response, () => this.#serve(scope))
+  }
+
+  async #handle(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+    const scope = this.#ledger.scopeOf(request.raw)!
+    let answer: Answer | StreamedAnswer
     try {
       answer = await this.#answer(scope)
     } catch (error) {
-      failure = error
+      answer = this.#problem(scope, error)
     }
-    this.#guard(response, () => {
+    this.#gate.leave(scope)
+    if ('stream' in answer) {
+      reply.hijack()
+      await this.#stream(answer, reply.raw, scope)
+    } else {
+      this.#send(reply, answer)
+    }
+  }
+
+  /** Puts go past Fastify, which has nothing to add to them. Never rejects. */
+  async #handlePut(scope: RequestScope): Promise<void> {
+    let answer: Answer
+    try {
+      answer = (await this.#answer(scope)) as Answer
+    } catch (error) {
+      answer = this.#problem(scope, error)
+    }
+    this.#guard(scope.response, () => {
       this.#gate.leave(scope)
-      answer ??= this.#problem(scope, failure)
-      if ('stream' in answer) void this.#stream(answer, response, scope)
-      else this.#send(response, answer)
+      const { status, headers, body } = answer
+      const fields: Record<string, string | number> = {
+        'cache-control': 'no-store',
+        'x-content-type-options': 'nosniff',
+        'content-length': Buffer.byteLength(body),
+      }
+      for (const name in headers) fields[name] = headers[name]!
+      if (this.#isClosing) fields['connection'] = 'close'
+      scope.response.writeHead(status, fields)
+      scope.response.end(body)
     })
   }
 
@@ -321,15 +378,16 @@ class RestApp {
     }
   }
 
-  #send(response: ServerResponse, { status, headers, body }: Answer): void {
-    const fields: Record<string, string | number> = {}
-    for (const name in headers) fields[name] = headers[name]!
-    fields['cache-control'] = 'no-store'
-    fields['x-content-type-options'] = 'nosniff'
-    if (!BODILESS.has(status)) fields['content-length'] = Buffer.byteLength(body)
-    if (this.#isClosing) fields['connection'] = 'close'
-    response.writeHead(status, fields)
-    response.end(body)
+  #send(reply: FastifyReply, answer: Answer): void {
+    // Always bytes: to a text Fastify would add a character set, which JSON types do not have.
+    const body = typeof answer.body === 'string' ? Buffer.from(answer.body) : answer.body
+    reply.code(answer.status)
+    reply.headers(answer.headers)
+    reply.header('cache-control', 'no-store')
+    reply.header('x-content-type-options', 'nosniff')
+    if (this.#isClosing) reply.header('connection', 'close')
+    if (answer.status === 304) reply.send()
+    else reply.send(asBuffer(body))
   }
 
   #count(scope: RequestScope, status: number | undefined): void {

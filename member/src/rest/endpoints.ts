@@ -91,7 +91,7 @@ export type Endpoint = (typeof ENDPOINTS)[number]
 export type EndpointId = Endpoint['id']
 export type Method = Endpoint['methods'][number]
 
-/** The constant path under which the route of `path` is found. */
+/** What the framework's router sees in place of a path: constant, so that it never decodes what a client wrote. */
 export function routerPath(path: string): string {
   if (path.startsWith(KV_PREFIX)) return KV_PATH
   if (path.startsWith(CONSOLE_PREFIX)) return path === CONSOLE_STATE_PATH ? path : CONSOLE_FILE_PATH

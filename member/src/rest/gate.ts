@@ -1,4 +1,4 @@
-// Where requests wait for their turn when there is too much to do, or are refused: after the headers, before the handler
+// Where requests wait for their turn when there is too much to do, or are refused: after the headers, before the framework
 // and before the body. What is refused here is answered from prepared bytes, at a fifth of the price of a request that is
 // carried out. Whose turn it is decides node/requests/admission.ts. A body that is slow to arrive keeps no place from others.
 

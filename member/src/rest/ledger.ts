@@ -10,6 +10,11 @@ import type { Route } from './route.ts'
 /** Undefined status: the client had gone before it was answered. */
 type OnLeave = (scope: RequestScope, status: number | undefined) => void
 
+/** On the request, not in a WeakMap: a scope points to its request, and V8 frees such a pair only in a full collection. */
+const SCOPE = Symbol('scope')
+
+type Scoped = IncomingMessage & { [SCOPE]?: RequestScope }
+
 interface Connection {
   /** Oldest first; few. */
   readonly active: RequestScope[]
@@ -22,7 +27,7 @@ interface Connection {
 export class RequestScope {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** As on the request line. */
+  /** As on the request line: the framework puts a constant path in its place. */
   readonly target: string
   /** Undefined when no route has this path and method. */
   readonly route: Route | undefined
@@ -108,6 +113,7 @@ export class RequestLedger {
 
   enter(options: EnterOptions): RequestScope {
     const scope = new RequestScope(options)
+    ;(options.request as Scoped)[SCOPE] = scope
     const connection = this.#connectionOf(options.request)
     if (connection.isOver) scope.standing = 'ignored'
     else if (connection.active.length >= this.#pipelinedMax) {
@@ -120,6 +126,10 @@ export class RequestLedger {
     options.response.on('finish', () => this.#leave(scope, options.response.statusCode))
     options.response.on('close', () => this.#leave(scope, undefined))
     return scope
+  }
+
+  scopeOf(request: IncomingMessage): RequestScope | undefined {
+    return (request as Scoped)[SCOPE]
   }
 
   /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */

@@ -1,4 +1,4 @@
-// What a route is and what its handler gets. Handlers decide and return an Answer; app.ts writes it.
+// What a route is and what its handler gets. Handlers decide and return an Answer; app.ts alone touches the framework.
 
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timers } from '../../../lib/clock.ts'
