@@ -1,5 +1,5 @@
 // Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
-// modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
+// modules needs three times as long to start. Names and layout of the code stay, so stack traces are readable.
 // Plain JavaScript, as load.js has to be.
 //
 //   node member/bundle/build.js            brings the bundles of a working copy up to date, without failpoints and with them

@@ -18,7 +18,7 @@ const NAMES = ['n1', 'n2', 'n3']
 /** Off while the members run. Bytecode remembers what they have compiled, and every start would compile all that again. */
 const COMPILERS = ['sparkplug', 'maglev', 'turbofan']
 const RETRY_MS = 20
-const DEADLINE_MS = 60_000
+const DEADLINE_MS = 120_000
 /** A gRPC message with the key `k`, which is a put as well as a read. */
 const REQUEST = Buffer.from('00000000030a016b', 'hex')
 
@@ -41,7 +41,7 @@ const tag = cachedDataVersionTag()
 const compilers = COMPILERS.filter(turnOff)
 const founders = await startMembers()
 process.emit('SIGTERM')
-await Promise.all(founders)
+await founders.ended
 // They would take the next signal for a second one.
 process.removeAllListeners('SIGTERM')
 await startMembers()
@@ -61,9 +61,8 @@ function turnOff(compiler) {
   return cachedDataVersionTag() !== before
 }
 
-/** Resolves when all serve, with a promise of the end of each. */
+/** Resolves when all serve, with a promise of their end. */
 async function startMembers() {
-  const peerUrl = (name) => `unix://${directory}/${name}.peer`
   // The usual ports may be taken.
   const ports = await freePorts(NAMES.length)
   const ends = NAMES.map(async (name, i) => {
@@ -75,7 +74,7 @@ async function startMembers() {
       `--advertise-client-urls=unix://${directory}/${name}.client`,
       `--listen-peer-urls=${peerUrl(name)}`,
       `--initial-advertise-peer-urls=${peerUrl(name)}`,
-      `--initial-cluster=${NAMES.map((each) => `${each}=${peerUrl(each)}`)}`,
+      `--initial-cluster=${NAMES.map((each) => `${each}=${peerUrl(each)}`).join(',')}`,
       '--heartbeat-interval=20',
       '--election-timeout=200',
     ])
@@ -86,7 +85,11 @@ async function startMembers() {
     await until(() => call(name, 'Range'))
     await until(() => isReady(ports[i]))
   }
-  return ends
+  return { ended: Promise.all(ends) }
+}
+
+function peerUrl(name) {
+  return `unix://${directory}/${name}.peer`
 }
 
 async function until(succeeds) {
