@@ -2,6 +2,7 @@
 // RAFTBASE_FAULTS=long tries every point, RAFTBASE_FAULT_SLICE=0 to 3 one fourth of them, RAFTBASE_SEEDS widens the search.
 
 import { describe, expect, test } from 'vitest'
+import { defined } from '../../../lib/defined.ts'
 import { phaseTold, replicasOf, STATEFUL_SET } from './scene.ts'
 import { tagsOf } from './sim-kubernetes.ts'
 import { type Accident, World, type WorldOptions } from './world.ts'
@@ -103,40 +104,91 @@ export async function destroy(world: World): Promise<void> {
   await world.until('its objects are gone', () => world.kubernetes.pods().length === 0)
 }
 
+type Circumstances = Pick<WorldOptions, 'seed' | 'operators' | 'turnPercent'>
+type CalmLife = Pick<World, 'effectCount' | 'points'>
+
+/** The lives of one scenario. Up to its accident each is the same as the calm one, which so tells where accidents can happen. */
+class Lives {
+  readonly #spec: WorldOptions['spec']
+  readonly #scenario: Scenario
+  readonly #stride: number
+  readonly #calm = new Map<string, CalmLife>()
+
+  constructor([_name, spec, scenario, stride]: NamedScenario) {
+    this.#spec = spec
+    this.#scenario = scenario
+    this.#stride = stride
+  }
+
+  /** Without an accident; it is lived once for all tests of the scenario. */
+  async calm(circumstances: Circumstances): Promise<CalmLife> {
+    const { seed, operators = 1, turnPercent } = circumstances
+    const key = [seed, operators, turnPercent].join()
+    const { effectCount, points } = this.#calm.get(key) ?? (await this.#live(circumstances))
+    this.#calm.set(key, { effectCount, points })
+    return { effectCount, points }
+  }
+
+  /** Returns how many points there were. */
+  async tryPoints(seed: number, { accident, rarity, ...others }: Trouble): Promise<number> {
+    const calm = await this.calm({ seed, ...others })
+    expect(calm.effectCount).toBeLessThan(POINTS_MAX)
+    const isBefore = accident.operator === 'diesBefore'
+    const points = isBefore ? calm.points.before : calm.points.after
+    const every =
+      SLICE !== undefined ? SLICES : isExhaustive ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
+    // The two plain crashes are tried at other points than each other where not all are.
+    const first = SLICE !== undefined ? 1 + Number(SLICE) : isBefore ? 1 : 1 + (every >> 1)
+    let count = 0
+    for (let effect = first; effect <= calm.effectCount; ) {
+      if (points.has(effect)) {
+        const world = await this.#live({ seed, ...others, accident: { ...accident, effect } })
+        if (world.accidentCount === 0) throw new Error(world.explain('unlike the calm life'))
+        count += world.accidentCount
+      }
+      // None where the change was refused: nothing had happened after which anybody could die. The next one is as good.
+      effect += points.has(effect) || SLICE !== undefined ? every : 1
+    }
+    return count
+  }
+
+  async #live(options: Omit<WorldOptions, 'spec'>): Promise<World> {
+    const world = new World({ ...options, ...defined({ spec: this.#spec }) })
+    await this.#scenario(world)
+    return world
+  }
+}
+
+function livesOf(scenarios: readonly NamedScenario[]): readonly (readonly [string, Lives])[] {
+  return scenarios.map((scenario) => [scenario[0], new Lives(scenario)])
+}
+
 /** Each scenario alone, with trouble at its changes, with two operators, with caches far behind. */
 export function describeScenarios(scenarios: readonly NamedScenario[]): void {
-  describe.each(scenarios)('%s', { timeout: TIMEOUT_MS }, (_name, spec, scenario, stride) => {
+  describe.each(livesOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, lives) => {
     test.each(Array.from({ length: SEEDS * 3 }, (_, index) => index + 1))(
       'without a crash, seed %i',
       async (seed) => {
-        const world = new World({ seed, ...(spec === undefined ? {} : { spec }) })
-        await scenario(world)
-        expect(world.effectCount).toBeGreaterThan(0)
+        expect((await lives.calm({ seed })).effectCount).toBeGreaterThan(0)
       },
     )
 
     test.each(TROUBLES)('%s', async (what, trouble) => {
       let count = 0
-      for (let seed = 1; seed <= SEEDS; seed += 1) {
-        count += await tryPoints({ seed, spec, scenario, stride }, trouble)
-      }
+      for (let seed = 1; seed <= SEEDS; seed += 1) count += await lives.tryPoints(seed, trouble)
       if (isExhaustive) console.info(`${count} points: ${what}`)
       expect(count).toBeGreaterThan(0)
     })
 
     test('with two operators that act at the same time', async () => {
       for (let seed = 1; seed <= SEEDS * 4; seed += 1) {
-        const world = new World({ seed, ...(spec === undefined ? {} : { spec }), operators: 2 })
-        await scenario(world)
-        expect(world.effectCount).toBeGreaterThan(0)
+        expect((await lives.calm({ seed, operators: 2 })).effectCount).toBeGreaterThan(0)
       }
     })
 
     test('with caches that are far behind', async () => {
       for (let seed = 1; seed <= SEEDS * 2; seed += 1) {
-        const world = new World({ seed, ...(spec === undefined ? {} : { spec }), turnPercent: 25 })
-        await scenario(world)
-        expect(world.effectCount).toBeGreaterThan(0)
+        expect((await lives.calm({ seed, turnPercent: 25 })).effectCount).toBeGreaterThan(0)
       }
     })
   })
@@ -145,67 +197,31 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
 /** Each scenario alone, beside a second operator and with late caches; with every trouble at every change only in the long form. */
 export function describeRareScenarios(scenarios: readonly NamedScenario[]): void {
   if (isExhaustive) describeScenarios(scenarios)
-  describe.each(scenarios)('%s', (_name, spec, scenario) => {
-    test.each([
-      { seed: 1, operators: 1 },
-      { seed: 2, operators: 2 },
-      { seed: 3, operators: 1, turnPercent: 25 },
-    ] as const)('%j', async (options) => {
-      const world = new World({ ...options, ...(spec === undefined ? {} : { spec }) })
-      await scenario(world)
-      expect(world.effectCount).toBeGreaterThan(0)
-    })
-  })
+  describeCalmLives(livesOf(scenarios))
 }
 
 /** The same, and killed after some of its changes. */
 export function describeSparseScenarios(scenarios: readonly NamedScenario[]): void {
-  describeRareScenarios(scenarios)
-  if (isExhaustive) return
+  if (isExhaustive) {
+    describeRareScenarios(scenarios)
+    return
+  }
+  const all = livesOf(scenarios)
+  describeCalmLives(all)
   const trouble = { accident: { operator: 'diesAfter' }, rarity: 1 } as const
-  test.each(scenarios)(
-    '%s, killed after some changes',
-    { timeout: TIMEOUT_MS },
-    async (_name, spec, scenario, stride) => {
-      expect(await tryPoints({ seed: 1, spec, scenario, stride }, trouble)).toBeGreaterThan(0)
-    },
-  )
+  test.each(all)('%s, killed after some changes', { timeout: TIMEOUT_MS }, async (_name, lives) => {
+    expect(await lives.tryPoints(1, trouble)).toBeGreaterThan(0)
+  })
 }
 
-/** Until a life is over before the point is reached; returns how many points there were. */
-async function tryPoints(
-  life: {
-    readonly seed: number
-    readonly spec: WorldOptions['spec']
-    readonly scenario: Scenario
-    readonly stride: number
-  },
-  { accident, rarity, operators, turnPercent }: Trouble,
-): Promise<number> {
-  const { seed, spec, scenario, stride } = life
-  let count = 0
-  const every =
-    SLICE !== undefined ? SLICES : isExhaustive ? 1 : Math.min(stride * rarity, EVERY_MAX)
-  // The two plain crashes are tried at other points than each other where not all are.
-  const first =
-    SLICE !== undefined
-      ? 1 + Number(SLICE)
-      : accident.operator === 'diesBefore'
-        ? 1
-        : 1 + (every >> 1)
-  for (let effect = first; effect <= POINTS_MAX; ) {
-    const world = new World({
-      seed,
-      accident: { ...accident, effect },
-      ...(spec === undefined ? {} : { spec }),
-      ...(operators === undefined ? {} : { operators }),
-      ...(turnPercent === undefined ? {} : { turnPercent }),
+function describeCalmLives(all: ReturnType<typeof livesOf>): void {
+  describe.each(all)('%s', (_name, lives) => {
+    test.each([
+      { seed: 1, operators: 1 },
+      { seed: 2, operators: 2 },
+      { seed: 3, operators: 1, turnPercent: 25 },
+    ] as const)('%j', async (circumstances) => {
+      expect((await lives.calm(circumstances)).effectCount).toBeGreaterThan(0)
     })
-    await scenario(world)
-    if (world.effectCount < effect) return count
-    // None where the change was refused: nothing had happened after which anybody could die. The next one is as good.
-    count += world.accidentCount
-    effect += world.accidentCount === 0 && SLICE === undefined ? 1 : every
-  }
-  throw new Error(`a life of more than ${POINTS_MAX} changes`)
+  })
 }

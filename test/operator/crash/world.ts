@@ -73,6 +73,8 @@ export class World implements Gate, Scene {
   readonly trace: string[] = []
   effectCount = 0
   accidentCount = 0
+  /** The changes before and after which an accident could have happened. One that is refused has no after. */
+  readonly points = { before: new Set<number>(), after: new Set<number>() }
   passedAtMs = Number.NEGATIVE_INFINITY
   lostPodAtMs: number | undefined
   nowMs = Date.parse('2026-03-01T08:00:00Z')
@@ -236,6 +238,7 @@ export class World implements Gate, Scene {
         'only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize'
       throw new KubeError('forbidden', 'refused', { status: 403, serverMessage })
     }
+    this.points.before.add(this.effectCount)
     const { accident } = this.#options
     if (accident?.effect !== this.effectCount || accident.operator !== 'diesBefore') return
     this.accidentCount += 1
@@ -248,6 +251,7 @@ export class World implements Gate, Scene {
     this.note(nameOf(effect))
     this.invariants.check()
     this.invariants.checkAfter(effect)
+    this.points.after.add(count)
     const { accident } = this.#options
     if (accident?.effect !== count || accident.operator === 'diesBefore') return 'heard'
     this.accidentCount += 1
