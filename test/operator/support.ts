@@ -66,9 +66,10 @@ export async function until(
   timeoutMs = 15_000,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
-  while (!condition()) {
+  // What takes long is asked for less often.
+  for (let pauseMs = 1; !condition(); pauseMs = Math.min(pauseMs + 1, 20)) {
     if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 5))
+    await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }
 

@@ -5,6 +5,7 @@ import { isRecord } from './fake-api-json.ts'
 
 /** `a=b,c`: every part holds. */
 export function matchesSelector(object: StoredObject, selector: string): boolean {
+  if (selector === '') return true
   const labels = isRecord(object.metadata['labels']) ? object.metadata['labels'] : {}
   return selector
     .split(',')

@@ -187,6 +187,7 @@ export function takenMs({ metadata, status }: RaftBackup): number {
 }
 
 export function newestFirst(backups: readonly RaftBackup[]): readonly RaftBackup[] {
+  if (backups.length < 2) return backups
   return backups
     .map((backup) => ({ backup, ms: takenMs(backup), name: backup.metadata.name }))
     .toSorted((left, right) => right.ms - left.ms || (left.name < right.name ? 1 : -1))

@@ -19,7 +19,10 @@ const FAILED_JOBS_MAX = 5
 const REFUSED_RETRY_MS = 60_000
 
 export function planDiscards(observed: Observed): Plan {
-  const all = newestFirst(observed.backups).toReversed()
+  const going = observed.backups.filter(
+    (backup) => isDiscarded(backup) || backup.status.phase === 'Discarding',
+  )
+  const all = newestFirst(going).toReversed()
   const jobOf = (backup: RaftBackup) =>
     observed.jobs.find(
       ({ name, ownerUid }) => name === discardJobName(backup) && ownerUid === backup.metadata.uid,

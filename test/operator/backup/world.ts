@@ -89,6 +89,8 @@ export class World {
   readonly #lag: () => number
   #caches = new SimCaches(this.store)
   #isActing = false
+  /** Changes that the operator has asked for, refused ones too. */
+  #askedCount = 0
   #revision = 100
 
   constructor(options: { readonly fault?: Fault; readonly lag?: () => number } = {}) {
@@ -149,7 +151,12 @@ export class World {
   async settle(): Promise<number | undefined> {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       this.#caches.deliver(this.#lag)
-      await this.#pass()
+      const [isCurrent, askedBefore] = [this.#caches.isCurrent, this.#askedCount]
+      const revision = this.store.revision
+      const waitMs = await this.#pass()
+      // It saw everything and did nothing: the next pass would be the same one again.
+      const isIdle = this.#askedCount === askedBefore && this.store.revision === revision
+      if (isCurrent && isIdle && waitMs !== 'again') return waitMs
       this.#caches.deliver(() => Infinity)
       const before = this.store.revision
       const afterMs = await this.#pass()
@@ -229,6 +236,7 @@ export class World {
   }
 
   #before({ verb, target }: SideEffect): void {
+    this.#askedCount += 1
     for (const [type, serverMessage] of this.refusals) {
       if (verb !== 'create' || target.collection !== collectionOf(type)) continue
       throw new KubeError('forbidden', 'refused', { serverMessage })

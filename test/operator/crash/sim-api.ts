@@ -39,8 +39,16 @@ export interface Gate {
   after(effect: SideEffect): 'heard' | 'unheard'
 }
 
+/** A string that is made anew has to be hashed anew, at every look-up. */
+const COLLECTIONS = new WeakMap<ResourceType, string>()
+
 export function collectionOf(type: ResourceType): string {
-  return `${apiVersionOf(type)}/${type.resource}`
+  let collection = COLLECTIONS.get(type)
+  if (collection === undefined) {
+    collection = `${apiVersionOf(type)}/${type.resource}`
+    COLLECTIONS.set(type, collection)
+  }
+  return collection
 }
 
 export class SimApi implements KubeApi {

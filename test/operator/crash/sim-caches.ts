@@ -31,6 +31,11 @@ export class SimCaches implements CacheSet {
     for (const cache of this.#caches.values()) cache.deliver(countOf())
   }
 
+  /** No change waits. */
+  get isCurrent(): boolean {
+    return [...this.#caches.values()].every((cache) => cache.isCurrent)
+  }
+
   close(): void {
     this.#stop()
   }
@@ -45,6 +50,10 @@ class SimCache implements ObjectCache {
 
   constructor(objects: readonly KubeObject[]) {
     for (const object of objects) this.#objects.set(pathOf(object), object)
+  }
+
+  get isCurrent(): boolean {
+    return this.#waiting.length === 0
   }
 
   take(change: Change): void {
