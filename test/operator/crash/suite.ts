@@ -132,7 +132,7 @@ class Lives {
   /** Returns how many points there were. */
   async tryPoints(seed: number, { accident, rarity, ...others }: Trouble): Promise<number> {
     const calm = await this.calm({ seed, ...others })
-    expect(calm.effectCount).toBeLessThan(POINTS_MAX)
+    if (calm.effectCount > POINTS_MAX) throw new Error(`a life of more than ${POINTS_MAX} changes`)
     const isBefore = accident.operator === 'diesBefore'
     const points = isBefore ? calm.points.before : calm.points.after
     const every =
