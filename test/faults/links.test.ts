@@ -33,8 +33,10 @@ async function stepsDown(
   leader: MemberProcess,
   fromMs: number,
 ): Promise<{ ms: number; fromMs: number; toMs: number }> {
-  await eventually(`${leader.name} steps down`, async () =>
-    (await run.status(leader)).role === 'leader' ? undefined : true,
+  await eventually(
+    `${leader.name} steps down`,
+    async () => ((await run.status(leader)).role === 'leader' ? undefined : true),
+    { everyMs: 5 },
   )
   const toMs = performance.now()
   return { ms: toMs - fromMs, fromMs, toMs }
@@ -313,8 +315,10 @@ test('a peer that vanishes without closing is noticed and found again, and no cl
       run.note('noticed after', `${Math.round(performance.now() - fromMs)} ms`)
       run.links.heal()
       const healedMs = performance.now()
-      await eventually('the leader finds it again', async () =>
-        (await sees()) === true ? true : undefined,
+      await eventually(
+        'the leader finds it again',
+        async () => ((await sees()) === true ? true : undefined),
+        { everyMs: 10 },
       )
       const toMs = performance.now()
       const back = { ms: toMs - healedMs, fromMs: healedMs, toMs }

@@ -120,9 +120,8 @@ describe('places', () => {
 test('a release has no failpoints: no file, no call, and the variable does nothing', async () => {
   directory = await mkdtemp(join(tmpdir(), 'raftbase-release-'))
   const tsc = join(ROOT, 'node_modules/typescript/bin/tsc')
-  await run(process.execPath, [tsc, '-p', 'tsconfig.build.json', '--outDir', directory], {
-    cwd: ROOT,
-  })
+  const build = [tsc, '-p', 'tsconfig.build.json', '--declaration', 'false', '--outDir', directory]
+  await run(process.execPath, build, { cwd: ROOT })
   const files = await filesBelow(directory, '.js')
   expect(files.length).toBeGreaterThan(100)
   expect(files.filter((file) => file.includes('failpoint'))).toEqual([])

@@ -7,6 +7,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { Agent, get } from 'node:http'
+import { flushCompileCache } from 'node:module'
 import { constants, setPriority } from 'node:os'
 
 export interface Order {
@@ -116,5 +117,7 @@ async function main({ url, pid, everyMs }: Order): Promise<void> {
   }
 }
 
+// Node.js keeps what it has compiled at an exit, and this process is killed.
+flushCompileCache()
 process.on('disconnect', () => process.exit())
 void main(JSON.parse(process.argv[2]!) as Order)

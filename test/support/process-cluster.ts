@@ -53,19 +53,24 @@ export interface MemberProcess {
   output: string
 }
 
-/** Resolves with the first defined result of `probe`, asked every few milliseconds; rejects at the deadline. */
+/** Between two looks of `eventually`: a tenth of the time so far, within these bounds. */
+const PAUSE_MS = { min: 5, max: 40 } as const
+
+/** Resolves with the first defined result of `probe`; rejects at the deadline. Whoever measures the time gives `everyMs`. */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined> | T | undefined,
   options: { timeoutMs?: number; everyMs?: number; explain?: () => string } = {},
 ): Promise<T> {
-  const deadline = Date.now() + (options.timeoutMs ?? 10_000)
+  const fromMs = Date.now()
+  const deadline = fromMs + (options.timeoutMs ?? 10_000)
   for (;;) {
     const result = await probe()
     if (result !== undefined) return result
     if (Date.now() > deadline)
       throw new Error(`${what}: not within the deadline\n${options.explain?.() ?? ''}`)
-    await new Promise((resolve) => setTimeout(resolve, options.everyMs ?? 5))
+    const pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, (Date.now() - fromMs) / 10))
+    await new Promise((resolve) => setTimeout(resolve, options.everyMs ?? Math.round(pauseMs)))
   }
 }
 
@@ -241,7 +246,7 @@ export class ProcessCluster {
         if (first === undefined || leaders.some((name) => name !== first)) return undefined
         return among.find((member) => member.name === first)
       },
-      { timeoutMs: options.timeoutMs ?? 15_000, everyMs: 10, explain: () => this.outputs() },
+      { timeoutMs: options.timeoutMs ?? 15_000, explain: () => this.outputs() },
     )
   }
 

@@ -8,7 +8,6 @@ import {
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
 } from 'node:http2'
-import { eventually } from '../../support/process-cluster.ts'
 
 export type Metadata = Readonly<Record<string, string>>
 
@@ -72,6 +71,7 @@ export class GrpcCall {
   readonly received: Uint8Array[] = []
   ending: Ending | undefined
   #read = 0
+  readonly #waiting: (() => void)[] = []
   #chunks: Buffer[] = []
   /** Of `#chunks`; and how many there must be before the next message is whole. */
   #bytes = 0
@@ -86,6 +86,12 @@ export class GrpcCall {
     stream.on('close', () => {
       this.ending ??= { code: -1, message: `reset ${stream.rstCode}` }
     })
+    for (const event of ['response', 'trailers', 'data', 'close']) {
+      // Later in this turn of the event loop: by then the stream has given out all that came together.
+      stream.on(event, () => {
+        for (const wake of this.#waiting.splice(0)) setImmediate(wake)
+      })
+    }
   }
 
   send(message: Uint8Array): void {
@@ -104,21 +110,33 @@ export class GrpcCall {
 
   /** The next message that nobody has taken yet. */
   async next(timeoutMs = 10_000): Promise<Uint8Array> {
-    const message = await eventually(
-      'a message',
-      async () => {
-        if (this.#read < this.received.length) return this.received[this.#read]
-        if (this.ending !== undefined) throw new Error(`call ended: ${JSON.stringify(this.ending)}`)
-        return undefined
-      },
-      { timeoutMs, everyMs: 2 },
-    )
-    this.#read++
-    return message
+    return this.#until('a message', timeoutMs, () => {
+      if (this.#read < this.received.length) return this.received[this.#read++]
+      if (this.ending !== undefined) throw new Error(`call ended: ${JSON.stringify(this.ending)}`)
+      return undefined
+    })
   }
 
-  async ended(timeoutMs = 15_000): Promise<Ending> {
-    return eventually('the end of a call', async () => this.ending, { timeoutMs, everyMs: 2 })
+  ended(timeoutMs = 15_000): Promise<Ending> {
+    return this.#until('the end of a call', timeoutMs, () => this.ending)
+  }
+
+  /** The first defined result of `look`, which is asked after each event of the stream. */
+  async #until<T>(what: string, timeoutMs: number, look: () => T | undefined): Promise<T> {
+    const untilMs = performance.now() + timeoutMs
+    for (;;) {
+      const result = look()
+      if (result !== undefined) return result
+      const leftMs = untilMs - performance.now()
+      if (leftMs < 0) throw new Error(`${what}: not within the deadline`)
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, leftMs)
+        this.#waiting.push(() => {
+          clearTimeout(timer)
+          resolve()
+        })
+      })
+    }
   }
 
   #takeStatus(headers: IncomingHttpHeaders): void {

@@ -228,7 +228,7 @@ export class FaultRun {
     await eventually(
       `${member.name} reaches ${points}`,
       () => (/^failpoint /m.test(member.output.slice(from)) ? true : undefined),
-      { timeoutMs: PATIENCE_MS, explain: () => this.explain() },
+      { timeoutMs: PATIENCE_MS, everyMs: 5, explain: () => this.explain() },
     )
   }
 
