@@ -14,6 +14,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { authority, leaf } from './certificates.ts'
 import { type CommandResult, runCommand } from './command.ts'
 import { freePorts } from './free-ports.ts'
+import { QUICK_GO } from './quick-go.ts'
 
 const ASSETS = process.env['KUBEBUILDER_ASSETS'] ?? ''
 const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl'] as const
@@ -22,6 +23,22 @@ const COMMAND_TIMEOUT_MS = 30_000
 const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
 const DEFINITION =
   '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/raftclusters.raftbase.io'
+
+/** What no test of the operator asks for. On a store under test, kube-apiserver keeps all of it, as it does for users. */
+const LEAN_FLAGS = [
+  '--enable-priority-and-fairness=false',
+  '--endpoint-reconciler-type=none',
+  '--profiling=false',
+  `--runtime-config=${[
+    'autoscaling/v1',
+    'autoscaling/v2',
+    'certificates.k8s.io/v1',
+    'flowcontrol.apiserver.k8s.io/v1',
+    'resource.k8s.io/v1',
+  ]
+    .map((group) => `${group}=false`)
+    .join()}`,
+]
 
 /** What a test says when it is skipped for want of the programs; undefined when they are there. */
 export function missingApiServer(what: string): string | undefined {
@@ -84,7 +101,8 @@ export class ApiServer {
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-api-server-'))
     const [etcdPort, peerPort, apiPort] = await freePorts(3)
     const store = clientUrls ?? [`http://127.0.0.1:${etcdPort}`]
-    const server = new ApiServer(directory, { store, port: apiPort! }, flags)
+    const all = clientUrls === undefined ? [...LEAN_FLAGS, ...flags] : flags
+    const server = new ApiServer(directory, { store, port: apiPort! }, all)
     try {
       if (clientUrls === undefined) {
         server.#etcd = server.#run('etcd', etcdArguments(directory, etcdPort!, peerPort!))
@@ -108,7 +126,11 @@ export class ApiServer {
   /** Whatever it ends with. */
   kubectl(args: readonly string[], input = ''): Promise<CommandResult> {
     const all = ['--kubeconfig', this.kubeconfig, ...args]
-    return runCommand(join(ASSETS, 'kubectl'), all, { timeoutMs: COMMAND_TIMEOUT_MS, input })
+    return runCommand(join(ASSETS, 'kubectl'), all, {
+      timeoutMs: COMMAND_TIMEOUT_MS,
+      input,
+      env: QUICK_GO,
+    })
   }
 
   /** What it prints; fails when the command does. */
@@ -216,7 +238,8 @@ export class ApiServer {
 
   #run(program: string, args: readonly string[]): ChildProcess {
     const log = openSync(join(this.#directory, `${program}.log`), 'a')
-    return spawn(join(ASSETS, program), args, { stdio: ['ignore', log, log] })
+    const env = { ...process.env, ...QUICK_GO }
+    return spawn(join(ASSETS, program), args, { env, stdio: ['ignore', log, log] })
   }
 
   #writeCredentials(): void {

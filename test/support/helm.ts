@@ -5,6 +5,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
+import { QUICK_GO } from './quick-go.ts'
 
 const TIMEOUT_MS = 60_000
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
@@ -30,7 +31,8 @@ export function missingHelm(what: string): string | undefined {
 
 export async function helm(...args: readonly string[]): Promise<HelmResult> {
   try {
-    const options = { timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX }
+    const env = { ...process.env, ...QUICK_GO }
+    const options = { timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX, env }
     const { stdout, stderr } = await promisify(execFile)(HELM!, args, options)
     return { code: 0, stdout, stderr }
   } catch (error) {
