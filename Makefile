@@ -79,7 +79,7 @@ test: bundle $(OTHER_NODE) ## every test that needs no container engine and no c
 	@$(if $(TESTS),vitest run $(TESTS),node test/run-all.ts)
 
 .PHONY: test-unit
-test-unit: $(INSTALLED) $(OTHER_NODE) ## the tests that start no process of their own, but for the long search of crash points
+test-unit: bundle $(OTHER_NODE) ## the tests that start no process of their own, but for the long search of crash points
 	@vitest run --config vitest.units.config.ts
 
 .PHONY: test-faults
