@@ -197,7 +197,9 @@ class RestApp {
 
   #serve(scope: RequestScope): void {
     const { request, response, route } = scope
-    if (route?.handle === putKey) void this.#handlePut(scope)
+    // A put does not need Fastify, but it keeps its place behind requests that wait for it.
+    const isLoading = this.#routing === undefined && this.#loading !== undefined
+    if (route?.handle === putKey && !isLoading) void this.#handlePut(scope)
     else if (this.#routing === undefined) void this.#serveOnceLoaded(scope)
     else this.#routing(request, response)
   }
