@@ -9,9 +9,15 @@ import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
 /** Scenarios with real members whose verdicts need the processors for themselves. */
-const TIMED = ['overload', 'probes', 'processes', 'recovery', 'slow-clients', 'slow-disk'].map(
-  (name) => `test/faults/${name}.test.ts`,
-)
+const TIMED = [
+  'busy',
+  'overload',
+  'probes',
+  'processes',
+  'recovery',
+  'slow-clients',
+  'slow-disk',
+].map((name) => `test/faults/${name}.test.ts`)
 
 /** On simulated time: it does not matter how long they are kept from a processor. */
 const SIMULATED = ['test/{sim,transport-sim}/**/*.test.ts']
