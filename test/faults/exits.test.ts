@@ -353,5 +353,8 @@ test('a member that hits its memory limit while it applies is back within 5 s (F
 
 async function isReady(member: MemberProcess): Promise<void> {
   const ask = () => pollReady(member.api)
-  await eventually(`${member.name} is ready`, ask, { timeoutMs: PATIENCE_MS, everyMs: 20 })
+  await eventually(`${member.name} is ready`, ask, {
+    timeoutMs: PATIENCE_MS,
+    explain: () => member.output,
+  })
 }

@@ -94,6 +94,8 @@ export class FaultRun {
 
   static async #create(id: string, options: FaultRunOptions): Promise<FaultRun> {
     const { members, spares = 0 } = options
+    // The first fetch loads its code. Later that would hold up the proxies, and with them every link.
+    await fetch('data:,')
     const cluster = await ProcessCluster.create(members + spares, options.flags ?? [])
     cluster.founders = cluster.members.slice(0, members)
     const links = await LinkProxies.start(
