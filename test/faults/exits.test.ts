@@ -79,7 +79,14 @@ const BUSY = {
   members: 3,
   flags: ['-snapshot-log-bytes=65536', '-auto-compaction-retention=1s'],
   environment: { RAFTBASE_FAILPOINTS: '' },
-  load: { workers: 4, keys: 4, valueBytes: 4000, probeEveryMs: 0, timeoutMs: 3000 },
+  load: {
+    workers: 4,
+    keys: 4,
+    valueBytes: 4000,
+    probeEveryMs: 0,
+    roundMs: IS_LONG ? 5 : 50,
+    timeoutMs: 3000,
+  },
 } as const
 /** Acknowledged operations a second at each visit. */
 const VISIT_RATE = 20
