@@ -25,7 +25,7 @@ test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor 
     const { lastIndex } = await run.status(leader)
     await eventually(
       'the log has moved on',
-      async () => ((await run.status(leader)).firstIndex > lastIndex ? true : undefined),
+      async () => ((await run.status(leader)).firstIndex > lastIndex + 1 ? true : undefined),
       { timeoutMs: PATIENCE_MS, everyMs: 100, explain: () => run.explain() },
     )
     run.load.valueBytes = 0

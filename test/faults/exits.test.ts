@@ -195,7 +195,7 @@ async function fallBehind(run: FaultRun, member: MemberProcess): Promise<void> {
   const { lastIndex } = await run.status(leader)
   await eventually(
     'the log has moved on',
-    async () => ((await run.status(leader)).firstIndex > lastIndex ? true : undefined),
+    async () => ((await run.status(leader)).firstIndex > lastIndex + 1 ? true : undefined),
     { timeoutMs: 60_000, everyMs: 100, explain: () => run.explain() },
   )
 }
