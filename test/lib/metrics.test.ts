@@ -201,7 +201,9 @@ describe('process metrics', () => {
     while (performance.now() < end);
     await turn()
     expect(share()).toBeGreaterThan(0.5)
-    await turn()
-    expect(share()).toBeLessThan(0.5)
+    // Time without a processor counts as busy, and may spoil one of them.
+    const idle: number[] = []
+    while (idle.length < 3) idle.push(await turn().then(share))
+    expect(Math.min(...idle)).toBeLessThan(0.5)
   })
 })

@@ -294,7 +294,9 @@ async function overHttp2(
   }
   const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs, ...changed })
   // As behind a handshake.
-  server.prependListener('connection', (socket) => Object.assign(socket, { encrypted: true }))
+  server.prependListener('connection', (socket) =>
+    Object.assign(socket, { encrypted: true, disableRenegotiation: () => undefined }),
+  )
   const session = connect(`http://127.0.0.1:${port}`)
   onTestFinished(() => session.destroy())
   return { session, errors }

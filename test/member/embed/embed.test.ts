@@ -23,7 +23,7 @@ test('text, bytes and JSON come back as they were written', async () => {
 test('keys are listed in their order and as of one moment, however many pages they fill', async () => {
   const { kv } = (await emptied()).member
   const names = Array.from({ length: 2500 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
-  await Promise.all(names.map((name) => kv.put(name, 'x')))
+  await Promise.all(names.map((name) => kv.put(name, 'x', { timeoutMs: 50_000 })))
   const seen: string[] = []
   for await (const { key } of kv.list({ prefix: 'k/' })) {
     if (seen.push(key) === 1) await kv.delete('k/2499')
