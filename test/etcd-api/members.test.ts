@@ -199,7 +199,7 @@ describe.each([
       expect(printed).toContain('ETCD_INITIAL_CLUSTER_STATE="existing"')
       return /ETCD_INITIAL_CLUSTER="(.*)"/.exec(printed)![1]!
     }
-    await cluster.found([m1], { 'strict-reconfig-check': 'false' })
+    await cluster.found([m1], { 'strict-reconfig-check': 'false', 'bcrypt-cost': '4' })
 
     const urls = `${m2.peerUrl},${m4.peerUrl}`
     const flags = { 'listen-peer-urls': urls, 'initial-advertise-peer-urls': urls }

@@ -84,8 +84,11 @@ test('a learner is added under load, killed while it catches up, and promoted on
     // What it receives crawls, so that it dies in the middle.
     run.links.set(leader.name, learner.name, { bytesPerSecond: 400_000 })
     run.join(learner, [...run.members])
-    await eventually('bytes on their way to it', () =>
-      run.links.counts(leader.name, learner.name).forwardedBytes > 50_000 ? true : undefined,
+    await eventually(
+      'bytes on their way to it',
+      () =>
+        run.links.counts(leader.name, learner.name).forwardedBytes > 50_000 ? true : undefined,
+      { timeoutMs: PATIENCE_MS, everyMs: 5 },
     )
     await run.cluster.kill(learner)
     run.links.heal()
