@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { createAuthority } from '../../lib/pki/certificate.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
 import { CHART, helm, missingHelm } from '../support/helm.ts'
 import { company, givenData, memberLeaf } from './support/given-certificates.ts'
 import { until } from './support.ts'
@@ -31,22 +31,32 @@ let server: ApiServer
 let prod: NamespaceObjects
 const processes: OperatorProcess[] = []
 let installCount = 0
+let installed: readonly string[] | undefined
 
 async function install(values: readonly string[]): Promise<void> {
+  if (values === installed) return
   const where = ['--namespace', OPERATOR_NAMESPACE, '--kubeconfig', server.kubeconfig]
   const settings = values.flatMap((value) => ['--set', value])
   // The install and the first upgrade are whole. The definitions stay after them, and are most of Helm's work.
   if (++installCount > 2) settings.push('--set=crds.enabled=false', '--disable-openapi-validation')
-  const args = ['raftbase', CHART, '--create-namespace', ...where, ...settings]
+  const args = ['raftbase', CHART, '--create-namespace', '--history-max=2', ...where, ...settings]
   expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
   await server.servesRaftClusters()
+  installed = values
+}
+
+async function post(path: string, body: object): Promise<ApiAnswer['body']> {
+  const answer = await server.request('POST', `/api/v1/${path}?fieldValidation=Strict`, { body })
+  expect(answer).toMatchObject({ status: 201 })
+  return answer.body
 }
 
 async function startAsAccount(name: string, args: readonly string[]): Promise<OperatorProcess> {
-  const token = await server.mustKubectl(['create', 'token', ACCOUNT, '-n', OPERATOR_NAMESPACE])
+  const account = `namespaces/${OPERATOR_NAMESPACE}/serviceaccounts/${ACCOUNT}`
+  const { token } = (await post(`${account}/token`, {}))['status'] as { token: string }
   const process = new OperatorProcess({
     name,
-    kubeconfig: server.kubeconfigOf(name, token.trim()),
+    kubeconfig: server.kubeconfigOf(name, token),
     args: ['-namespace', OPERATOR_NAMESPACE, ...args],
   })
   processes.push(process)
@@ -107,14 +117,8 @@ async function playPod(cluster: string, ordinal: number): Promise<void> {
 /** A pod whose node is gone, and a claim whose volume is on another one that is gone: both are looked up. */
 async function playDeadNodes(cluster: string): Promise<void> {
   const target = { apiVersion: 'v1', kind: 'Node', name: 'gone-1' }
-  const binding = {
-    apiVersion: 'v1',
-    kind: 'Binding',
-    metadata: { name: `${cluster}-1`, namespace: 'prod' },
-    target,
-  }
-  const path = `/api/v1/namespaces/prod/pods/${cluster}-1/binding`
-  await server.mustKubectl(['create', '--raw', path, '-f', '-'], JSON.stringify(binding))
+  const binding = { metadata: { name: `${cluster}-1` }, target }
+  await post(`namespaces/prod/pods/${cluster}-1/binding`, binding)
   expect(await prod.read('Pod', `${cluster}-1`, 'spec', 'nodeName')).toBe('gone-1')
   const on = { key: 'kubernetes.io/hostname', operator: 'In', values: ['gone-2'] }
   const volume = {
@@ -128,7 +132,7 @@ async function playDeadNodes(cluster: string): Promise<void> {
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [on] }] } },
     },
   }
-  await server.mustKubectl(['apply', '-f', '-'], JSON.stringify(volume))
+  await post('persistentvolumes', volume)
   const claim = `data-${cluster}-2`
   await prod.merge('PersistentVolumeClaim', claim, { spec: { volumeName: `of-${cluster}` } })
   await prod.merge('PersistentVolumeClaim', `${claim}/status`, { status: { phase: 'Bound' } })
@@ -209,7 +213,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     prod = new NamespaceObjects(server, 'prod')
-    for (const name of ['prod', 'foreign']) await server.mustKubectl(['create', 'namespace', name])
+    for (const name of ['prod', 'foreign']) await post('namespaces', { metadata: { name } })
   }, TEST_MS)
 
   afterEach(async () => {
@@ -339,7 +343,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       await prod.apply(cluster)
       await said('IssuerNotReady: cert-manager is not installed')
       await eventually('it misses it', async () => (await monitoring()) === 'False NotInstalled')
-      await server.mustKubectl(['apply', '-f', CERT_MANAGER, '-f', PROMETHEUS])
+      await server.mustKubectl(['create', '--validate=false', '-f', CERT_MANAGER, '-f', PROMETHEUS])
       await said('IssuerNotReady: there is no Issuer company')
       const issuer = { apiVersion: 'cert-manager.io/v1', kind: 'Issuer', spec: {} }
       const metadata = { name: 'company', namespace: 'prod' }
@@ -461,7 +465,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
   test(
     'a RaftCluster whose namespace is deleted is let go, although the rights in it went first',
     async () => {
-      await server.mustKubectl(['create', 'namespace', 'doomed'])
+      await post('namespaces', { metadata: { name: 'doomed' } })
       await install(['rbac.scope=Namespaces', 'rbac.namespaces={doomed}'])
       const process = await startAsAccount('doomed', ['-watch-namespaces', 'doomed'])
       const cluster = {
@@ -476,6 +480,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         const finalizers = await doomed.read('RaftCluster', 'doomed', 'metadata', 'finalizers')
         return String(finalizers).includes('cluster-cleanup')
       })
+      await eventually('the StatefulSet', () => doomed.exists('StatefulSet', 'doomed'))
       // What the namespace's controller does, in the worst order.
       await server.mustKubectl(['delete', 'namespace', 'doomed', '--wait=false'])
       await server.mustKubectl(['delete', 'roles,rolebindings', '--all', '-n', 'doomed'])
@@ -484,7 +489,8 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       await eventually('the RaftCluster to go', async () => {
         return !(await doomed.exists('RaftCluster', 'doomed'))
       })
-      expect(process.log.some(({ msg }) => msg === 'let go with its namespace')).toBe(true)
+      const line = () => process.find('let go with its namespace')
+      await expect.poll(line, { timeout: 60_000 }).toBeDefined()
     },
     TEST_MS,
   )

@@ -25,7 +25,8 @@ function pathOf(file: string): string {
 
 export async function installKinds(server: ApiServer): Promise<void> {
   const files = [DEFINITION, ...OF_OTHERS].flatMap((file) => ['-f', file])
-  await server.mustKubectl(['apply', '--server-side', ...files])
+  // To validate, kubectl has the server build its OpenAPI documents. The server checks the definitions anyway.
+  await server.mustKubectl(['create', '--validate=false', ...files])
   await server.servesRaftClusters()
   for (const { group, version, resource } of [...WRITTEN_KINDS, ISSUERS, CLUSTER_ISSUERS]) {
     const path = `/apis/${group}/${version}/${resource}`

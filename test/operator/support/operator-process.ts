@@ -1,18 +1,15 @@
-// A real operator process under test: started from the sources unless told otherwise, watched through its log and its health port, stopped by
-// signals. Whatever it is, it is gone when the test ends.
+// A real operator process under test: started from a bundle of the sources unless told otherwise, watched through its log and its
+// health port, stopped by signals. Whatever it is, it is gone when the test ends.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
 import { until } from '../support.ts'
 
-const REPOSITORY = fileURLToPath(new URL('../../..', import.meta.url))
 const NODE = process.execPath
-const KEEP_COMPILED = join(import.meta.dirname, 'keep-compiled.ts')
-const SOURCES = [`--import=${KEEP_COMPILED}`, join(REPOSITORY, 'operator/src/main.ts')]
+const BUNDLED = [join(import.meta.dirname, 'bundled-operator.ts')]
 const CACHED = { NODE_COMPILE_CACHE: COMPILE_CACHE }
 const START_MS = 60_000
 
@@ -38,7 +35,7 @@ export class OperatorProcess {
     readonly program?: readonly string[]
     readonly environment?: Readonly<Record<string, string>>
   }) {
-    const { name, kubeconfig, args = [], program = SOURCES, environment = {} } = options
+    const { name, kubeconfig, args = [], program = BUNDLED, environment = {} } = options
     this.name = name
     const own = ['-kubeconfig', kubeconfig, '-metrics-addr', '127.0.0.1:0', '-identity', name]
     this.#child = spawn(NODE, [...program, ...own, ...args], {

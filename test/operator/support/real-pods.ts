@@ -20,7 +20,8 @@ import { ProcessCluster } from '../../support/process-cluster.ts'
 import { aNetwork } from './living-cluster.ts'
 import { podSpec } from './real-scene.ts'
 
-const DNS = new URL('cluster-dns.ts', import.meta.url).href
+const DNS = new URL('cluster-dns.ts', import.meta.url)
+const QUICK_LOGINS = '-bcrypt-cost=4'
 const MEMBERS_MAX = 3
 const STEP_MS = 50
 /** A step is taken when one of these has changed. */
@@ -64,7 +65,7 @@ export class RealPods {
   private constructor(options: RealPodsOptions, processes: ProcessCluster) {
     this.#options = options
     this.processes = processes
-    processes.nodeFlags = [...processes.nodeFlags, `--import=${DNS}`]
+    for (const member of processes.members) member.preload = DNS
     const loops = [this.#run(), ...WATCHED.map((type) => this.#watch(type))]
     const fail = (error: unknown): void => void (this.failure ??= error)
     this.#running = Promise.all(loops.map((loop) => loop.catch(fail)))
@@ -186,7 +187,7 @@ export class RealPods {
         .replace('-api-addr=', `-api-addr=${ip}`),
     )
     member.environment = { POD_NETWORK: this.#network }
-    this.processes.start(member, flags)
+    this.processes.start(member, [...flags, QUICK_LOGINS])
     this.startCount += 1
     const state = { running: { startedAt: `${new Date().toISOString().slice(0, 19)}Z` } }
     const container = { name: 'member', image: 'x', imageID: 'x', ready: true, restartCount: 0 }

@@ -41,7 +41,7 @@ export class Scene {
     const { kubeconfig } = this.server
     const PATH = [process.env['KUBEBUILDER_ASSETS'], process.env['PATH']].join(delimiter)
     this.plugin = await Plugin.build({ KUBECONFIG: kubeconfig, PATH })
-    await this.server.mustKubectl(['apply', '--server-side', '-f', DEFINITIONS])
+    await this.server.mustKubectl(['create', '--validate=false', '-f', DEFINITIONS])
     for (const resource of ['raftclusters', 'raftbackups', 'raftbackupschedules']) {
       const isServed = async () =>
         (await this.server.request('GET', `/apis/raftbase.io/v1alpha1/${resource}`)).status === 200
