@@ -38,7 +38,7 @@ async function install(values: readonly string[]): Promise<void> {
   const where = ['--namespace', OPERATOR_NAMESPACE, '--kubeconfig', server.kubeconfig]
   const settings = values.flatMap((value) => ['--set', value])
   // The install and the first upgrade are whole. The definitions stay after them, and are most of Helm's work.
-  if (++installCount > 2) settings.push('--set=crds.enabled=false', '--disable-openapi-validation')
+  if (++installCount > 2) settings.push('--set=crds.enabled=false')
   const args = ['raftbase', CHART, '--create-namespace', '--history-max=2', ...where, ...settings]
   expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
   await server.servesRaftClusters()

@@ -67,6 +67,12 @@ interface Condition {
   readonly status: string
 }
 
+interface Places {
+  readonly store: readonly string[]
+  readonly port: number
+  readonly hasOwnEtcd: boolean
+}
+
 export class ApiServer {
   readonly url: string
   /** Path of a kubeconfig whose user may do everything. */
@@ -74,16 +80,19 @@ export class ApiServer {
   /** A bearer token of the same user. */
   readonly token = randomBytes(16).toString('hex')
   readonly #directory: string
+  /** On a store under test, kube-apiserver runs as it does for users. */
+  readonly #hasOwnEtcd: boolean
   readonly #startApiServer: (flags: readonly string[]) => ChildProcess
   #etcd: ChildProcess | undefined
   #api: ChildProcess | undefined
 
   private constructor(
     directory: string,
-    { store, port }: { readonly store: readonly string[]; readonly port: number },
+    { store, port, hasOwnEtcd }: Places,
     flags: readonly string[],
   ) {
     this.#directory = directory
+    this.#hasOwnEtcd = hasOwnEtcd
     const args = [...apiServerArguments(directory, store, port), ...flags]
     this.#startApiServer = (more) => this.#run('kube-apiserver', [...args, ...more])
     this.url = `https://127.0.0.1:${port}`
@@ -101,10 +110,11 @@ export class ApiServer {
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-api-server-'))
     const [etcdPort, peerPort, apiPort] = await freePorts(3)
     const store = clientUrls ?? [`http://127.0.0.1:${etcdPort}`]
-    const all = clientUrls === undefined ? [...LEAN_FLAGS, ...flags] : flags
-    const server = new ApiServer(directory, { store, port: apiPort! }, all)
+    const hasOwnEtcd = clientUrls === undefined
+    const all = hasOwnEtcd ? [...LEAN_FLAGS, ...flags] : flags
+    const server = new ApiServer(directory, { store, port: apiPort!, hasOwnEtcd }, all)
     try {
-      if (clientUrls === undefined) {
+      if (hasOwnEtcd) {
         server.#etcd = server.#run('etcd', etcdArguments(directory, etcdPort!, peerPort!))
       }
       server.#writeCredentials()
@@ -238,7 +248,7 @@ export class ApiServer {
 
   #run(program: string, args: readonly string[]): ChildProcess {
     const log = openSync(join(this.#directory, `${program}.log`), 'a')
-    const env = { ...process.env, ...QUICK_GO }
+    const env = { ...process.env, ...(this.#hasOwnEtcd ? QUICK_GO : {}) }
     return spawn(join(ASSETS, program), args, { env, stdio: ['ignore', log, log] })
   }
 
