@@ -8,7 +8,7 @@ import { processWideTests } from './test/support/process-wide.ts'
 import { NATIVE_MODULES, QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 
-/** Scenarios with real members whose verdicts need the processors for themselves. */
+/** Scenarios with real members whose verdicts judge time: one by one, and before all other work. */
 const TIMED = [
   'busy',
   'overload',

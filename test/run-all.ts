@@ -27,12 +27,19 @@ const PARTS: readonly (readonly Run[])[] = [
 ]
 
 const failed: string[] = []
+const stop = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
 
 /** Prints whole lines, each behind the name of the run's first project. */
 async function run({ projects, nice }: Run): Promise<void> {
   const name = projects[0]!
+  if (stop.signal.aborted) {
+    failed.push(name)
+    return
+  }
   const vitest = [process.execPath, VITEST, 'run', ...projects.map((one) => `--project=${one}`)]
   const child = spawn('nice', ['-n', `${nice}`, ...vitest], { stdio: ['ignore', 'pipe', 'pipe'] })
+  stop.signal.addEventListener('abort', () => child.kill())
   for (const input of [child.stdout, child.stderr]) {
     createInterface({ input }).on('line', (line) => console.log(`${name}: ${line}`))
   }

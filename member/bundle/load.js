@@ -165,7 +165,8 @@ function writeBytecode({ path, tag, sourceChecksum, script }) {
 
 /** A reader finds the whole file or none. Text is flushed first; bytecode has its checksum. */
 export function writeAtomically(path, contents) {
-  const temporary = `${path}.${process.pid}.tmp`
+  // Embedded members are threads of one process.
+  const temporary = `${path}.${process.pid}-${Math.random().toString(36).slice(2)}.tmp`
   try {
     fs.writeFileSync(temporary, contents, { flush: typeof contents === 'string' })
     fs.renameSync(temporary, path)

@@ -197,7 +197,7 @@ describe('process metrics', () => {
   test('how busy the event loop was is told since the last question', async () => {
     const share = busyShareMeter()
     share()
-    const end = performance.now() + 100
+    const end = performance.now() + 300
     while (performance.now() < end);
     await turn()
     expect(share()).toBeGreaterThan(0.5)

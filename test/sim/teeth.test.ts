@@ -23,7 +23,10 @@ afterAll(async () => {
 function start(limits: number | undefined): ChildProcess {
   const execArgv = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`]
   const env = { ...process.env, SIM_MUTANT: 'switched', LIMITS: String(limits ?? '') }
-  return fork(`${here}/teeth.ts`, { execArgv, env })
+  const child = fork(`${here}/teeth.ts`, { execArgv, env })
+  return child.once('exit', () => {
+    if (idle.get(limits) === child) idle.delete(limits)
+  })
 }
 
 function ask(question: Question, context: TestContext, limits?: number): Promise<Verdict> {
@@ -53,6 +56,18 @@ test.for(MUTANTS)('a build in which $what is caught ($name)', OPTIONS, async (mu
   expect(mutant.caughtBy).toContain(checker)
 })
 
-test('after all mutants, with every switch off, nothing is caught', OPTIONS, async (context) => {
-  expect(await ask({ name: 'no-flush', isOff: true }, context)).toEqual({})
-})
+/** One for each process, and for each kind of run in it. */
+const CONTROLS = [
+  MUTANTS.find(({ name }) => name === 'no-flush')!,
+  MUTANTS.find(({ limits }) => limits !== undefined)!,
+  MUTANTS.find(({ isTransport }) => isTransport === true)!,
+  MUTANTS.find(({ story }) => story !== undefined)!,
+]
+
+test.for(CONTROLS)(
+  'after all mutants, with every switch off, the run that shows $name is clean',
+  OPTIONS,
+  async ({ name, limits }, context) => {
+    expect(await ask({ name, isOff: true }, context, limits)).toEqual({})
+  },
+)
