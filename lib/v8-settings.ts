@@ -42,18 +42,9 @@ export function tuneV8(): void {
  * V8 would mark it in vain while the member meets its peers.
  */
 export function postponeCollection(timers: Timers): void {
-  setMarkingTrigger(95)
-  timers.after(POSTPONE_MS, resumeCollection)
-}
-
-/** Also to be called before much more code is loaded: until then V8 refuses its bytecode, which was made with other flags. */
-export function resumeCollection(): void {
-  setMarkingTrigger(0)
-}
-
-function setMarkingTrigger(percent: number): void {
   if (process.execArgv.join(' ').replaceAll('_', '-').includes(MARKING_TRIGGER)) return
-  setFlagsFromString(`${MARKING_TRIGGER}=${percent}`)
+  setFlagsFromString(`${MARKING_TRIGGER}=95`)
+  timers.after(POSTPONE_MS, () => setFlagsFromString(`${MARKING_TRIGGER}=0`))
 }
 
 /** The function that `--expose-gc` gives, also without that flag. */

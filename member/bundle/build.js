@@ -1,5 +1,5 @@
 // Bundles the command line with Fastify and pino into a few files, which load.js runs: a member that finds, reads and links 500
-// modules needs three times as long to start. Names and layout of the code stay, so stack traces are readable.
+// modules needs twice as long to start. Names and layout of the code stay, so stack traces are readable.
 // Plain JavaScript, as load.js has to be.
 //
 //   node member/bundle/build.js            brings the bundles of a working copy up to date, without failpoints and with them
@@ -86,7 +86,7 @@ export async function buildBundle(options) {
   for (const chunk of output.filter((file) => file.type === 'chunk')) {
     writeAtomically(join(directory, chunk.fileName), toAscii(chunk.code))
     writeAtomically(join(directory, `${chunk.fileName}.lines`), JSON.stringify(lineTableOf(chunk)))
-    if (chunk.isEntry || chunk.name === 'fastify') entries[chunk.name] = chunk.fileName
+    if (chunk.isEntry) entries[chunk.name] = chunk.fileName
   }
   const watched = options.canChange ? [...sources] : []
   const stamps = watched.map(([path, text]) => [path, stampIfSame(join(root, path), text)])

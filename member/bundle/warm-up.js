@@ -36,7 +36,6 @@ setTimeout(() => fail('the members did not serve in time'), DEADLINE_MS)
 
 // `main` sets the flags of a member and loads its code, also to say the version.
 await main(['--version'])
-load(entries.fastify)
 const tag = cachedDataVersionTag()
 const compilers = COMPILERS.filter(turnOff)
 const founders = await startMembers()

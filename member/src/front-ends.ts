@@ -36,7 +36,6 @@ interface ClientOptions {
   readonly security: MemberSecurity
   readonly probeMetrics: ProbeMetrics
   readonly view: ClusterView
-  readonly beforeLoading: (() => void) | undefined
 }
 
 export async function openClients(
@@ -88,8 +87,6 @@ export async function openRest(options: ClientOptions): Promise<RestServer | und
   const { admission } = host
   const app = createRestApp({ node: host, admission, log, metrics: registry, limits, view })
   security.secureFront(app.server)
-  // Its first request loads Fastify.
-  app.server.once('connection', () => options.beforeLoading?.())
   try {
     const { host: address, port } = config.apiListen
     await app.listen({ host: listenHost(address), port, backlog: BACKLOG })

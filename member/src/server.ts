@@ -71,13 +71,7 @@ export interface RunningMember {
 /** Rejects, with everything that was opened closed again, when the member cannot start or `signal` aborts. */
 export async function startMember(
   config: MemberConfig,
-  deps: {
-    readonly log: Logger
-    readonly signal?: AbortSignal
-    readonly live?: LiveConfig
-    /** Called before the member loads much more code. */
-    readonly beforeLoading?: () => void
-  },
+  deps: { readonly log: Logger; readonly signal?: AbortSignal; readonly live?: LiveConfig },
 ): Promise<RunningMember> {
   checkLimits()
   refuseEtcdData(config.dataDir)
@@ -85,13 +79,12 @@ export async function startMember(
   const serving = Promise.withResolvers<void>()
   const lifecycle = new Lifecycle({ log: deps.log })
   try {
-    const { log, live, beforeLoading } = deps
+    const { log, live } = deps
     const opened = openAll({
       config,
       live,
       log,
       lifecycle,
-      beforeLoading,
       onFailure: failed.resolve,
       onServing: serving.resolve,
     })
@@ -110,7 +103,6 @@ interface OpenOptions {
   readonly live: LiveConfig | undefined
   readonly log: Logger
   readonly lifecycle: Lifecycle
-  readonly beforeLoading: (() => void) | undefined
   readonly onFailure: (error: Error) => void
   readonly onServing: () => void
 }
@@ -146,7 +138,7 @@ async function openAll(
   const logins = await startLogins(config, lifecycle)
   const starter = createStarter({ ...options, host, metrics, security, logins, view })
   const probeMetrics = registerProbeMetrics(registry)
-  const opening = { ...options, host, registry, security, probeMetrics, view }
+  const opening = { config, live, host, log, registry, security, probeMetrics, view }
   for (const address of config.listenMetrics) {
     await lifecycle.start({
       name: 'probes',

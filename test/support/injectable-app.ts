@@ -7,7 +7,9 @@ export type InjectableApp = RestServer & { inject(request: InjectOptions): Promi
 
 export function injectable(app: RestServer): InjectableApp {
   return Object.assign(app, {
-    inject: (options: InjectOptions) =>
-      inject((request, response) => app.server.emit('request', request, response), options),
+    async inject(options: InjectOptions) {
+      await app.ready()
+      return inject((request, response) => app.server.emit('request', request, response), options)
+    },
   })
 }

@@ -8,7 +8,6 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import { readTextFile } from '../../../lib/text-file.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { resumeCollection } from '../../../lib/v8-settings.ts'
 import { loadMemberConfig, type MemberConfig } from '../config.ts'
 import { CONFIG_BYTES_MAX } from '../limits.ts'
 import { LiveConfig } from '../live-config.ts'
@@ -53,7 +52,7 @@ export async function runMember(argv: readonly string[]): Promise<number> {
       log,
     })
     live.onChange(({ logLevel }) => levels.set(logLevel))
-    return startMember(config, { log, signal, live, beforeLoading: resumeCollection })
+    return startMember(config, { log, signal, live })
   })
 }
 

@@ -8,7 +8,6 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import type { Running } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { resumeCollection } from '../../../lib/v8-settings.ts'
 import { serveMember } from '../cli/serve-member.ts'
 import type { MemberConfig } from '../config.ts'
 import { VERSION } from '../version.ts'
@@ -85,7 +84,7 @@ async function serve(
 async function open(config: MemberConfig, log: Logger, signal: AbortSignal): Promise<Running> {
   const { startMember } = await import('../server.ts')
   try {
-    const member = await startMember(config, { log, signal, beforeLoading: resumeCollection })
+    const member = await startMember(config, { log, signal })
     const ready = whenReady(member.node, config)
     return { ...member, serving: ready.then(() => logReady(log, config, member.clientPorts)) }
   } catch (error) {

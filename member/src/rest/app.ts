@@ -5,6 +5,7 @@ import { Buffer } from 'node:buffer'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { asBuffer } from '../../../lib/bytes.ts'
+import { invariant } from '../../../lib/assert.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { refuseForeignPage } from '../../../lib/foreign-page.ts'
@@ -75,9 +76,8 @@ class RestApp {
   readonly #keyStreams: KeyStreams
   readonly #metrics: RestMetrics
   readonly #ledger: RequestLedger
-  /** Of Fastify, once it is loaded. */
+  /** Of Fastify, which is ready before the server listens. */
   #routing: RequestListener | undefined
-  #loading: Promise<RequestListener> | undefined
   #connectionCount = 0
   #isClosing = false
 
@@ -124,7 +124,10 @@ class RestApp {
       heldBodyBytes: () => this.#ledger.heldBytes,
       openConnections: () => this.#connectionCount,
     })
-    this.app = new RestServer(limits, (closed) => this.#beginClosing(closed))
+    this.app = new RestServer(limits, {
+      prepare: () => this.#openFramework(),
+      onClosing: (closed) => this.#beginClosing(closed),
+    })
     this.#prepareServer()
   }
 
@@ -197,32 +200,21 @@ class RestApp {
 
   #serve(scope: RequestScope): void {
     const { request, response, route } = scope
-    // A put does not need Fastify, but it keeps its place behind requests that wait for it.
-    const isLoading = this.#routing === undefined && this.#loading !== undefined
-    if (route?.handle === putKey && !isLoading) void this.#handlePut(scope)
-    else if (this.#routing === undefined) void this.#serveOnceLoaded(scope)
+    invariant(this.#routing !== undefined, 'a request came before the server listened')
+    if (route?.handle === putKey) void this.#handlePut(scope)
     else this.#routing(request, response)
   }
 
-  /** Never rejects. If Fastify cannot be loaded, this request fails and the next one tries again. */
-  async #serveOnceLoaded(scope: RequestScope): Promise<void> {
-    try {
-      this.#loading ??= openFramework({
-        server: this.app.server,
-        routes: [...this.#routesAt.values()].flat(),
-        handler: (request, reply) => this.#handle(request, reply),
-        onError: (err, reply) => {
-          this.#log.error({ err }, 'request failed in the framework')
-          this.#send(reply, problemAnswer(err))
-        },
-      })
-      this.#routing = await this.#loading
-    } catch (error) {
-      this.#loading = undefined
-      this.#fail(scope.response, error)
-      return
-    }
-    if (!scope.isAborted) this.#guard(scope.response, () => this.#serve(scope))
+  async #openFramework(): Promise<void> {
+    this.#routing = await openFramework({
+      server: this.app.server,
+      routes: [...this.#routesAt.values()].flat(),
+      handler: (request, reply) => this.#handle(request, reply),
+      onError: (err, reply) => {
+        this.#log.error({ err }, 'request failed in the framework')
+        this.#send(reply, problemAnswer(err))
+      },
+    })
   }
 
   async #handle(request: FastifyRequest, reply: FastifyReply): Promise<void> {

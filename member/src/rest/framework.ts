@@ -1,10 +1,8 @@
 // Fastify, and its only importer. It routes requests, runs their hooks and handlers and sends their answers; it parses no body and no
-// query, compiles no schema and logs nothing. Keys are bytes, so its router gets constant paths (see target.ts). It is loaded for the
-// first request: a member that starts does not wait for it.
+// query, compiles no schema and logs nothing. Keys are bytes, so its router gets constant paths (see target.ts).
 
 import type { RequestListener, Server } from 'node:http'
-import { createRequire } from 'node:module'
-import type { FastifyReply, FastifyRequest, FastifyServerOptions, fastify } from 'fastify'
+import { type FastifyReply, type FastifyRequest, type FastifyServerOptions, fastify } from 'fastify'
 import { InvariantViolation } from '../../../lib/assert.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
 import { routerPath } from './endpoints.ts'
@@ -43,7 +41,7 @@ const QUIET = {
 /** Resolves with the function that takes a request to its handler. */
 export async function openFramework(options: FrameworkOptions): Promise<RequestListener> {
   const { server, routes, handler, onError } = options
-  const app = (await loadFastify())({ ...QUIET, serverFactory: () => server })
+  const app = fastify({ ...QUIET, serverFactory: () => server })
   app.removeAllContentTypeParsers()
   // Bodies are read by the handlers, straight from the request.
   app.addContentTypeParser('*', (_request, _payload, done) => done(null))
@@ -57,16 +55,6 @@ export async function openFramework(options: FrameworkOptions): Promise<RequestL
   app.setErrorHandler((error, _request, reply) => onError(error, reply))
   await app.ready()
   return (request, response) => app.routing(request, response)
-}
-
-async function loadFastify(): Promise<typeof fastify> {
-  try {
-    return (await import('fastify')).default
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-    // An upgrade has removed the bundle that this process runs from. The package is still installed.
-    return createRequire(import.meta.url)('fastify') as typeof fastify
-  }
 }
 
 function refuseSchemas(): never {

@@ -13,6 +13,13 @@ interface Address {
   readonly backlog?: number
 }
 
+interface Hooks {
+  /** Called once, before the server listens. */
+  readonly prepare: () => Promise<void>
+  /** Called once, when `close` begins. */
+  readonly onClosing: (closed: Promise<unknown>) => void
+}
+
 /** What `node:http` gives the sockets that it accepts itself. */
 const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, keepAlive: true }
 
@@ -20,12 +27,12 @@ export class RestServer {
   readonly server: Server
   /** At the other addresses of `localhost`. They hand their connections to `server`, so TLS and all checks hold there too. */
   readonly #others: Listener[] = []
-  readonly #onClosing: (closed: Promise<unknown>) => void
+  readonly #hooks: Hooks
+  #prepared: Promise<void> | undefined
   #closed: Promise<unknown> | undefined
 
-  /** `onClosing` is called once, when `close` begins. */
-  constructor(limits: RestLimits, onClosing: (closed: Promise<unknown>) => void) {
-    this.#onClosing = onClosing
+  constructor(limits: RestLimits, hooks: Hooks) {
+    this.#hooks = hooks
     this.server = createServer({
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: Math.min(limits.headersTimeoutMs, limits.requestTimeoutMs),
@@ -40,8 +47,14 @@ export class RestServer {
     this.server.setTimeout(limits.idleTimeoutMs)
   }
 
+  /** Resolves once `server` can take requests. */
+  ready(): Promise<void> {
+    return (this.#prepared ??= this.#hooks.prepare())
+  }
+
   /** Rejects with the error of the system. */
   async listen(address: Address): Promise<void> {
+    await this.ready()
     await once(this.server.listen(address), 'listening')
     if (address.host === 'localhost') await this.#listenAtOthers(address)
   }
@@ -51,7 +64,7 @@ export class RestServer {
     if (this.#closed === undefined) {
       const { promise, resolve } = Promise.withResolvers<unknown>()
       this.#closed = promise
-      this.#onClosing(promise)
+      this.#hooks.onClosing(promise)
       const listeners = [this.server, ...this.#others].filter(({ listening }) => listening)
       resolve(Promise.all(listeners.map((one) => new Promise((closed) => one.close(closed)))))
     }

@@ -7,11 +7,8 @@ import { type AcknowledgedChange, CheckFailure } from '../../sim/checkers/checke
 import { OneClusterRecord } from '../../sim/checkers/one-cluster.ts'
 import { pollJson } from '../../support/poll.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
-import { IS_LONG } from './duration.ts'
 
 const EVERY_MS = 25
-/** Of a member that is ready and has logged nothing since its last status. A status costs it as much as several writes. */
-const QUIET_EVERY_MS = IS_LONG ? EVERY_MS : 200
 
 export interface ConfigFileSeen {
   readonly epoch?: number
@@ -201,14 +198,10 @@ export class StatusWatch {
   async #watch(member: MemberProcess): Promise<void> {
     while (!this.#stopped) {
       const pid = member.child?.pid
-      const [said, askedMs] = [member.output.length, performance.now()]
       const status = pid === undefined ? undefined : await statusOf(member)
       if (status !== undefined && pid === member.child?.pid)
         this.#record.add(member.name, pid, status)
-      // A member logs each change of role, leader and membership, and its end is noted there too.
-      const isQuiet = (): boolean => status?.ready === true && member.output.length === said
-      do await new Promise((resolve) => setTimeout(resolve, EVERY_MS))
-      while (!this.#stopped && isQuiet() && performance.now() - askedMs < QUIET_EVERY_MS)
+      await new Promise((resolve) => setTimeout(resolve, EVERY_MS))
     }
   }
 }

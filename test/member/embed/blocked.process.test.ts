@@ -3,14 +3,11 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { startMember } from '../../../member/src/embed/index.ts'
 import { settingsOf } from './support/embedded.ts'
 
 const BLOCKED_MS = 3000
-/** Between two writes, which otherwise take both processors of a small machine. */
-const PAUSE_MS = 10
 
 test('a leader inside a program that stands still for three seconds goes on serving everybody', async () => {
   const [first, ...rest] = await settingsOf(3)
@@ -45,7 +42,6 @@ test('a leader inside a program that stands still for three seconds goes on serv
   let count = 0
   while (performance.now() < untilMs) {
     await member!.kv.put('a', String(++count), { timeoutMs: 2000 })
-    await sleep(PAUSE_MS)
   }
   await awake
   expect(count).toBeGreaterThan(20)

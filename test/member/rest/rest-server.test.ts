@@ -1,10 +1,10 @@
-// Where the server of the REST API listens, and its first requests.
+// Where the server of the REST API listens.
 
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, test } from 'vitest'
-import { listen, testApp } from './support.ts'
+import { testApp } from './support.ts'
 
 /** The addresses of `localhost` that this machine can listen at. */
 async function localAddresses(): Promise<string[]> {
@@ -37,13 +37,4 @@ test('one server answers at every address of localhost, and at none after its en
   for (const host of hosts) {
     await expect(once(connect(port, host), 'connect')).rejects.toThrow('ECONNREFUSED')
   }
-})
-
-test('a put does not overtake the request before it that waits for the framework', async () => {
-  const { app } = testApp()
-  const socket = connect(await listen(app), '127.0.0.1')
-  const head = '/v1/kv/k HTTP/1.1\r\nhost: localhost\r\n'
-  socket.write(`DELETE ${head}\r\nPUT ${head}content-length: 1\r\nconnection: close\r\n\r\nv`)
-  await socket.toArray()
-  expect((await app.inject({ url: '/v1/kv/k' })).body).toBe('v')
 })
