@@ -84,7 +84,7 @@ const BUSY = {
     keys: 4,
     valueBytes: 4000,
     probeEveryMs: 0,
-    roundMs: IS_LONG ? 5 : 50,
+    roundMs: 5,
     timeoutMs: 3000,
   },
 } as const

@@ -3,7 +3,6 @@
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import { History, type Operation, type Request } from '../../sim/checkers/history.ts'
-import { IS_LONG } from './duration.ts'
 import { RestClient } from './rest-client.ts'
 
 export interface LoadOptions {
@@ -28,8 +27,7 @@ export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
   valueBytes: 0,
   timeoutMs: 5000,
   serializableOneIn: 4,
-  // Short rounds take all the processor time there is, which other tests need in a run of all.
-  roundMs: IS_LONG ? 2 : 50,
+  roundMs: 2,
 }
 
 const PROBE_PREFIX = 'probe-'
