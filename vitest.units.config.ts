@@ -15,8 +15,8 @@ const shared = {
   ...NATIVE_MODULES,
   globalSetup: ['test/support/global-setup.ts'],
   setupFiles: ['test/support/no-processes.ts'],
-  // One more than processors: many tests wait.
-  maxWorkers: 3,
+  // More than processors: many tests wait.
+  maxWorkers: 4,
   testTimeout: 30_000,
   hookTimeout: 30_000,
 }
@@ -26,6 +26,8 @@ export default defineConfig({
     ...resultReporters(),
     sequence: { sequencer: LongestFirst },
     projects: [
+      // First: some of them wait for long, and at the end nothing would fill their pauses.
+      { test: { ...shared, name: 'isolated', include: ISOLATED } },
       {
         test: {
           ...shared,
@@ -37,7 +39,6 @@ export default defineConfig({
           isolate: false,
         },
       },
-      { test: { ...shared, name: 'isolated', include: ISOLATED } },
     ],
   },
 })
