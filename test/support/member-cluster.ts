@@ -40,6 +40,8 @@ export interface MemberClusterOptions {
   readonly settings?: Partial<NodeSettings>
   /** How long what is sent is on its way. */
   readonly delayMs?: number
+  /** As in MemberOptions. */
+  readonly beatsAtOnce?: boolean
 }
 
 export class MemberCluster {
@@ -48,12 +50,14 @@ export class MemberCluster {
   readonly hosts: readonly Host[]
   readonly #members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[]
   readonly #settings: Partial<NodeSettings>
+  readonly #beatsAtOnce: boolean
 
   constructor(options: MemberClusterOptions) {
     const names = Array.from({ length: options.count }, (_, i) => `n${i + 1}`)
     const delayMs = options.delayMs ?? 1
     this.#members = names.map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
     this.#settings = options.settings ?? {}
+    this.#beatsAtOnce = options.beatsAtOnce ?? false
     this.network = new MemoryNetwork({
       schedule: (deliver) => void this.time.after(delayMs, deliver),
       nowMs: () => this.time.monotonicMs(),
@@ -92,6 +96,7 @@ export class MemberCluster {
         isNewCluster: true,
       }),
       initialMembers,
+      beatsAtOnce: this.#beatsAtOnce,
       joinPeers: this.hosts
         .filter((other) => other !== host)
         .map(({ id, name }) => ({ id, name, peerUrls: [`http://${name}:2380`] })),

@@ -42,6 +42,7 @@ export function createQueues({ clock, settings, origin, metrics }: MemberOptions
 type DriverSurroundings =
   | 'id'
   | 'origin'
+  | 'beatsAtOnce'
   | 'raft'
   | 'transport'
   | 'clock'
@@ -53,16 +54,18 @@ type DriverSurroundings =
   | 'restore'
 
 export function createDriver(
-  { directory, origin, settings, transport, clock, timers, log, prng }: MemberOptions,
+  options: MemberOptions,
   initial: InitialState,
   member: Omit<DriverOptions, DriverSurroundings>,
 ): Driver {
+  const { directory, origin, settings, transport, clock, timers, log, prng } = options
   const id = directory.identity.memberId
   const { batchBytesMax, flushSlowMs, flushHungMs } = settings
   return new Driver({
     ...member,
     id,
     origin,
+    beatsAtOnce: options.beatsAtOnce === true,
     raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
     transport,
     clock,
