@@ -11,12 +11,6 @@ const SETTINGS = [
   { name: 'heap-growing-percent', flag: '--heap-growing-percent=100' },
 ] as const
 
-/**
- * They shorten a start and cost nothing later. A regular expression is compiled once and not twice: each `listen` runs that of IPv6
- * addresses, which is long. A function is observed and compiled from its 64th call on, not its 8th: most of a start runs less often.
- */
-const FOR_START = ['--no-regexp-tier-up', '--invocation-count-for-feedback-allocation=64']
-
 /** In percent of the limit of the old generation; 0 leaves it to V8. */
 const MARKING_TRIGGER = '--incremental-marking-hard-trigger'
 const POSTPONE_MS = 500
@@ -34,7 +28,6 @@ export function flagsToSet(nodeFlags: readonly string[]): readonly string[] {
 export function tuneV8(): void {
   for (const name of MODULES) process.getBuiltinModule(name)
   for (const flag of flagsToSet(process.execArgv)) setFlagsFromString(flag)
-  for (const flag of FOR_START) setFlagsFromString(flag)
 }
 
 /**
@@ -56,4 +49,16 @@ export function exposeCollector(): NodeJS.GCFunction {
   } finally {
     setFlagsFromString('--no-expose-gc')
   }
+}
+
+/**
+ * `process.exit` waits for V8's compiler threads. One of them that finds the heap at its limit waits for a collection, which never
+ * comes, and the process hangs (nodejs/node#54918). After a collection they have room.
+ */
+export function collectBeforeExit(): void {
+  if (!process.listeners('exit').includes(collect)) process.on('exit', collect)
+}
+
+function collect(): void {
+  exposeCollector()()
 }

@@ -4,12 +4,13 @@ import { EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/hang-up.ts'
 import { plainArguments } from '../../lib/typed-text.ts'
-import { tuneV8 } from '../../lib/v8-settings.ts'
+import { collectBeforeExit, tuneV8 } from '../../lib/v8-settings.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {
   // Whatever runs here goes on under nohup.
   if (!endsWithTerminal() && process.listenerCount('SIGHUP') === 0) process.on('SIGHUP', () => {})
+  collectBeforeExit()
   reachFarHosts()
   if (!hasDirectory()) {
     const cure = 'change to one that exists'

@@ -3,6 +3,7 @@
 
 import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { suggest } from '../../lib/suggest.ts'
+import { collectBeforeExit } from '../../lib/v8-settings.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice, Command } from './command.ts'
 import { BACKUP } from './commands/backup.ts'
@@ -37,6 +38,7 @@ const HELP_FLAG: Flag = { name: 'help', short: 'h', help: 'this text' }
 const REQUEST_TIMEOUT_MS = 60_000
 
 export async function main(advice: Advice): Promise<void> {
+  collectBeforeExit()
   const output = new Output()
   // `| head` has what it wants.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -9,6 +9,7 @@ import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { runProcess } from '../../lib/lifecycle.ts'
 import { createLogger } from '../../lib/logger.ts'
 import { readTextFile } from '../../lib/text-file.ts'
+import { collectBeforeExit } from '../../lib/v8-settings.ts'
 import { loadOperatorConfig } from './config.ts'
 import { startOperator } from './operator.ts'
 import { helpText } from './settings.ts'
@@ -20,6 +21,7 @@ const CONFIG_BYTES_MAX = 1024 * 1024
 
 /** Returns the exit code for `process.exit`. `argv` is without the program. */
 export async function main(argv: readonly string[]): Promise<number> {
+  collectBeforeExit()
   reachFarHosts()
   const loaded = loadOperatorConfig({
     argv,

@@ -128,3 +128,10 @@ test('a process that fails, or throws what nobody caught, ends with its code, an
   expect(ending(false, failing)).toBe(1)
   expect(ends.map((start) => ending(true, start))).toEqual(['SIGKILL', 'SIGKILL', 'SIGKILL'])
 })
+
+test('collects its heap as the last thing, so that no compiler thread waits for that while the exit waits for the thread', () => {
+  const argv = ['--trace-gc', MAIN, '-heartbeat-interval=0']
+  const { status, stdout } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
+  expect(status).toBe(1)
+  expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/Mark-Compact.* testing/)
+})

@@ -39,6 +39,13 @@ export function conventionCases(scene: Scene): void {
     }
   })
 
+  test('it collects its heap as the last thing, so that its exit waits for no compiler thread', async () => {
+    const argv = ['--trace-gc', join(scene.plugin.folder, 'kubectl-raftbase'), 'version']
+    const { code, stdout } = await runCommand(process.execPath, argv, WAIT)
+    expect(code).toBe(0)
+    expect(stdout).toMatch(/Mark-Compact.* testing/)
+  })
+
   test.each([
     ['stauts', 2, 'unknown command "stauts": did you mean status?'],
     ['status --ouptut json', 2, 'unknown flag --ouptut: did you mean --output?'],
