@@ -112,6 +112,8 @@ export class LeaderElection {
       // A process that was stopped finds out here that its time was over, even if nobody has taken the Lease.
       if (!this.isLeader()) return this.#lose('renew deadline has passed')
       isRenewed = await this.#round(signal)
+      // The Lease may have been given back meanwhile, which is no loss.
+      if (signal.aborted) return 'stopped'
       if (isRenewed) continue
       if (!this.isLeader()) return this.#lose('renew deadline has passed')
       const isTaken = this.holder !== '' && this.holder !== this.#options.identity

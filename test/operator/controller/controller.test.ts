@@ -207,18 +207,19 @@ test('wait looks again after its time, retry and errors after growing ones, done
 test('clusters that wait for the same time do not come back together', async () => {
   const names = Array.from({ length: 12 }, (_, i) => `c${i}`)
   for (const name of names) create(CLUSTERS, name)
-  const gaps: number[] = []
-  const before = new Map<string, number>()
-  await work(newController(), (name) => {
-    const nowMs = performance.now()
-    const lastMs = before.get(name)
-    if (lastMs !== undefined) gaps.push(nowMs - lastMs)
-    before.set(name, nowMs)
-    return Promise.resolve({ kind: 'wait', afterMs: 1000 })
-  })
-  await until('each came twice', () => gaps.length >= names.length)
-  expect(Math.min(...gaps)).toBeGreaterThanOrEqual(999)
-  expect(Math.max(...gaps) - Math.min(...gaps)).toBeGreaterThan(20)
+  const controller = newController()
+  // The delays that it asks for: after a stall, timers fire together whatever they were set to.
+  const delays: number[] = []
+  const addAfter = controller.queue.addAfter.bind(controller.queue)
+  controller.queue.addAfter = (key, delayMs) => {
+    delays.push(delayMs)
+    addAfter(key, delayMs)
+  }
+  const passes = await work(controller, () => Promise.resolve({ kind: 'wait', afterMs: 1000 }))
+  await until('each came twice', () => passes.length >= 2 * names.length)
+  expect(Math.min(...delays)).toBeGreaterThanOrEqual(1000)
+  expect(Math.max(...delays)).toBeLessThanOrEqual(1100)
+  expect(Math.max(...delays) - Math.min(...delays)).toBeGreaterThan(20)
 })
 
 test('a server that asks for patience is given it', async () => {

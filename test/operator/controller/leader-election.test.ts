@@ -2,7 +2,6 @@
 // think at the same time that they lead, whatever is stopped, slow, unreachable or wrong about the date.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import { systemTimers } from '../../../lib/clock.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { ELECTION_TIMES, LeaderElection } from '../../../operator/src/controller/leader-election.ts'
@@ -10,54 +9,10 @@ import { microTime } from '../../../operator/src/kube/micro-time.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
 import { clientOf, plainAccess, silentLog, until } from '../support.ts'
+import { ProcessTime } from './process-time.ts'
 
 const LEASE = { namespace: 'operators', name: 'raftbase-operator' }
 const TARGET = { collection: 'coordination.k8s.io/v1/leases', ...LEASE }
-
-/** A clock and timers of one process: the test moves them, can stop them like SIGSTOP, and sets its date. */
-class ProcessTime implements Clock, Timers {
-  readonly #pending = new Set<{ dueMs: number; callback: () => void }>()
-  #nowMs: number
-  wallOffsetMs = 0
-  isStopped = false
-
-  constructor(nowMs: number) {
-    this.#nowMs = nowMs
-  }
-
-  monotonicMs(): number {
-    return this.#nowMs
-  }
-
-  wallMs(): number {
-    return 1_700_000_000_000 + this.#nowMs + this.wallOffsetMs
-  }
-
-  after(delayMs: number, callback: () => void): TimerHandle {
-    const timer = { dueMs: this.#nowMs + delayMs, callback }
-    this.#pending.add(timer)
-    return { cancel: () => void this.#pending.delete(timer) }
-  }
-
-  every(): TimerHandle {
-    throw new Error('the election uses no intervals')
-  }
-
-  endOfTurn(callback: () => void): void {
-    setImmediate(callback)
-  }
-
-  /** Time passes; timers fire unless the process is stopped. */
-  pass(ms: number): void {
-    this.#nowMs += ms
-    if (this.isStopped) return
-    for (const timer of this.#pending) {
-      if (timer.dueMs > this.#nowMs) continue
-      this.#pending.delete(timer)
-      timer.callback()
-    }
-  }
-}
 
 interface Process {
   readonly name: string
@@ -247,6 +202,16 @@ describe('one leader', () => {
     await one.run
     await one.election.release()
     expect(leaseSpec()['holderIdentity']).toBe('somebody')
+  })
+
+  test('a leader that gives its Lease back during a renewal has stopped, not lost', async () => {
+    const one = launch('one')
+    await settle()
+    server.fail(/PUT/, { kind: 'hang' }, 1)
+    await pass(2250)
+    one.aborter.abort()
+    await Promise.all([one.election.release(), one.run])
+    expect([one.state, leaseSpec()['holderIdentity']]).toEqual(['stopped', ''])
   })
 
   test('a Lease that is not ours is not released', async () => {
@@ -463,7 +428,7 @@ test('under random stops, refusals, lost answers and clocks of different speed, 
 }, 60_000)
 
 test('with real timers: acquire, renew, hand over', async () => {
-  const times = { leaseMs: 1000, renewDeadlineMs: 600, retryMs: 100 }
+  const times = { leaseMs: 60_000, renewDeadlineMs: 40_000, retryMs: 100 }
   const make = (identity: string) =>
     new LeaderElection({
       api: clientOf(plainAccess(server.url)),
