@@ -49,6 +49,7 @@ function scene({
   tailBytesMax = Infinity,
   before = [] as Entry[],
   uncommitted = [] as Entry[],
+  onInstalled = (): void => undefined,
 } = {}) {
   const timers = new ManualTimers()
   /** Each entry takes so long: the clock moves as entries are applied. */
@@ -73,6 +74,7 @@ function scene({
       clock: timers,
       origin: OWN,
       tailBytesMax: () => tailBytesMax,
+      onInstalled,
       onApplied: (count, bytes) => {
         counted.entries += count
         counted.bytes += bytes
@@ -188,6 +190,17 @@ test('a snapshot takes the place of what waits, and what comes behind it waits f
   expect(applier.compactable()).toBe(undefined)
   applyAll()
   expect([applier.stateMachine, restored.appliedIndex]).toEqual([restored, 11])
+})
+
+test('the member learns of a snapshot before the reads that waited for it: it judges them by the new users', () => {
+  const order: string[] = []
+  const { reads, applier } = scene({ onInstalled: () => void order.push('installed') })
+  const confirmed = () => void order.push('read')
+  reads.enter({ deadlineMs: 0, settled: false, confirmed, failed: () => order.push('failed') }, 100)
+  reads.confirmed(reads.startRound()!, 9, 0)
+  applier.pause()
+  applier.install(stateAt(9), { index: 9, term: 1, confState: CONF_STATE })
+  expect(order).toEqual(['installed', 'read'])
 })
 
 /** A store of 3,000 keys, whose next entry has a guard and a sorted range over all of them. Each look at the clock takes 1 ms. */

@@ -170,8 +170,9 @@ export class Applier {
     this.#checkpointedBytes = 0
     this.#sinceCheckpointBytes = 0
     this.#options.proposals.snapshotInstalled(meta.term)
-    this.#options.reads.applied(meta.index)
+    // Before the reads that waited for it are answered: the snapshot may have turned authentication on.
     this.#options.onInstalled?.()
+    this.#options.reads.applied(meta.index)
   }
 
   /** Returns whether the entry is done with. */
