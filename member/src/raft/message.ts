@@ -93,7 +93,10 @@ export interface MsgTimeoutNow extends Addressed {
   readonly type: 'MsgTimeoutNow'
 }
 
-/** A message whose term is old still tells its sender the current term, so that it steps down. */
+/**
+ * Tells the sender of a message with an old term the current one, so that it steps down. From a leader to its followers it
+ * means that it leads no more.
+ */
 export interface MsgTermNotice extends Addressed {
   readonly type: 'MsgTermNotice'
 }

@@ -119,6 +119,8 @@ function answerOldTerm(state: RaftState, message: Message): void {
     case 'MsgApp':
     case 'MsgHeartbeat':
     case 'MsgSnap':
+      // A peer takes its leader's notice for a resignation. Heartbeats tell it the term.
+      if (state.role === 'leader' && state.tracker.get(message.from) !== undefined) return
       state.send({ type: 'MsgTermNotice', from: id, to: message.from, term })
       return
     case 'MsgVote':

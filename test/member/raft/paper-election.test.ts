@@ -42,6 +42,18 @@ describe('terms (§5.1)', () => {
     expect(member.node.status().committed).toBe(0)
   })
 
+  test('a leader tells its term to a member by heartbeats: a notice would say that it leads no more', () => {
+    const leader = lone({ terms: [1] })
+    leader.lead()
+    const { term } = leader.node
+    expect(leader.step(heartbeat({ from: 2, term: 1, commit: 1 }))).toEqual([])
+    expect(leader.step(append({ from: 2, term: 1, prev: [1, 1] }))).toEqual([])
+    // A leader that was removed meanwhile gets no heartbeats.
+    expect(leader.step(heartbeat({ from: 9, term: 1, commit: 1 }))).toMatchObject([
+      { type: 'MsgTermNotice', to: memberId(9), term },
+    ])
+  })
+
   test('the current term survives a restart (§5.1, Figure 2)', () => {
     const cluster = new Cluster()
     cluster.elect(1)
