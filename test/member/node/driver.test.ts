@@ -1,7 +1,7 @@
 // The loop around the core while its own work takes time, or its disk does not answer.
 
 import { expect, test } from 'vitest'
-import { type Host, MemberCluster, put } from '../../support/member-cluster.ts'
+import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 
 test('a long queue is applied to its end, a slice after the other, though nothing else happens', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
@@ -57,4 +57,18 @@ test('whoever waits for the own log is told by the flush that reaches its entry,
     await cluster.pass(5)
     expect(told.at(-1)).toBe(more)
   }
+})
+
+test('a leader that was frozen sees the time before it proposes, also when a turn was asked for first', async () => {
+  const cluster = await MemberCluster.started({ count: 3 })
+  const { leader, time } = cluster
+  for (const follower of cluster.followers) cluster.kill(follower)
+  // The last thing before the pause is a tick at which nothing was due.
+  put(leader, 'a')
+  await cluster.pass(35)
+  const thawedMs = time.monotonicMs() + 5 * ELECTION_MS
+  time.monotonicMs = () => thawedMs
+  const { driver } = leader.member!
+  driver.wake()
+  expect(driver.proposeHere(Uint8Array.of(1))).toEqual({ accepted: false, reason: 'notLeader' })
 })

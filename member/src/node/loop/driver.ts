@@ -231,6 +231,7 @@ export class Driver implements TransportHandler {
   #schedule(): void {
     if (this.#scheduled || this.#stopped || this.#failed) return
     this.#scheduled = true
+    this.#isTimeSeen = false
     this.#options.timers.endOfTurn(this.#onEndOfTurn)
   }
 
@@ -273,7 +274,6 @@ export class Driver implements TransportHandler {
   #turn(): void {
     if (this.#stopped) return
     this.#beforeInput()
-    this.#isTimeSeen = false
     if (this.#leader !== undefined) this.#requests.propose(this.#leader)
     const context = this.#options.reads.startRound()
     if (context !== undefined) this.#raft.readIndex(context)
