@@ -1,12 +1,12 @@
 // What any of our processes tells about itself: memory, CPU, descriptors, event-loop delay, start and build. Everything is
-// read when it is scraped, except the delay, which Node.js samples by itself.
+// read when it is scraped, except the delay, which a timer samples.
 
 import { readdirSync } from 'node:fs'
-import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
+import { createHistogram, type EventLoopUtilization, performance } from 'node:perf_hooks'
 import type { Registry, Sample } from './metrics.ts'
 
-/** How often the delay of the event loop is sampled, and what Node.js adds to every sample of it. */
-const DELAY_RESOLUTION_MS = 20
+/** How often the delay of the event loop is sampled. Each sample wakes an idle process. */
+const DELAY_RESOLUTION_MS = 40
 const DELAY_QUANTILES = ['0.5', '0.99', '1'] as const
 const DESCRIPTOR_DIRECTORY = '/proc/self/fd'
 
@@ -52,9 +52,18 @@ export function registerProcessMetrics(
   return registerEventLoopDelay(registry)
 }
 
+/** Not `monitorEventLoopDelay`: it drops the first sample after each reset, and so a stall next to a scrape. */
 function registerEventLoopDelay(registry: Registry): () => void {
-  const delay = monitorEventLoopDelay({ resolution: DELAY_RESOLUTION_MS })
-  delay.enable()
+  const delaysMicros = createHistogram()
+  let sampledAtMs = performance.now()
+  const sample = () => {
+    const nowMs = performance.now()
+    const lateMs = nowMs - sampledAtMs - DELAY_RESOLUTION_MS
+    sampledAtMs = nowMs
+    // The histogram takes whole numbers from 1.
+    delaysMicros.record(Math.max(1, Math.round(lateMs * 1000)))
+  }
+  const timer = setInterval(sample, DELAY_RESOLUTION_MS).unref()
   registry.gaugeFrom(
     {
       name: 'raftbase_process_event_loop_delay_seconds',
@@ -62,16 +71,20 @@ function registerEventLoopDelay(registry: Registry): () => void {
       labelNames: ['quantile'],
     },
     () => {
-      if (delay.count === 0) return []
-      const samples = DELAY_QUANTILES.map((quantile): Sample => {
-        const lateMs = delay.percentile(Number(quantile) * 100) / 1e6 - DELAY_RESOLUTION_MS
-        return { labels: [quantile], value: Math.max(0, lateMs) / 1000 }
-      })
-      delay.reset()
+      // A scrape that waited for a stall can come before the timer does.
+      if (performance.now() - sampledAtMs > DELAY_RESOLUTION_MS) sample()
+      if (delaysMicros.count === 0) return []
+      const samples = DELAY_QUANTILES.map(
+        (quantile): Sample => ({
+          labels: [quantile],
+          value: delaysMicros.percentile(Number(quantile) * 100) / 1e6,
+        }),
+      )
+      delaysMicros.reset()
       return samples
     },
   )
-  return () => delay.disable()
+  return () => clearInterval(timer)
 }
 
 /** The descriptor that reads the directory is not counted. No samples where there is no such directory (macOS). */

@@ -114,7 +114,11 @@ async function openAll(
   const { config, live, log, lifecycle } = options
   const registry = new Registry()
   const startedAtMs = systemClock.wallMs() - process.uptime() * 1000
-  const stopSampling = registerProcessMetrics(registry, { version: VERSION, startedAtMs })
+  await lifecycle.start({
+    name: 'process metrics',
+    open: async () => registerProcessMetrics(registry, { version: VERSION, startedAtMs }),
+    close: async (stopSampling) => stopSampling(),
+  })
   const { name, electionMs } = config
   const times = { clock: systemClock, timers: systemTimers }
   const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
@@ -149,10 +153,7 @@ async function openAll(
   await lifecycle.start({
     name: 'member',
     open: () => Promise.resolve(),
-    close: async () => {
-      stopSampling()
-      await starter.stop()
-    },
+    close: () => starter.stop(),
   })
   await lifecycle.start({
     name: 'rest',

@@ -1,6 +1,6 @@
 // The metric registry and the metrics of a process: names, values, bounds and the text format.
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { Histogram, isMetricName, Registry } from '../../lib/metrics.ts'
 import { busyShareMeter, registerProcessMetrics } from '../../lib/process-metrics.ts'
 
@@ -158,6 +158,18 @@ describe('Prometheus text 0.0.4', () => {
 
 const turn = () => new Promise((resolve) => setTimeout(resolve, 25))
 
+function block(ms: number): void {
+  const end = performance.now() + ms
+  while (performance.now() < end);
+}
+
+/** Starts the sampling. The returned function scrapes the worst delay, in seconds. */
+function sampled(): () => number {
+  const registry = new Registry()
+  onTestFinished(registerProcessMetrics(registry, { version: '1.2.3', startedAtMs: 0 }))
+  return () => Number(/delay_seconds\{quantile="1"\} (\S+)/.exec(registry.render())?.[1] ?? 0)
+}
+
 describe('process metrics', () => {
   test('memory, CPU time, start and build are plausible', () => {
     const registry = new Registry()
@@ -173,33 +185,41 @@ describe('process metrics', () => {
     )
   })
 
-  test('a blocked event loop shows as delay, and only until it was scraped', async () => {
-    const registry = new Registry()
-    const stop = registerProcessMetrics(registry, { version: '1.2.3', startedAtMs: 0 })
-    const worst = () => {
-      const text = registry.render()
-      return Number(/delay_seconds\{quantile="1"\} (\S+)/.exec(text)?.[1] ?? 0)
-    }
-    await turn()
-    const end = performance.now() + 300
-    while (performance.now() < end);
-    let seen = 0
-    while (seen < 0.2) {
+  describe('a blocked event loop', () => {
+    test('shows as delay, also right after the start', async () => {
+      const began = performance.now()
+      const worst = sampled()
+      block(300)
       await turn()
-      seen = Math.max(seen, worst())
-    }
-    expect(seen).toBeLessThan(5)
-    await turn()
-    expect(worst()).toBeLessThan(0.2)
-    stop()
+      const seen = worst()
+      expect(seen).toBeGreaterThan(0.25)
+      expect(seen).toBeLessThan((performance.now() - began) / 1000)
+    })
+
+    test('shows when it follows a scrape', async () => {
+      const worst = sampled()
+      await turn().then(turn)
+      worst()
+      block(300)
+      await turn()
+      expect(worst()).toBeGreaterThan(0.25)
+    })
+
+    test('shows in the scrape that waited for it, and in no later one', async () => {
+      const worst = sampled()
+      await turn().then(turn)
+      block(300)
+      const ended = performance.now()
+      expect(worst()).toBeGreaterThan(0.25)
+      await turn()
+      expect(worst()).toBeLessThan((performance.now() - ended) / 1000)
+    })
   })
 
   test('how busy the event loop was is told since the last question', async () => {
     const share = busyShareMeter()
     share()
-    const end = performance.now() + 300
-    while (performance.now() < end);
-    await turn()
+    block(300)
     expect(share()).toBeGreaterThan(0.5)
     // Time without a processor counts as busy, and may spoil one of them.
     const idle: number[] = []
