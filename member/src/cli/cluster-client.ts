@@ -76,6 +76,11 @@ export class ClusterClient {
     return this.#deadlineMs - systemClock.monotonicMs()
   }
 
+  /** Whether the time is up. */
+  get isOver(): boolean {
+    return this.leftMs < 1
+  }
+
   /** Whether there is time for another attempt after a pause. */
   get hasTime(): boolean {
     return this.leftMs > 2 * PAUSE_MS
@@ -112,11 +117,13 @@ export class ClusterClient {
   /** Has the leader do it. Rejects with ProblemError when it is refused, GaveUpError when there is no answer. */
   async change(change: Change): Promise<Json> {
     let isInDoubt = false
+    let last: unknown
     for (;;) {
-      const round = await this.#round(change)
+      const round = await this.#round(change, isInDoubt)
       if ('answer' in round) return round.answer
-      isInDoubt ||= round.isInDoubt
-      const { last } = round
+      isInDoubt = round.isInDoubt
+      // A round that the deadline cut short tells less than the one before it.
+      if (last === undefined || !this.isOver || !isUnheard(round.last)) last = round.last
       const isHopeless = !round.isReached && !isInDoubt
       if (isHopeless || !this.hasTime) {
         if (last instanceof ProblemError && !isInDoubt) throw last
@@ -138,22 +145,24 @@ export class ClusterClient {
   }
 
   /** Asks each address once, one that a member names as the leader's first. Throws a refusal that no repeating cures. */
-  async #round(change: Change): Promise<Round> {
+  async #round(change: Change, wasInDoubt: boolean): Promise<Round> {
     const queue = [...this.#endpoints, ...this.#learnt]
     const asked = new Set<string>()
     const failed: Failed[] = []
     let isReached = false
-    let isInDoubt = false
+    let isInDoubt = wasInDoubt
     let last: unknown = new UnreachableError('no time was left to ask anybody')
     for (let apiUrl = queue.shift(); apiUrl !== undefined; apiUrl = queue.shift()) {
-      if (asked.has(apiUrl) || this.leftMs < 1) continue
+      if (asked.has(apiUrl) || this.isOver) continue
       asked.add(apiUrl)
       try {
         return { answer: await this.#attempt(apiUrl, change) }
       } catch (error) {
         if (error instanceof ProblemError) {
           const isOver = change.isTriedOnce === true && error.problem.code === 'TIMEOUT'
-          if (isOver || !isPassing(error.problem)) throw error
+          // A new leader knows nothing of a learner's progress yet, and may still commit the change whose answer was lost.
+          const isTooEarly = isInDoubt && error.problem.code === 'NOT_READY'
+          if (isOver || !(isTooEarly || isPassing(error.problem))) throw error
           isReached = true
           isInDoubt ||= error.problem.outcome === 'unknown'
           const leaderUrls = error.problem.leaderApiUrls ?? []
@@ -223,6 +232,13 @@ export function describeFailed(failed: readonly Failed[]): string {
     .join('; ')
   if (!failed.every(({ error }) => isRefused(error))) return reasons
   return `${reasons}; is the member running, and is this its -api-addr?`
+}
+
+/** Whether the change did not get as far as the leader. */
+export function isUnheard(error: unknown): boolean {
+  if (error instanceof GaveUpError) return !error.isInDoubt
+  if (error instanceof ProblemError) return error.problem.code === 'NOT_LEADER'
+  return error instanceof UnreachableError
 }
 
 /** A refusal with a reason before "ask another one". */

@@ -5,7 +5,7 @@ import { parsePeerUrl } from '../address.ts'
 import type { ConfiguredMember, Membership } from '../rest/contract.ts'
 import { integerIn, listOf, parseName } from '../setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
-import type { Change, ClusterClient } from './cluster-client.ts'
+import { type Change, type ClusterClient, isUnheard } from './cluster-client.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { ProblemError } from './member-client.ts'
@@ -139,6 +139,7 @@ async function changeNamed(
   { expectedEpoch, isPatient = false }: Fence & { readonly isPatient?: boolean },
   describe: (membership: Membership) => NamedChange,
 ): Promise<Printed> {
+  let refusal: ProblemError | undefined
   for (let resolutions = 1; ; ) {
     const membership = await cluster.membership()
     const { done, ...change } = describe(membership)
@@ -149,7 +150,9 @@ async function changeNamed(
       })
       return { json: answer, text: `${done} (epoch ${String(answer['epoch'])})\n` }
     } catch (error) {
+      if (refusal !== undefined && cluster.isOver && isUnheard(error)) throw refusal
       if (!(error instanceof ProblemError)) throw error
+      refusal = error
       const { code } = error.problem
       const isStale = code === 'MEMBERSHIP_CONFLICT' && expectedEpoch === undefined
       const isBehind = code === 'NOT_READY' && isPatient

@@ -274,6 +274,23 @@ describe('a change', () => {
   })
 
   test.each([
+    ['asks again', ['member', 'remove', 'n2'], { reason: 'silent', member: B }],
+    [
+      'waits for a learner',
+      ['member', 'promote', 'n3', '--wait'],
+      { member: D, match: 5, lastIndex: 9 },
+    ],
+  ])('keeps the reason of a refusal when its time ends while it %s', async (_, argv, fields) => {
+    const member = await cluster(() => {
+      // The process stands still from within the pause until after the deadline.
+      setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000), 50)
+      return problem(503, 'NOT_READY', fields)
+    })
+    const { code, stderr } = await command(...argv, '--timeout=1s', '--endpoint', member.url)
+    expect([code, stderr]).toEqual([1, expect.stringContaining('(NOT_READY)')])
+  })
+
+  test.each([
     ['an answer', undefined],
     ['anybody who knows what became of it', problem(504, 'OUTCOME_UNKNOWN')],
   ])('without %s in time is in doubt, and says so', async (_, reply) => {
@@ -284,6 +301,14 @@ describe('a change', () => {
     const { code, stderr } = await command(...argv)
     expect([code, stderr]).toEqual([1, expect.stringContaining('(OUTCOME_UNKNOWN)')])
     expect(changes(member).length).toBeGreaterThan(1)
+  })
+
+  test('that is in doubt is not called refused because a new leader knows too little yet', async () => {
+    const behind = problem(503, 'NOT_READY', { member: D, match: 0, lastIndex: 9 })
+    const answers = [problem(504, 'OUTCOME_UNKNOWN'), behind, done]
+    const member = await cluster(() => answers.shift())
+    const { code, stderr } = await command('member', 'promote', 'n3', '--endpoint', member.url)
+    expect([code, stderr, answers]).toEqual([0, '', []])
   })
 
   test('asked of nobody ends at once', async () => {
@@ -323,7 +348,8 @@ describe('leader transfer', () => {
       'raftbase leader transfer: n2 does not answer: start it, or choose another one (NOT_READY)\n',
     ])
     expect(changes(leader).length).toBeGreaterThan(1)
-    expect(changes(leader)).toHaveLength(changes(other).length)
+    // The deadline can fall between the two.
+    expect([0, 1]).toContain(changes(other).length - changes(leader).length)
   })
 
   test('names the target, or the leader that is to be relieved', async () => {
