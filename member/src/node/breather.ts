@@ -26,4 +26,11 @@ export class Breather {
       })
     })
   }
+
+  /** Between two steps that each take far longer than a slice. The end of a turn alone comes before any socket is read again. */
+  async pauseWholeTurn(): Promise<void> {
+    if (this.#clock.monotonicMs() - this.#sinceMs < SLICE_MS) return
+    await this.pause()
+    await new Promise<void>((resolve) => this.#timers.endOfTurn(resolve))
+  }
 }

@@ -1,7 +1,8 @@
 // Long work that lets the event loop turn: how often, and that a log of any length is read in such slices.
 
+import { stat } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import type { Clock, Timers } from '../../../lib/clock.ts'
+import { type Clock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Breather } from '../../../member/src/node/breather.ts'
 
 /** Every look at the clock is a millisecond of work. */
@@ -52,4 +53,18 @@ test('work that takes no time is never interrupted', () => {
   const breather = new Breather({ monotonicMs: () => 7, wallMs: () => 7 }, clock)
   for (let i = 0; i < 1000; i++) expect(breather.pause()).toBeUndefined()
   expect(clock.turns).toBe(0)
+})
+
+test('a pause of a whole turn that begins in a callback of the disk ends in a later turn', async () => {
+  const clock = new WorkingClock()
+  const breather = new Breather(clock, systemTimers)
+  await stat(import.meta.filename)
+  clock.nowMs += 20
+  let turns = 0
+  setImmediate(() => {
+    turns++
+    setImmediate(() => turns++)
+  })
+  await breather.pauseWholeTurn()
+  expect(turns).toBe(2)
 })

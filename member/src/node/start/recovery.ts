@@ -99,6 +99,8 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   if (options.isUnrecorded !== true) await record(directory, lives)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
+  // To unpack a long tail takes a turn, and so does building the member from it.
+  await breather.pauseWholeTurn()
   const { applied, hardState } = raftInitial
   const snapshotIndex = snapshot?.meta.index ?? 0
   const isUnused = opened.hardState === undefined && opened.lastIndex <= snapshotIndex
