@@ -104,9 +104,16 @@ export class Members {
     const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = asked
     const late = AbortSignal.timeout(timeoutMs)
     const signal = AbortSignal.any([late, ...(asked.signal === undefined ? [] : [asked.signal])])
-    try {
+    const attempt = async (): Promise<MemberAnswer> => {
       const answer = await this.send(pod, { ...asked, signal })
       return { status: answer.statusCode!, headers: answer.headers, body: await readAll(answer) }
+    }
+    try {
+      return await attempt().catch((error: unknown) => {
+        // A tunnel can break while its member is well. A read gets a second one, within the same time.
+        if (method !== 'GET' || signal.aborted || !isFailure(error, 'broken')) throw error
+        return attempt()
+      })
     } catch (error) {
       if (!isFailure(error, 'unreachable', 'broken')) throw error
       const why = late.aborted ? `no answer within ${timeoutMs / 1000}s` : error.message

@@ -156,3 +156,19 @@ export function shellCases(scene: Scene): void {
     ])
   })
 }
+
+export function brokenTunnelCases(scene: Scene): void {
+  const shell = ['shell', '-n', 'plain', '--member', 'demo-0', '-c']
+
+  test('under a read is opened once more', async () => {
+    scene.kubelet.breaksAt.push('GET /v1/status')
+    const { code, stderr } = await scene.plugin.run([...shell, 'put tunnel 1'])
+    expect([code, stderr, scene.kubelet.breaksAt]).toEqual([0, '', []])
+  })
+
+  test('under a change leaves it in doubt', async () => {
+    scene.kubelet.breaksAt.push('PUT ')
+    const { code, stderr } = await scene.plugin.run([...shell, 'put tunnel 2'])
+    expect([code, stderr]).toEqual([1, expect.stringContaining('may or may not have been made')])
+  })
+}

@@ -20,6 +20,8 @@ export interface ServedPod {
 export class Kubelet {
   /** By `NAMESPACE/NAME`. */
   readonly pods = new Map<string, ServedPod>()
+  /** A tunnel breaks at a request that begins so. Each entry breaks one. */
+  readonly breaksAt: string[] = []
   readonly #server: Server
   readonly #sockets: WebSocketServer
   readonly #followers = new Set<ServerResponse>()
@@ -111,7 +113,15 @@ export class Kubelet {
       send(1, Buffer.from(`error forwarding port ${port}: ${error.message}`)),
     )
     inner.on('close', () => socket.close())
-    socket.on('message', (message: Buffer) => inner.write(message.subarray(1)))
+    socket.on('message', (message: Buffer) => {
+      const [start] = this.breaksAt
+      if (start === undefined || !message.toString('latin1', 1).startsWith(start)) {
+        inner.write(message.subarray(1))
+        return
+      }
+      this.breaksAt.shift()
+      inner.destroy()
+    })
     socket.on('close', () => inner.destroy())
   }
 }
