@@ -36,6 +36,7 @@ const shared = {
   globalSetup: ['test/support/global-setup.ts'],
   testTimeout: 30_000,
   hookTimeout: 30_000,
+  expect: { poll: { timeout: 15_000 } },
   // One process runs many files: it loads and compiles the sources once. A test takes back what it changes.
   isolate: false,
 }
@@ -64,7 +65,8 @@ export default defineConfig({
           ...shared,
           ...waiting,
           name: 'modules',
-          execArgv: QUICK_FLAGS,
+          // They start processes, and each start copies the page tables of all that the worker holds.
+          execArgv: [...QUICK_FLAGS, '--initial-old-space-size=256'],
           include: ['test/**/*.test.ts'],
           exclude: ['test/{e2e,bench}/**', ...TIMED, ...SIMULATED, ...COMPUTING, ...ISOLATED],
         },

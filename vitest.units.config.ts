@@ -19,6 +19,7 @@ const shared = {
   maxWorkers: 4,
   testTimeout: 30_000,
   hookTimeout: 30_000,
+  expect: { poll: { timeout: 15_000 } },
 }
 
 export default defineConfig({

@@ -1,4 +1,4 @@
-// `make test`: the projects of vitest.config.ts in two parts, each with two runs of vitest side by side. Tests with real
+// `make test`: the projects of vitest.config.ts in two lanes side by side, each a series of runs of vitest. Tests with real
 // processes wait much and cost more the longer they are held up, so they have priority. Tests that only compute take the
 // processor time that is left. One run cannot do that: vitest has one queue for all its workers.
 
@@ -15,16 +15,12 @@ interface Run {
   readonly nice: number
 }
 
-const PARTS: readonly (readonly Run[])[] = [
-  [
-    { projects: ['timed'], nice: 0 },
-    { projects: ['simulated'], nice: 10 },
-  ],
-  [
-    { projects: ['modules', 'isolated'], nice: 0 },
-    { projects: ['computing'], nice: 5 },
-  ],
-]
+const RUNS = {
+  timed: { projects: ['timed'], nice: 0 },
+  waiting: { projects: ['modules', 'isolated'], nice: 0 },
+  simulated: { projects: ['simulated'], nice: 10 },
+  computing: { projects: ['computing'], nice: 5 },
+} as const satisfies Record<string, Run>
 
 const failed: string[] = []
 const stop = new AbortController()
@@ -47,12 +43,17 @@ async function run({ projects, nice }: Run): Promise<void> {
   if (code !== 0) failed.push(name)
 }
 
-const planned = new Set(PARTS.flat().flatMap(({ projects }) => projects))
+const planned = new Set(Object.values<Run>(RUNS).flatMap(({ projects }) => projects))
 for (const project of config.test!.projects as { test: { name: string } }[]) {
   if (!planned.has(project.test.name))
     throw new Error(`no run for the project ${project.test.name}`)
 }
-for (const part of PARTS) await Promise.all(part.map(run))
+const simulated = run(RUNS.simulated)
+await Promise.all([
+  // Beside five workers and their members a simulator gets a few percent of a processor, and its tests run out of time.
+  Promise.all([run(RUNS.timed), simulated]).then(() => run(RUNS.waiting)),
+  simulated.then(() => run(RUNS.computing)),
+])
 console.log(
   failed.length === 0 ? 'all runs passed' : `FAILED: see the lines of ${failed.join(', ')}`,
 )

@@ -3,10 +3,11 @@
 // namespaces.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import type { CommandResult } from '../support/command.ts'
 import { waitFor } from '../e2e/support/wait.ts'
-import { CHART, helm, type HelmResult, missingHelm } from '../support/helm.ts'
+import { type Applied, NamespaceObjects } from '../operator/support/namespace-objects.ts'
+import { CHART, helm, type HelmResult, missingHelm, SERVER_VALIDATES } from '../support/helm.ts'
 
 const WHAT = 'the tests of the installed chart'
 const SKIPPED = missingApiServer(WHAT) ?? missingHelm(WHAT)
@@ -16,12 +17,13 @@ const LABELS = { 'raftbase.io/cluster': 'demo', 'app.kubernetes.io/name': 'raftb
 const SERVED = 'prod'
 
 let server: ApiServer
+let installCount = 0
 
 beforeAll(async () => {
   if (SKIPPED !== undefined) return
-  server = await ApiServer.start()
+  server = await ApiServer.start(NO_WATCH_CACHE)
   for (const name of [SERVED, 'other', 'third'])
-    await server.mustKubectl(['create', 'namespace', name])
+    await server.must('POST', '/api/v1/namespaces', { body: { metadata: { name } } })
   const installed = await install('raftbase', 'raftbase-system', SERVED)
   if (installed.code !== 0) throw new Error(installed.stderr)
   await server.servesRaftClusters()
@@ -167,6 +169,8 @@ async function install(
 ): Promise<HelmResult> {
   const scope = served === undefined ? '' : `,rbac.scope=Namespaces,rbac.namespaces[0]=${served}`
   const flags = ['--namespace', namespace, '--create-namespace', '--set', set + scope, ...rest]
+  // The first is as users do it.
+  if (++installCount > 1) flags.push(SERVER_VALIDATES)
   return helm('install', release, CHART, '--kubeconfig', server.kubeconfig, ...flags)
 }
 
@@ -184,8 +188,8 @@ function patch(kind: string, name: string, change: object, ...rest: readonly str
   return run('patch', kind, name, '-n', SERVED, '--type=merge', '--patch', text, ...rest)
 }
 
-async function create(namespace: string, object: object): Promise<void> {
-  await server.mustKubectl(['apply', '-n', namespace, '-f', '-'], JSON.stringify(object))
+function create(namespace: string, object: Applied): Promise<void> {
+  return new NamespaceObjects(server, namespace).apply(object)
 }
 
 function expectAllowed(result: HelmResult): void {
@@ -197,7 +201,7 @@ function expectRefused(result: HelmResult, reason: string): void {
   expect(result.stderr).toContain(reason)
 }
 
-function cluster(name: string, spec: object): object {
+function cluster(name: string, spec: object): Applied {
   return {
     apiVersion: 'raftbase.io/v1alpha1',
     kind: 'RaftCluster',
@@ -206,7 +210,7 @@ function cluster(name: string, spec: object): object {
   }
 }
 
-function statefulSet(name: string, labels: Readonly<Record<string, string>>): object {
+function statefulSet(name: string, labels: Readonly<Record<string, string>>): Applied {
   const container = { name: 'a', image: 'a' }
   return {
     apiVersion: 'apps/v1',

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { CHART, HELM, helm, missingHelm } from '../support/helm.ts'
 
 const WHAT = 'the tests of install.yaml'
@@ -29,7 +29,7 @@ beforeAll(async () => {
   if (made.status !== 0) throw new Error(made.stderr)
   manifest = readFileSync(join(directory, 'install.yaml'), 'utf8')
   rmSync(directory, { recursive: true })
-  server = await ApiServer.start()
+  server = await ApiServer.start(NO_WATCH_CACHE)
 }, 120_000)
 
 afterAll(async () => {

@@ -1,6 +1,6 @@
 // What an administrator asks of a cluster first: who belongs to it, how each of its members is, and that another one leads.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
 import { eventually } from '../support/process-cluster.ts'
 import {
@@ -58,10 +58,13 @@ onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
     for (const member of running.cluster.members) {
       const client = running.client(member)
       await client.range({ key: 'a' })
-      const status = await memberStatus(client)
+      // etcd agrees on its version some seconds after its start.
+      const status = await eventually('the version of the storage', async () => {
+        const told = await memberStatus(client)
+        return told.storageVersion === '3.7.0' ? told : undefined
+      })
       expect(status).toMatchObject({
         version: expect.stringMatching(/^3\.7\.\d+$/),
-        storageVersion: '3.7.0',
         leader: leaderId,
         errors: [],
         isLearner: false,
@@ -110,8 +113,11 @@ onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
           while (!moved.signal.aborted) outcomes.add(await refusalOf(call()))
         })
       })
-      await moveLeader(running.client(leader), await idOf(running.client(followers[0]!)))
-      moved.abort()
+      try {
+        await moveLeader(running.client(leader), await idOf(running.client(followers[0]!)))
+      } finally {
+        moved.abort()
+      }
       await Promise.all(asking)
       await running.client(leader).revoke(ID)
     }
@@ -149,7 +155,9 @@ onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
     ])
     await client.compact(revision, true)
     for (const member of running.cluster.members) await defragment(running.client(member))
-    expect(await hashes()).toEqual([first, first, first])
+    // A follower of etcd may not have finished its compaction yet.
+    const isSame = async () => expect(await hashes()).toEqual([first, first, first])
+    await (running.isEtcd ? vi.waitFor(isSame, { timeout: 10_000 }) : isSame())
     expect(await refusalOf(hashKv(client, revision - 1))).toBe(
       '11 etcdserver: mvcc: required revision has been compacted',
     )

@@ -13,7 +13,8 @@ const FULL = { memberID: 7n, alarm: AlarmType.NOSPACE }
 const DAMAGED = { memberID: 2n ** 64n - 1n, alarm: AlarmType.CORRUPT }
 const NO_SPACE = '8 etcdserver: mvcc: database space exceeded'
 const CORRUPT = '15 etcdserver: corrupt cluster'
-const QUOTA = '--quota-backend-bytes=4194304'
+/** A busy machine is no reason for another leader. */
+const FLAGS = ['--quota-backend-bytes=4194304', '--election-timeout=2000']
 const PATIENT = { timeout: 20_000, interval: 20 }
 
 async function disarm(client: EtcdClient): Promise<void> {
@@ -25,7 +26,7 @@ function until(check: () => Promise<void>): Promise<void> {
   return vi.waitFor(check, PATIENT)
 }
 
-onEachCluster({ raftbase: [QUOTA, '--sticky-alarms'], etcd: [QUOTA] }, (running) => {
+onEachCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) => {
   const clients = async (): Promise<[EtcdClient, EtcdClient]> => {
     const { leader, followers } = await running.settled()
     await disarm(running.client(leader))
@@ -89,7 +90,8 @@ onEachCluster({ raftbase: [QUOTA, '--sticky-alarms'], etcd: [QUOTA] }, (running)
     }
     await until(async () => expect((await one.timeToLive(short.ID)).TTL).toBeLessThan(1))
     await disarm(one)
-    await until(async () => expect(await one.leases()).toEqual([ID]))
+    await until(async () => expect(await one.leases()).not.toContain(short.ID))
+    expect(await one.leases()).toContain(ID)
   }, 60_000)
 
   test('a full quota raises an alarm that outlasts room and restarts: compact, defragment, disarm', async () => {

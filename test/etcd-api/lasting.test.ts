@@ -83,7 +83,7 @@ onEachCluster(FLAGS, (running) => {
     }
     expect(seen).toEqual(keys)
     expect(await lost.next()).toMatchObject({ canceled: true, compactRevision: compacted })
-  }, 60_000)
+  }, 180_000)
 
   test('clients that do not read delay nobody, cost little, and miss nothing once they do (F42)', async () => {
     const { leader } = await running.settled()
@@ -101,9 +101,11 @@ onEachCluster(FLAGS, (running) => {
       await client.put({ key: `slow/${i}`, value })
       expect(text((await quick.next()).events[0]?.kv?.key)).toBe(`slow/${i}`)
     }
-    // Far less than there is for all of them: the rest waits in the history of the store.
+    // Far less than there is for all of them: the rest waits in the history of the store. How far etcd grows depends on
+    // when it collects, and tests have it collect seldom (support/quick-go.ts).
     const grownBytes = (await memoryOf(leader)) - bytesBefore
-    expect(grownBytes).toBeLessThan((SLOW_CLIENTS * EVENTS * EVENT_BYTES) / 2)
+    const grownBytesMax = (SLOW_CLIENTS * EVENTS * EVENT_BYTES) / (running.isEtcd ? 1 : 2)
+    expect(grownBytes).toBeLessThan(grownBytesMax)
     const [one] = slow
     expect(one!.call.received.length).toBeLessThan(EVENTS / 2)
     one!.call.stream.resume()

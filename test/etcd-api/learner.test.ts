@@ -1,6 +1,7 @@
 // A learner has no vote and may be far behind: clients that watch, lease or lock are sent to other members.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { pollReady } from '../support/poll.ts'
 import { eventually, ProcessCluster } from '../support/process-cluster.ts'
 import { memberList, memberStatus } from './support/administration-client.ts'
 import { campaign, leaderOf, lockKey, observe } from './support/coordination-client.ts'
@@ -15,15 +16,19 @@ interface Server {
   /** Where the learner and the voter listen for clients. */
   readonly clientPort: number
   readonly voterPort: number
-  stop(): Promise<void>
 }
+
+/** Noted before anything starts, so that a setup that fails leaves no process. */
+const clusters: { destroy(): Promise<void> }[] = []
 
 async function startOurs(): Promise<Server> {
   const cluster = await ProcessCluster.create(2)
+  clusters.push(cluster)
   const [voter, learner] = [cluster.members[0]!, cluster.members[1]!]
   cluster.founders = [voter]
   cluster.startAll()
-  await cluster.agreedLeader({ among: [voter], timeoutMs: 30_000 })
+  // A leader changes no membership before it has committed an entry of its term.
+  await eventually('a ready leader', () => pollReady(voter.api), { timeoutMs: 30_000 })
   await post(`${voter.api}/cluster/members`, {
     name: learner.name,
     incarnation: 1,
@@ -32,11 +37,12 @@ async function startOurs(): Promise<Server> {
   cluster.joining.set(learner, cluster.describe(cluster.members))
   cluster.start(learner)
   const { clientPort } = learner
-  return { clientPort, voterPort: voter.clientPort, stop: () => cluster.destroy() }
+  return { clientPort, voterPort: voter.clientPort }
 }
 
 async function startEtcd(): Promise<Server> {
   const cluster = await EtcdCluster.create(2)
+  clusters.push(cluster)
   const [voter, learner] = [cluster.members[0]!, cluster.members[1]!]
   cluster.founders = [voter]
   cluster.startAll()
@@ -47,7 +53,7 @@ async function startEtcd(): Promise<Server> {
   })
   cluster.start(learner)
   const { clientPort } = learner
-  return { clientPort, voterPort: voter.clientPort, stop: () => cluster.destroy() }
+  return { clientPort, voterPort: voter.clientPort }
 }
 
 async function post(url: string, body: object): Promise<void> {
@@ -68,7 +74,7 @@ describe.each([
   }, 60_000)
   afterAll(async () => {
     client?.close()
-    await server?.stop()
+    for (const cluster of clusters.splice(0)) await cluster.destroy()
   })
 
   test.skipIf(!isThere)(

@@ -21,15 +21,18 @@ async function keys(client: EtcdClient): Promise<string[]> {
   return (await client.range({ key: 'leased' })).kvs.map(({ key }) => text(key))
 }
 
-/** As an etcd client does: every third of its time, and again where no leader was there to answer. */
-async function keepFor(client: EtcdClient, ID: bigint, durationMs: number): Promise<void> {
+/** As an etcd client does: every third of its time. Resolves with the time at which it last asked. */
+async function keepFor(client: EtcdClient, ID: bigint, durationMs: number): Promise<number> {
+  let askedMs = 0
   for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) {
     const stream = client.keepAlive()
+    askedMs = performance.now()
     stream.renew(ID)
     expect(await stream.next(TTL_SECONDS * 1000)).toMatchObject({ ID, TTL: BigInt(TTL_SECONDS) })
     stream.call.halfClose()
     await new Promise((resolve) => setTimeout(resolve, (TTL_SECONDS * 1000) / 3))
   }
+  return askedMs
 }
 
 /** The first answer that is no refusal: a leader may be being elected. */
@@ -48,15 +51,14 @@ async function answered<T>(what: string, ask: () => Promise<T | undefined>): Pro
   )
 }
 
-async function goneAfterMs(client: EtcdClient): Promise<number> {
-  const startedMs = performance.now()
+async function untilGone(client: EtcdClient): Promise<void> {
   await answered('the end of the lease', async () =>
     (await keys(client)).length === 0 ? true : undefined,
   )
-  return performance.now() - startedMs
 }
 
-const FLAGS = ['--quota-backend-bytes=2097152', '--election-timeout=1400']
+const ELECTION_MS = 1400
+const FLAGS = ['--quota-backend-bytes=2097152', `--election-timeout=${ELECTION_MS}`]
 
 onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
   test('the shortest time of a lease is one and a half election timeouts, in whole seconds', async () => {
@@ -100,9 +102,10 @@ onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     await running.cluster.kill(leader)
     const { TTL } = await answered('a leader that knows the lease', () => client.timeToLive(long))
     expect(TTL).toBeGreaterThanOrEqual(97n)
-    await keepFor(client, ID, TTL_SECONDS * 1000)
+    const renewedMs = await keepFor(client, ID, TTL_SECONDS * 1000)
     expect(await keys(client)).toEqual(['leased'])
-    expect(await goneAfterMs(client)).toBeGreaterThan((TTL_SECONDS * 1000) / 2)
+    await untilGone(client)
+    expect(performance.now() - renewedMs).toBeGreaterThan(TTL_SECONDS * 1000 - 10)
     expect(await client.timeToLive(ID)).toMatchObject({ TTL: -1n })
   }, 60_000)
 
@@ -118,7 +121,7 @@ onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     expect(await answered('the key', () => keys(again))).toEqual(['leased'])
     expect((await again.timeToLive(ID)).grantedTTL).toBe(BigInt(TTL_SECONDS))
     expect((await again.timeToLive(long)).TTL).toBeGreaterThanOrEqual(97n)
-    await goneAfterMs(again)
+    await untilGone(again)
   }, 60_000)
 
   test('leases that would all end together after a change of leader end in portions', async () => {
@@ -135,14 +138,11 @@ onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
       for (const ID of ids) expect(await stream.next()).toMatchObject({ ID, TTL: 10n })
     }
     const watch = await watching(running.client(followers[0]!), 'many/')
+    const killedMs = performance.now()
     await running.cluster.kill(leader)
-    const endedMs: number[] = []
-    while (endedMs.length < MANY) {
-      const { events } = await watch.next(30_000)
-      for (const _ of events) endedMs.push(performance.now())
-    }
-    // At most 1000 in a second.
-    expect(endedMs.at(-1)! - endedMs[0]!).toBeGreaterThan(500)
+    for (let ended = 0; ended < MANY; ) ended += (await watch.next(30_000)).events.length
+    // The next leader adds an election timeout, and ends at most 500 each half second: the third portion comes a second later.
+    expect(performance.now() - killedMs).toBeGreaterThan(10_000 + ELECTION_MS + 990)
     watch.call.cancel()
   }, 120_000)
 

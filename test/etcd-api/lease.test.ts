@@ -255,6 +255,7 @@ onEachServerAtOnce((served) => {
       const prefix = served.prefix()
       const ids: bigint[] = []
       const stream = served.client.keepAlive()
+      let renewedMs = 0
       while (ids.length < 510) {
         const grants = Array.from({ length: 10 }, () => served.client.grant({ TTL: 5n }))
         const some = (await Promise.all(grants)).map(({ ID }) => ID)
@@ -262,17 +263,15 @@ onEachServerAtOnce((served) => {
         ids.push(...some)
         if (ids.length % 50 !== 10) continue
         // The last time is the one from which all of them run out.
+        renewedMs = performance.now()
         for (const ID of ids) stream.renew(ID)
         for (const ID of ids) expect(await stream.next()).toMatchObject({ ID, TTL: 5n })
       }
       stream.call.halfClose()
       const watch = await watching(served.client, prefix)
-      const endedMs: number[] = []
-      for (const _ of ids) {
-        expect((await watch.next(20_000)).events).toHaveLength(1)
-        endedMs.push(performance.now())
-      }
-      expect(endedMs.at(-1)! - endedMs[0]!).toBeGreaterThan(250)
+      for (const _ of ids) expect((await watch.next(20_000)).events).toHaveLength(1)
+      // At most 500 end each half second. This counts from the renewal: a busy machine delivers the first portion late.
+      expect(performance.now() - renewedMs).toBeGreaterThan(5000 + 490)
       watch.call.cancel()
     }, 60_000)
   })

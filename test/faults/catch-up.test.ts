@@ -16,7 +16,8 @@ const MB = 1_000_000
 
 test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor clients (F39)', async () => {
   const load = { workers: 3, keys: 2, valueBytes: 60_000, probeEveryMs: 50 }
-  const flags = ['-snapshot-log-bytes=1048576']
+  // The short form runs beside the heaviest tests, with no member to spare. Its timeout is still far below the transfer's time.
+  const flags = ['-snapshot-log-bytes=1048576', `-election-timeout=${IS_LONG ? ELECTION_MS : 3000}`]
   await FaultRun.scenario('F39', { members: 3, flags, load, rate: 10 }, async (run) => {
     const leader = await run.leader(run.members)
     const [follower, other] = run.others(leader) as [MemberProcess, MemberProcess]

@@ -5,13 +5,15 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Value } from 'typebox/value'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import { type StatusEvent, StatusSchema } from '../../member/src/rest/contract.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
 import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { EventReader } from '../support/sse.ts'
+import { StallProbe } from './support/stalls.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 30_000 })
 
@@ -254,6 +256,8 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
   await eventually('first events', () => watching.every(({ reader }) => reader.newest) || undefined)
   expect(watching[0]!.reader.newest).toMatchObject({ ready: true, leaderName: leader.name })
   const before = others.map((member) => member.output.length)
+  const stalls = new StallProbe(() => c.running.map(({ child }) => child!.pid!))
+  onTestFinished(() => stalls.stop())
   await c.kill(leader)
   const next = await c.agreedLeader({ among: others })
   for (const [i, { member, reader }] of watching.entries()) {
@@ -266,7 +270,11 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
       .find((text) => text.includes('"leader elected"'))
     const knownAtMs = Date.parse((JSON.parse(line!) as { ts: string }).ts)
     console.info(`${member.name} told its watcher ${told.atMs - knownAtMs} ms after knowing`)
-    expect(told.atMs - knownAtMs).toBeLessThan(100)
+    // The probe counts a stall at its next sample.
+    await sleep(20)
+    const originMs = Date.now() - performance.now()
+    const heldUpMs = stalls.between(knownAtMs - originMs, told.atMs - originMs + 20)
+    expect(told.atMs - knownAtMs).toBeLessThan(100 + heldUpMs)
     // It was not ready while there was no leader, and is again.
     const since = reader.events.slice(1).map(({ data }) => data.ready)
     expect(since).toContain(false)

@@ -192,6 +192,8 @@ test('a second change at once and one that would lose the majority are refused, 
     }
     const first = call(leader, 'POST', '', addition(spare))
     await sleep(50)
+    // A leader that was held up meanwhile would find both at once. One that answers this has read the first.
+    await (await fetch(`${leader.api}/v1/status`)).text()
     const second = await call(leader, 'DELETE', `/${idOf(run, b)}`)
     expect([second.status, second.body.code]).toEqual([409, 'MEMBERSHIP_CONFLICT'])
     expect((await first).status).toBe(200)

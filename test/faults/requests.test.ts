@@ -113,13 +113,15 @@ describe('a value', () => {
   })
 })
 
-describe('members that allow the largest request there is', () => {
+describe('members that allow the largest request there is', { timeout: 240_000 }, () => {
   const LARGEST_BYTES = 16 * 1024 * 1024
   let large: ProcessCluster
 
   beforeAll(async () => {
     large = await ProcessCluster.create(3, [
       `-max-request-bytes=${LARGEST_BYTES}`,
+      // On a busy machine these sizes hold a member up, and each new leader begins the snapshot again.
+      '-election-timeout=3000',
       '-snapshot-log-bytes=1048576',
     ])
     large.startAll()
@@ -157,14 +159,14 @@ describe('members that allow the largest request there is', () => {
   test('send it by snapshot to one that was away, which finds it again after a restart', async () => {
     const [away, other] = large.members as [MemberProcess, MemberProcess]
     await large.kill(away)
-    await large.agreedLeader()
+    await large.agreedLeader({ timeoutMs: 30_000 })
     const { body } = await put(other, 'away', LARGEST_BYTES - 'away'.length)
     await put(other, 'filler', LARGEST_BYTES - 'filler'.length)
     for (const said of ['snapshot installed', 'data directory read']) {
       const from = away.output.length
       large.start(away)
       await eventually(said, () => (away.output.slice(from).includes(said) ? true : undefined), {
-        timeoutMs: 30_000,
+        timeoutMs: 90_000,
         explain: () => large.outputs(),
       })
       await large.agreedLeader({ among: large.members })

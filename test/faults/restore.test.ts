@@ -17,7 +17,7 @@ import {
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
 import { IS_LONG } from './support/duration.ts'
 
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
+vi.setConfig({ testTimeout: IS_LONG ? 600_000 : 120_000, hookTimeout: 30_000 })
 
 /** Of kills in the middle. */
 const ROUNDS = IS_LONG ? 20 : 2

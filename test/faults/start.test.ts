@@ -140,7 +140,8 @@ test('a leader whose disk was put back to an earlier copy is told by those it ha
   const old = await c.agreedLeader()
   expect(await putAndGet(old)).toBe('v')
   const copy = `${old.dataDir}.copy`
-  await cp(old.dataDir, copy, { recursive: true })
+  // It runs, and may give such a file its name meanwhile.
+  await cp(old.dataDir, copy, { recursive: true, filter: (path) => !path.endsWith('.tmp') })
   // The others hear with each heartbeat how much it has stored.
   for (let i = 0; i < 15; i++) {
     expect(await putAndGet(old)).toBe('v')

@@ -120,6 +120,8 @@ test.skipIf(probe.status !== 0)(
         socket.on('close', () => refused++)
         socket.write('GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n')
         sockets.push(socket)
+        // This process also carries the links between the members.
+        if (i % 20 === 19) await sleep(10)
       }
       await sleep(4000)
       run.note('connections', `400 asked for, ${refused} closed by the member`)
@@ -127,8 +129,10 @@ test.skipIf(probe.status !== 0)(
       for (const other of run.others(leader)) {
         expect(run.links.reset(leader.name, other.name)).toBeGreaterThan(0)
         await sleep(1500)
-        const { peers } = await run.status(other)
-        expect(peers.find(({ name }) => name === leader.name)?.connected).toBe(true)
+        await eventually(`${other.name} is connected again`, async () => {
+          const { peers } = await run.status(other)
+          return peers.find(({ name }) => name === leader.name)?.connected || undefined
+        })
       }
       await run.acknowledges(100)
       expect(refused, 'connections refused').toBeGreaterThan(100)

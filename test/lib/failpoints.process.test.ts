@@ -16,6 +16,7 @@ import {
 } from '../../lib/failpoints.ts'
 import { hasCode } from '../../lib/errors.ts'
 import { eventually, freePorts } from '../support/process-cluster.ts'
+import { QUICK_GO } from '../support/quick-go.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -120,8 +121,10 @@ describe('places', () => {
 test('a release has no failpoints: no file, no call, and the variable does nothing', async () => {
   directory = await mkdtemp(join(tmpdir(), 'raftbase-release-'))
   const tsc = join(ROOT, 'node_modules/typescript/bin/tsc')
-  const build = [tsc, '-p', 'tsconfig.build.json', '--declaration', 'false', '--outDir', directory]
-  await run(process.execPath, build, { cwd: ROOT })
+  // As the images do.
+  const codeOnly = ['--declaration', 'false', '--sourceMap', 'false']
+  const build = [tsc, '-p', 'tsconfig.build.json', ...codeOnly, '--outDir', directory]
+  await run(process.execPath, build, { cwd: ROOT, env: { ...process.env, ...QUICK_GO } })
   const files = await filesBelow(directory, '.js')
   expect(files.length).toBeGreaterThan(100)
   expect(files.filter((file) => file.includes('failpoint'))).toEqual([])
@@ -154,12 +157,13 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
   )
   const ended = once(member, 'exit')
   try {
-    await eventually('the put', async () => {
+    const isStored = async (): Promise<true | undefined> => {
       const put = await fetch(`${url}/v1/kv/a`, { method: 'PUT', body: 'b' }).catch(() => undefined)
       return put?.status === 200 ? true : undefined
-    })
+    }
+    await eventually('the put', isStored, { timeoutMs: 60_000 })
   } finally {
     member.kill('SIGTERM')
   }
   expect(await ended).toEqual([0, null])
-}, 60_000)
+}, 180_000)

@@ -4,6 +4,7 @@
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest'
 import { systemTimers } from '../../lib/clock.ts'
 import { conditionOf } from '../../operator/src/api/conditions.ts'
+import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { PORTS } from '../../operator/src/api/names.ts'
 import type { RaftClusterStatus } from '../../operator/src/api/raft-cluster.ts'
 import { NAMESPACES, RAFT_CLUSTERS, SECRETS } from '../../operator/src/api/resource-types.ts'
@@ -16,6 +17,7 @@ import { ApiServer, missingApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { get } from '../support/secure-member.ts'
 import { adminClientOf } from './support.ts'
+import { following } from './support/followed-object.ts'
 import { installKinds } from './support/installed-kinds.ts'
 import { missingMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess } from './support/operator-process.ts'
@@ -70,9 +72,8 @@ class Demo {
   /** Resolves once the status is about the newest spec, and as `isThere` wants it. */
   async shows(what: string, isThere: (status: RaftClusterStatus) => boolean): Promise<void> {
     let status: RaftClusterStatus = {}
-    const probe = async (): Promise<true | undefined> => {
+    const probe = (cluster: KubeObject): true | undefined => {
       expect(this.pods.failure).toBeUndefined()
-      const cluster = (await client.get(RAFT_CLUSTERS, this.#key))!
       status = cluster['status'] ?? {}
       return (
         (status.observedGeneration === cluster.metadata.generation && isThere(status)) || undefined
@@ -81,7 +82,11 @@ class Demo {
     const explain = (): string =>
       [status, ...operator.log.slice(-20)].map((one) => JSON.stringify(one)).join('\n') +
       this.pods.processes.outputs()
-    await eventually(what, probe, { timeoutMs: WAIT_MS, everyMs: 100, explain })
+    const { namespace, name } = this.#key
+    const collection = `/apis/raftbase.io/v1alpha1/namespaces/${namespace}/raftclusters`
+    await following({ server, collection, name }, (latest) =>
+      eventually(what, () => probe(latest()), { timeoutMs: WAIT_MS, everyMs: 100, explain }),
+    )
   }
 
   says(reason: string | undefined): Promise<void> {

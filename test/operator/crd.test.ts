@@ -8,8 +8,7 @@ import { SPEC_DEFAULTS } from '../../operator/src/api/defaults.ts'
 import { CONDITION_TYPES } from '../../operator/src/api/conditions.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 import { plan } from '../../operator/src/reconcile/plan.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { AUTH_ACCEPTED, AUTH_CHANGES, AUTH_REFUSED } from './support/auth-specs.ts'
 import {
   DAY_TWO_ACCEPTED,
@@ -17,6 +16,7 @@ import {
   DAY_TWO_REFUSED,
   FIRST_START_CHANGES,
 } from './support/day-two-specs.ts'
+import { DEFINITION } from './support/installed-kinds.ts'
 import { MISTYPED } from './support/mistyped-specs.ts'
 import { merge, observationOf, type Scene } from './support/observation.ts'
 import { ACCEPTED, REFUSED } from './support/plain-specs.ts'
@@ -28,9 +28,7 @@ import { TLS_ACCEPTED, TLS_CHANGES, TLS_REFUSED } from './support/tls-specs.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-const CRD = parse(
-  readFileSync(new URL('../../crds/raftclusters.yaml', import.meta.url), 'utf8'),
-) as Json
+const CRD = parse(readFileSync(DEFINITION, 'utf8')) as Json
 
 const MERGE = 'application/merge-patch+json'
 const PATH = '/apis/raftbase.io/v1alpha1/namespaces/default/raftclusters'
@@ -101,18 +99,8 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', ()
   let count = 0
 
   beforeAll(async () => {
-    server = await ApiServer.start()
-    const made = await server.request(
-      'POST',
-      '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
-      { body: CRD },
-    )
-    if (made.status !== 201) throw new Error(String(made.body['message']))
-    await eventually(
-      'the resource is served',
-      async () => ((await server.request('GET', PATH)).status === 200 ? true : undefined),
-      { timeoutMs: 30_000 },
-    )
+    server = await ApiServer.start(NO_WATCH_CACHE)
+    await server.define(DEFINITION)
   }, 90_000)
 
   afterAll(async () => {

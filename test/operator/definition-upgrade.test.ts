@@ -6,7 +6,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { SeededPrng } from '../../lib/prng.ts'
-import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
+import {
+  type ApiAnswer,
+  ApiServer,
+  missingApiServer,
+  NO_WATCH_CACHE,
+} from '../support/api-server.ts'
 import { eventually } from '../support/process-cluster.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
 
@@ -44,14 +49,12 @@ function schemaOf(definition: Json, part: 'spec' | 'status'): Schema {
 /** Made at random from the earlier schema. */
 const RANDOM_SPECS = 40
 
-/** Tells the definition that is meant from the one before, once the server publishes it. */
-const MARK = 'as of today'
-
-function marked(definition: Json): Json {
+/** The mark tells this definition from those before, once the server publishes it. */
+function marked(definition: Json, mark: string): Json {
   const copy = structuredClone(definition) as {
     spec: { versions: { schema: { openAPIV3Schema: { description: string } } }[] }
   }
-  for (const { schema } of copy.spec.versions) schema.openAPIV3Schema.description += ` (${MARK})`
+  for (const { schema } of copy.spec.versions) schema.openAPIV3Schema.description += ` (${mark})`
   return copy
 }
 
@@ -75,21 +78,33 @@ function sampleOf(schema: Json): unknown {
   }
 }
 
+let server: ApiServer
+
+beforeAll(async () => {
+  if (SKIPPED === undefined) server = await ApiServer.start(NO_WATCH_CACHE)
+}, 120_000)
+
+afterAll(() => server?.stop())
+
+async function get(name: string): Promise<Json> {
+  return (await server.request('GET', `${PATH}/${name}`)).body
+}
+
+function setStatus(name: string, status: Json): Promise<ApiAnswer> {
+  return server.request('PATCH', `${PATH}/${name}/status`, { body: { status }, contentType: MERGE })
+}
+
+async function openApi(): Promise<Json> {
+  return (await server.request('GET', '/openapi/v3/apis/raftbase.io/v1alpha1')).body
+}
+
 describe.each(EARLIER)('from the definition %s', (earlier) => {
   const objects = objectsOf(earlier)
   const names = objects.map((object) => (object['metadata'] as { name: string }).name)
   const status = sampleOf(schemaOf(read(`${earlier}.yaml`), 'status') as Json) as Json
-  let server: ApiServer
+  const mark = `[after ${earlier}]`
   let before: readonly Json[] = []
   let specs: readonly Json[] = []
-
-  const get = async (name: string): Promise<Json> =>
-    (await server.request('GET', `${PATH}/${name}`)).body
-  const setStatus = (name: string, value: Json): Promise<ApiAnswer> =>
-    server.request('PATCH', `${PATH}/${name}/status`, {
-      body: { status: value },
-      contentType: MERGE,
-    })
 
   /** Without storing it, so that nothing is forgiven for having been there before. */
   const isTaken = async (spec: Json): Promise<ApiAnswer> =>
@@ -107,12 +122,8 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     return found
   }
 
-  const openApi = async (): Promise<Json> =>
-    (await server.request('GET', '/openapi/v3/apis/raftbase.io/v1alpha1')).body
-
   beforeAll(async () => {
     if (SKIPPED !== undefined) return
-    server = await ApiServer.start()
     const made = await server.request('POST', DEFINITIONS, { body: read(`${earlier}.yaml`) })
     if (made.status !== 201) throw new Error(String(made.body['message']))
     await eventually(
@@ -137,19 +148,26 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     ] as { resourceVersion: string }
     const metadata = { ...(TODAY['metadata'] as Json), resourceVersion }
     const replaced = await server.request('PUT', `${DEFINITIONS}/${NAME}`, {
-      body: { ...marked(TODAY), metadata },
+      body: { ...marked(TODAY, mark), metadata },
     })
     if (replaced.status !== 200) throw new Error(String(replaced.body['message']))
     await eventually(
       'today’s definition to be in force',
-      async () => (JSON.stringify(await openApi()).includes(MARK) ? true : undefined),
+      async () => (JSON.stringify(await openApi()).includes(mark) ? true : undefined),
       { timeoutMs: 30_000 },
     )
   }, 120_000)
 
+  // Its objects go with it.
   afterAll(async () => {
-    await server?.stop()
-  })
+    if (SKIPPED !== undefined) return
+    await server.must('DELETE', `${DEFINITIONS}/${NAME}`)
+    const isGone = async () =>
+      (await server.request('GET', `${DEFINITIONS}/${NAME}`)).status === 404
+    await eventually('the definition to go', async () => (await isGone()) || undefined, {
+      timeoutMs: 60_000,
+    })
+  }, 120_000)
 
   test('its objects say all that they could say', () => {
     const { properties = {} } = schemaOf(read(`${earlier}.yaml`), 'spec')

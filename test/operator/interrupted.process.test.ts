@@ -13,7 +13,8 @@ import { tagsOf } from './crash/sim-kubernetes.ts'
 const WHAT = 'operators that are cut off in the middle of an operation'
 const SKIPPED = await missingMemberPort(WHAT)
 const isLong = process.env['RAFTBASE_FAULTS'] === 'long'
-const QUICK = ['-lease-duration', '5s', '-renew-deadline', '4s', '-retry-period', '300ms']
+/** Between the deadline and the end of the Lease, a leader must have time to end on a busy machine. */
+const QUICK = ['-lease-duration', '6s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const TEST_MS = 180_000
 const STEP_MS = 60_000
 

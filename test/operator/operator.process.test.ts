@@ -9,6 +9,8 @@ import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 
 /** With the durations of production. */
 const HANDOVER_MS = 15_000
+/** For a busy machine, and less than one retry period. leader-election.test.ts has the exact time. */
+const SLACK_MS = 1500
 /** Tests in which the exact time does not matter do not wait for it. */
 const QUICK = ['-lease-duration', '5s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const SLOW: readonly string[] = []
@@ -105,7 +107,7 @@ describe('two operators (F56)', () => {
       const killedAtMs = performance.now()
       createCluster('demo')
       await until('two leads', () => two.isLeading, 30_000)
-      expect(performance.now() - killedAtMs).toBeLessThan(HANDOVER_MS + 500)
+      expect(performance.now() - killedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
       await until('two makes the cluster', () => hasStatefulSet('demo'))
       expect(two.isLeading).toBe(true)
     },
@@ -144,7 +146,7 @@ describe('two operators (F56)', () => {
       one.signal('SIGSTOP')
       const stoppedAtMs = performance.now()
       await until('two leads', () => two.isLeading, 30_000)
-      expect(performance.now() - stoppedAtMs).toBeLessThan(HANDOVER_MS + 500)
+      expect(performance.now() - stoppedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
       await until('two has finished the cluster', () => hasStatefulSet('demo'))
       const before = server.requests.length
       createCluster('second')

@@ -6,9 +6,10 @@ import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { createAuthority } from '../../lib/pki/certificate.ts'
 import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
-import { CHART, helm, missingHelm } from '../support/helm.ts'
+import { CHART, helm, missingHelm, SERVER_VALIDATES } from '../support/helm.ts'
 import { company, givenData, memberLeaf } from './support/given-certificates.ts'
 import { until } from './support.ts'
+import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 
@@ -18,8 +19,6 @@ const OPERATOR_NAMESPACE = 'raftbase-system'
 const ACCOUNT = 'raftbase-operator'
 const TEST_MS = 180_000
 const ORDINALS = [0, 1, 2] as const
-const CERT_MANAGER = new URL('testdata/cert-manager.yaml', import.meta.url).pathname
-const PROMETHEUS = new URL('testdata/prometheus-operator.yaml', import.meta.url).pathname
 const DAY_MS = 24 * 3_600_000
 const NARROW = ['rbac.scope=Namespaces', 'rbac.namespaces={prod}'] as const
 const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
@@ -40,7 +39,7 @@ async function install(values: readonly string[]): Promise<void> {
   // The install and the first upgrade are whole. The definitions stay after them, and are most of Helm's work.
   if (++installCount > 2) settings.push('--set=crds.enabled=false')
   const args = ['raftbase', CHART, '--create-namespace', '--history-max=2', ...where, ...settings]
-  expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
+  expect(await helm('upgrade', '--install', SERVER_VALIDATES, ...args)).toMatchObject({ code: 0 })
   await server.servesRaftClusters()
   installed = values
 }
@@ -201,12 +200,11 @@ async function certificateIn(secret: string): Promise<X509Certificate | undefine
 
 /** The pods are gone, and with them what protects the volumes they used. */
 async function playPodsGone(cluster: string): Promise<void> {
-  const pods = ORDINALS.map((ordinal) => `${cluster}-${ordinal}`)
-  await server.mustKubectl(['delete', 'pod', '-n', 'prod', '--force', '--grace-period=0', ...pods])
-  const unprotected = '{"metadata":{"finalizers":null}}'
-  const claims = ORDINALS.map((ordinal) => `data-${cluster}-${ordinal}`)
-  const patch = ['patch', 'pvc', '-n', 'prod', '--type=merge', '-p', unprotected]
-  await server.mustKubectl([...patch, ...claims])
+  for (const ordinal of ORDINALS) await prod.delete('Pod', `${cluster}-${ordinal}`)
+  const unprotected = { metadata: { finalizers: null } }
+  for (const ordinal of ORDINALS) {
+    await prod.merge('PersistentVolumeClaim', `data-${cluster}-${ordinal}`, unprotected)
+  }
 }
 
 describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
@@ -282,12 +280,12 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         return (await listed(name, 'members', 'reason')) === reasons
       })
       // Somebody else's hand in it is put right.
-      await server.mustKubectl(['delete', 'service', `${name}-client`, '-n', 'prod'])
+      await prod.delete('Service', `${name}-client`)
       await eventually('the Service again', () => prod.exists('Service', `${name}-client`))
       await eventually('an event', async () => {
         return (await server.mustKubectl(['events', '-n', 'prod'])).includes('BootstrapStarted')
       })
-      await server.mustKubectl(['delete', 'raftcluster', name, '-n', 'prod', '--wait=false'])
+      await prod.delete('RaftCluster', name)
       await eventually('scaled down', async () => {
         return (await prod.read('StatefulSet', name, 'spec', 'replicas')) === 0
       })
@@ -343,7 +341,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       await prod.apply(cluster)
       await said('IssuerNotReady: cert-manager is not installed')
       await eventually('it misses it', async () => (await monitoring()) === 'False NotInstalled')
-      await server.mustKubectl(['create', '--validate=false', '-f', CERT_MANAGER, '-f', PROMETHEUS])
+      await server.define(CERT_MANAGER, PROMETHEUS)
       await said('IssuerNotReady: there is no Issuer company')
       const issuer = { apiVersion: 'cert-manager.io/v1', kind: 'Issuer', spec: {} }
       const metadata = { name: 'company', namespace: 'prod' }
@@ -482,10 +480,14 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       })
       await eventually('the StatefulSet', () => doomed.exists('StatefulSet', 'doomed'))
       // What the namespace's controller does, in the worst order.
-      await server.mustKubectl(['delete', 'namespace', 'doomed', '--wait=false'])
-      await server.mustKubectl(['delete', 'roles,rolebindings', '--all', '-n', 'doomed'])
-      const one = ['raftcluster', 'doomed', '-n', 'doomed']
-      await server.mustKubectl(['delete', ...one, '--wait=false'])
+      await server.must('DELETE', '/api/v1/namespaces/doomed')
+      for (const rights of ['roles', 'rolebindings']) {
+        await server.must(
+          'DELETE',
+          `/apis/rbac.authorization.k8s.io/v1/namespaces/doomed/${rights}`,
+        )
+      }
+      await doomed.delete('RaftCluster', 'doomed')
       await eventually('the RaftCluster to go', async () => {
         return !(await doomed.exists('RaftCluster', 'doomed'))
       })

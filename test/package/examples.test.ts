@@ -42,14 +42,17 @@ function run(example: string, argv: readonly string[], environment = {}): Progra
   return { child, lines }
 }
 
-/** Ports that nobody else has, in place of those that people see. */
-async function movePorts(example: string, file: string, ports: readonly string[]): Promise<void> {
-  const path = join(folder, example, file)
-  const free = await freePorts(ports.length)
-  const text = ports.reduce(
-    (moved, port, i) => moved.replaceAll(port, String(free[i])),
-    readFileSync(path, 'utf8'),
-  )
+/** An expression of scheduler.ts that picks the port of its member. */
+const ofMember = (ports: number[]) => `[${ports.join()}][Object.keys(PORTS).indexOf(name)]`
+
+/** Ports that nobody else has, in place of the nine that people see: three named ones, and two beside each. */
+async function moveSchedulerPorts(): Promise<void> {
+  const path = join(folder, 'scheduler/scheduler.ts')
+  const [peer, client, api] = [await freePorts(3), await freePorts(3), await freePorts(3)]
+  const text = readFileSync(path, 'utf8')
+    .replaceAll(/\b400([123])\b/g, (_, number: string) => String(peer[Number(number) - 1]))
+    .replace('port + 100', ofMember(client))
+    .replace('port + 200', ofMember(api))
   writeFileSync(path, text)
 }
 
@@ -143,7 +146,7 @@ describe.skipIf(TARBALL === undefined)('the examples', () => {
   })
 
   test('one of three schedulers works, and another when it is gone', async () => {
-    await movePorts('scheduler', 'scheduler.ts', ['4001', '4002', '4003'])
+    await moveSchedulerPorts()
     const programs = ['n1', 'n2', 'n3'].map((name) => run('scheduler', ['scheduler.ts', name]))
     const runs = (): readonly string[] => programs.flatMap(({ lines }) => lines)
     await expect.poll(() => runs().length, { timeout: 30_000 }).toBeGreaterThan(1)

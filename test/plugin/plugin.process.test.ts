@@ -10,7 +10,7 @@ import { conventionCases } from './cases/conventions.ts'
 import { logCases } from './cases/logs.ts'
 import { lossCases, recoverCases } from './cases/recover.ts'
 import { reportCases } from './cases/report.ts'
-import { shellCases } from './cases/shell.ts'
+import { brokenTunnelCases, shellCases } from './cases/shell.ts'
 import { leaderCases, statusCases } from './cases/status.ts'
 import { Scene } from './support/scene.ts'
 
@@ -48,6 +48,9 @@ describe.skipIf(SKIPPED !== undefined)('kubectl raftbase', { timeout: 300_000 },
   // These break connections, or disturb the members.
   describe('logs', () => {
     logCases(scene)
+  })
+  describe('a tunnel that breaks', () => {
+    brokenTunnelCases(scene)
   })
   describe('transfer-leader', () => {
     leaderCases(scene)

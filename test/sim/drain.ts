@@ -10,13 +10,13 @@ const IMMEDIATES_A_TURN = 64
 const waiting: (() => void)[] = []
 let immediateCount = 0
 
-/** Resolves once no continuation of a settled promise is left. */
-export function drain(): Promise<void> {
+/** Calls back once no continuation of a settled promise is left. */
+export function afterDrain(callback: () => void): void {
   if (immediateCount <= waiting.length) {
     for (let i = 0; i < IMMEDIATES_A_TURN; i++) setImmediate(wakeNext)
     immediateCount += IMMEDIATES_A_TURN
   }
-  return new Promise((resolve) => void waiting.push(resolve))
+  waiting.push(callback)
 }
 
 function wakeNext(): void {

@@ -2,7 +2,7 @@
 // events every promise that can go on does. Events may belong to a process: those of a dead one never happen, those of a
 // paused one wait until it goes on. Nothing here reads a real clock.
 
-import { drain } from './drain.ts'
+import { afterDrain } from './drain.ts'
 
 /** Whose events they are. */
 export interface Owner {
@@ -98,8 +98,26 @@ export class World {
   }
 
   /** Runs until `untilMs`, or until `isDone` says so after an event, or something failed. */
-  async run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
-    await drain()
+  run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
+    // With callbacks: they cost less than a promise for each event.
+    return new Promise((resolve, reject) => {
+      let last: Event | undefined
+      const goOn = (): void => {
+        try {
+          if (last !== undefined) this.#look(last.owner)
+          last = last !== undefined && isDone() ? undefined : this.#runUntilDrain(untilMs)
+          if (last === undefined) resolve()
+          else afterDrain(goOn)
+        } catch (error) {
+          reject(error)
+        }
+      }
+      afterDrain(goOn)
+    })
+  }
+
+  /** Returns the event after which promises have to go on; undefined when the run is over. */
+  #runUntilDrain(untilMs: number): Event | undefined {
     while (this.#failure === undefined) {
       const event = this.#queue.peek()
       if (event === undefined || event.atMs > untilMs) break
@@ -108,14 +126,15 @@ export class World {
       if (this.#sameMomentCount > STANDSTILL_MAX)
         this.fail(new Error('time stands still: something spins'))
       this.#nowMs = event.atMs
-      if (!this.#dispatch(event)) continue
-      if (!this.#mustDrain) continue
-      await drain()
-      this.#mustDrain = false
-      for (const observer of this.#observers) this.#guard(() => observer(event.owner))
-      if (isDone()) return
+      if (this.#dispatch(event) && this.#mustDrain) return event
     }
     if (this.#failure === undefined) this.#nowMs = Math.max(this.#nowMs, untilMs)
+    return undefined
+  }
+
+  #look(owner: Owner | undefined): void {
+    this.#mustDrain = false
+    for (const observer of this.#observers) this.#guard(() => observer(owner))
   }
 
   /** Returns whether anything was run. */

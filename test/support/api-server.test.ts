@@ -2,14 +2,14 @@
 
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { ApiServer, missingApiServer } from './api-server.ts'
+import { ApiServer, missingApiServer, NO_WATCH_CACHE } from './api-server.ts'
 
 const SKIPPED = missingApiServer('the test of the API server for tests')
 
 test.skipIf(SKIPPED !== undefined)(
   'an API server of a test answers, refuses, and leaves nothing',
   async () => {
-    const server = await ApiServer.start()
+    const server = await ApiServer.start(NO_WATCH_CACHE)
     try {
       await server.mustKubectl(['create', 'namespace', 'a'])
       expect(await server.mustKubectl(['get', 'namespaces', '-o', 'name'])).toContain(

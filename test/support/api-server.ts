@@ -21,8 +21,8 @@ const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl'] as const
 const START_TIMEOUT_MS = 90_000
 const COMMAND_TIMEOUT_MS = 30_000
 const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
-const DEFINITION =
-  '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/raftclusters.raftbase.io'
+const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const YAML = 'application/yaml'
 
 /** What no test of the operator asks for. On a store under test, kube-apiserver keeps all of it, as it does for users. */
 const LEAN_FLAGS = [
@@ -40,6 +40,16 @@ const LEAN_FLAGS = [
     .join()}`,
 ]
 
+/** For tests that run no informer. Their reads have the same answers without the cache, which is a quarter of the work. */
+export const NO_WATCH_CACHE = ['--watch-cache=false'] as const
+
+/** 36 for Kubernetes 1.36. */
+export async function apiServerMinorVersion(): Promise<number> {
+  const options = { timeoutMs: COMMAND_TIMEOUT_MS, env: QUICK_GO }
+  const { stdout } = await runCommand(join(ASSETS, 'kube-apiserver'), ['--version'], options)
+  return Number(/v1\.(\d+)/.exec(stdout)?.[1])
+}
+
 /** What a test says when it is skipped for want of the programs; undefined when they are there. */
 export function missingApiServer(what: string): string | undefined {
   const missing = PROGRAMS.filter((name) => ASSETS === '' || !existsSync(join(ASSETS, name)))
@@ -56,15 +66,22 @@ export interface ApiAnswer {
 }
 
 export interface ApiRequest {
+  /** Text is sent as it is. */
   readonly body?: unknown
   /** Of the body; JSON unless given. */
   readonly contentType?: string
   readonly accept?: string
 }
 
-interface Condition {
-  readonly type: string
-  readonly status: string
+interface Definition {
+  readonly spec?: {
+    readonly group: string
+    readonly versions: readonly { readonly name: string }[]
+    readonly names: { readonly plural: string }
+  }
+  readonly status?: {
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[] | null
+  }
 }
 
 interface Places {
@@ -83,6 +100,7 @@ export class ApiServer {
   /** On a store under test, kube-apiserver runs as it does for users. */
   readonly #hasOwnEtcd: boolean
   readonly #startApiServer: (flags: readonly string[]) => ChildProcess
+  readonly #definedFiles = new Set<string>()
   #etcd: ChildProcess | undefined
   #api: ChildProcess | undefined
 
@@ -150,16 +168,22 @@ export class ApiServer {
     return stdout
   }
 
-  /** Resolves once RaftClusters are served. */
-  async servesRaftClusters(): Promise<void> {
-    const deadlineMs = performance.now() + COMMAND_TIMEOUT_MS
-    for (;;) {
-      const { status } = (await this.request('GET', DEFINITION)).body
-      const conditions = (status as { conditions?: Condition[] } | undefined)?.conditions ?? []
-      if (conditions.some((one) => one.type === 'Established' && one.status === 'True')) return
-      if (performance.now() > deadlineMs) throw new Error(`not served: ${JSON.stringify(status)}`)
-      await delay(50)
+  /** Makes the CustomResourceDefinitions of these YAML files, those of each file once. Resolves once they are served. */
+  async define(...files: readonly string[]): Promise<void> {
+    const names: string[] = []
+    for (const file of files.filter((one) => !this.#definedFiles.has(one))) {
+      this.#definedFiles.add(file)
+      for (const body of readFileSync(file, 'utf8').split(/^---$/m)) {
+        const { metadata } = await this.must('POST', DEFINITIONS, { body, contentType: YAML })
+        names.push((metadata as { name: string }).name)
+      }
     }
+    for (const name of names) await this.#serves(name)
+  }
+
+  /** Resolves once RaftClusters are served. */
+  servesRaftClusters(): Promise<void> {
+    return this.#serves('raftclusters.raftbase.io')
   }
 
   /** Path of a kubeconfig for the user whom `token` belongs to. */
@@ -206,8 +230,15 @@ export class ApiServer {
       )
       outgoing.on('timeout', () => outgoing.destroy(new Error('the API server does not answer')))
       outgoing.on('error', reject)
-      outgoing.end(body === undefined ? undefined : JSON.stringify(body))
+      outgoing.end(typeof body === 'string' ? body : JSON.stringify(body))
     })
+  }
+
+  /** The body of the answer; fails when the request does. */
+  async must(method: string, path: string, options: ApiRequest = {}): Promise<ApiAnswer['body']> {
+    const { status, body } = await this.request(method, path, options)
+    if (status >= 300) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(body)}`)
+    return body
   }
 
   /** The answer to a watch, line by line, until the server ends it or `signal` aborts. */
@@ -280,7 +311,22 @@ export class ApiServer {
       const refusal = (await this.#refusal('/readyz')) ?? (await this.#refusal(DEFAULT_NAMESPACE))
       if (refusal === undefined) return
       if (performance.now() > deadlineMs) throw new Error(`no answer: ${refusal}`)
-      await delay(100)
+      await delay(200)
+    }
+  }
+
+  /** Discovery lists a kind only when it is established, and the handler of requests learns of it on its own. */
+  async #serves(name: string): Promise<void> {
+    const deadlineMs = performance.now() + COMMAND_TIMEOUT_MS
+    for (;;) {
+      const { body } = await this.request('GET', `${DEFINITIONS}/${name}`)
+      const { spec, status } = body as Definition
+      if (status?.conditions?.some((one) => one.type === 'Established' && one.status === 'True')) {
+        const path = `/apis/${spec!.group}/${spec!.versions[0]!.name}/${spec!.names.plural}`
+        if ((await this.#refusal(path)) === undefined) return
+      }
+      if (performance.now() > deadlineMs) throw new Error(`not served: ${JSON.stringify(status)}`)
+      await delay(50)
     }
   }
 
@@ -307,6 +353,7 @@ function etcdArguments(directory: string, port: number, peerPort: number): reado
     '--name=test',
     `--data-dir=${join(directory, 'etcd')}`,
     '--unsafe-no-fsync',
+    '--backend-batch-interval=5s',
     `--listen-client-urls=${client}`,
     `--advertise-client-urls=${client}`,
     `--listen-peer-urls=${peer}`,

@@ -7,6 +7,7 @@ import { isRecord, type Json, textOf } from './fake-api-json.ts'
 import { ApiRefusal, type Change, FakeApiStore, type StoredObject } from './fake-api-store.ts'
 import { parseRequest, type ParsedRequest, propagationOf } from './fake-api-request.ts'
 import { matchesSelector } from './fake-api-selector.ts'
+import { freePorts } from './free-ports.ts'
 
 /** What happens to a request instead of, or after, being carried out. */
 export type Fault =
@@ -72,7 +73,9 @@ export class FakeApiServer {
     store.onChange((change) => this.#tell(change))
   }
 
-  static async start(store = new FakeApiStore(), port = 0): Promise<FakeApiServer> {
+  /** Its port is none that the system gives out, so that it is still free for a restart. */
+  static async start(store = new FakeApiStore(), portBefore?: number): Promise<FakeApiServer> {
+    const port = portBefore ?? (await freePorts(1))[0]
     const server = new FakeApiServer(store)
     await new Promise<void>((resolve, reject) => {
       server.#server.once('error', reject)

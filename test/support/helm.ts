@@ -15,6 +15,12 @@ export const CHART = join(import.meta.dirname, '..', '..', 'charts', 'raftbase-o
 /** Its path, or undefined where there is none. */
 export const HELM = findHelm()
 
+/**
+ * Without this flag Helm reads the server's OpenAPI documents, which is half of its work, only to learn that the server
+ * validates by itself. Helm 4 asks the server to be strict either way.
+ */
+export const SERVER_VALIDATES = '--disable-openapi-validation'
+
 export interface HelmResult {
   readonly code: number
   readonly stdout: string

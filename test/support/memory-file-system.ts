@@ -6,6 +6,7 @@
 import { basename, dirname } from 'node:path'
 import { RaftbaseError, type ErrorCode } from '../../lib/errors.ts'
 import type { DirectoryLock, FileHandle, FileSystem } from '../../member/src/wal/file-system.ts'
+import { stretchOf, within } from './memory-image.ts'
 import { MemoryDirectory, MemoryInode, type Survival } from './memory-inode.ts'
 
 export type OperationKind =
@@ -372,17 +373,17 @@ class MemoryFile implements FileHandle {
     onWritten: () => void,
     onError?: () => void,
   ): Promise<void> {
-    const bytes = Buffer.concat(request.buffers)
+    const bytes = stretchOf(request.buffers)
     const { position } = request
     return this.#fs.perform(
       { kind, path: this.path, bytes: bytes.length, life: this.#life },
       (keptBytes) => {
         this.#mustBeOpen()
         if (!this.#isWritable) throw failed('file is open for reading', this.path)
-        const kept = bytes.subarray(0, keptBytes)
+        const kept = within(bytes, 0, keptBytes)
         const growth = Math.max(0, position + kept.length - this.#inode.size)
         const fitting = kept.length - (growth - this.#fs.spaceFor(growth))
-        this.#inode.write(kept.subarray(0, Math.max(0, fitting)), position)
+        this.#inode.write(within(kept, 0, Math.max(0, fitting)), position)
         if (fitting < kept.length) {
           const details = { operation: kind, path: this.path }
           throw new RaftbaseError('NO_SPACE', 'no space left on the disk', { details })

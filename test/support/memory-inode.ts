@@ -2,6 +2,7 @@
 // two, each of which a power loss may keep, drop or tear on its own.
 
 import type { Prng } from '../../lib/prng.ts'
+import { Image, type Stretch, within } from './memory-image.ts'
 
 /** What becomes of the unflushed when power is lost: all kept, none, or any subset with torn writes as the Prng says. */
 export type Survival = 'all' | 'none' | Prng
@@ -11,7 +12,7 @@ const SECTOR_BYTES = 512
 interface PendingWrite {
   readonly type: 'write'
   readonly position: number
-  readonly bytes: Uint8Array
+  readonly bytes: Stretch
 }
 
 interface PendingTruncate {
@@ -20,41 +21,6 @@ interface PendingTruncate {
 }
 
 type PendingChange = PendingWrite | PendingTruncate
-
-/** Bytes that can be written anywhere; what lies between is zero. */
-class Image {
-  #bytes = new Uint8Array(0)
-  size = 0
-
-  write(bytes: Uint8Array, position: number): void {
-    if (bytes.length === 0) return
-    const end = position + bytes.length
-    if (end > this.#bytes.length) {
-      const larger = new Uint8Array(Math.max(end, Math.min(this.#bytes.length * 2, end + 2 ** 22)))
-      larger.set(this.#bytes.subarray(0, this.size))
-      this.#bytes = larger
-    }
-    this.#bytes.set(bytes, position)
-    this.size = Math.max(this.size, end)
-  }
-
-  truncate(size: number): void {
-    if (size < this.size) this.#bytes.fill(0, size, this.size)
-    else this.write(new Uint8Array(1), Math.max(0, size - 1))
-    this.size = size
-  }
-
-  view(from: number, to: number): Uint8Array {
-    return this.#bytes.subarray(Math.min(from, this.size), Math.min(to, this.size))
-  }
-
-  clone(): Image {
-    const copy = new Image()
-    copy.#bytes = this.#bytes.slice(0, this.size)
-    copy.size = this.size
-    return copy
-  }
-}
 
 export class MemoryInode {
   #current = new Image()
@@ -71,19 +37,23 @@ export class MemoryInode {
   }
 
   contents(): Uint8Array {
-    return this.#current.view(0, this.size).slice()
+    const bytes = new Uint8Array(this.size)
+    this.read(bytes, 0)
+    return bytes
   }
 
   read(buffer: Uint8Array, position: number): number {
     const found = this.#current.view(position, position + buffer.length)
-    buffer.set(found)
+    buffer.set(found.head)
+    buffer.fill(0, found.head.length, found.length)
     return found.length
   }
 
-  write(bytes: Uint8Array, position: number): void {
+  /** It keeps `bytes`, which nobody changes any more. */
+  write(bytes: Stretch, position: number): void {
     if (bytes.length === 0) return
     this.#current.write(bytes, position)
-    this.#pending.push({ type: 'write', position, bytes: bytes.slice() })
+    this.#pending.push({ type: 'write', position, bytes })
   }
 
   truncate(size: number): void {
@@ -129,8 +99,8 @@ export class MemoryInode {
 
   damage(offset: number, mask: number): void {
     for (const image of [this.#current, this.#durable]) {
-      const byte = image.view(offset, offset + 1)
-      if (byte.length === 1) byte[0]! ^= mask
+      const { head, length } = image.view(offset, offset + 1)
+      image.write({ head: Uint8Array.of((head[0] ?? 0) ^ mask), length }, offset)
     }
   }
 
@@ -154,7 +124,7 @@ export class MemoryInode {
     if (fate < 2 || survival === 'all' || change.type === 'truncate') return
     const { bytes, position } = change
     if (fate === 2) {
-      this.#durable.write(bytes.subarray(0, survival.next(bytes.length + 1)), position)
+      this.#durable.write(within(bytes, 0, survival.next(bytes.length + 1)), position)
       return
     }
     let at = position
@@ -164,7 +134,7 @@ export class MemoryInode {
         (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES,
       )
       const isKept = survival.next(2) === 1
-      if (isKept) this.#durable.write(bytes.subarray(at - position, end - position), at)
+      if (isKept) this.#durable.write(within(bytes, at - position, end - position), at)
       at = end
     }
   }
@@ -176,8 +146,8 @@ function without(change: PendingWrite, from: number, to: number): PendingWrite[]
   const end = position + bytes.length
   if (end <= from || position >= to) return [change]
   const parts: PendingWrite[] = []
-  if (position < from) parts.push({ ...change, bytes: bytes.subarray(0, from - position) })
-  if (end > to) parts.push({ type: 'write', position: to, bytes: bytes.subarray(to - position) })
+  if (position < from) parts.push({ ...change, bytes: within(bytes, 0, from - position) })
+  if (end > to) parts.push({ type: 'write', position: to, bytes: within(bytes, to - position) })
   return parts
 }
 

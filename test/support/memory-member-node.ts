@@ -67,6 +67,7 @@ export class MemoryMemberNode implements MemberNode, MemberRequests {
   tickAge: number | undefined = 5
   startupPhase: NodeStatus['startupPhase'] = 'complete'
   readonly #history = new Map<string, Version[]>()
+  readonly #waitEnds = new Set<() => void>()
   readonly #listeners = new Set<() => void>()
   readonly keys = new MemoryKeys(this, () => this.#history.keys())
   #revision = 1
@@ -294,6 +295,11 @@ export class MemoryMemberNode implements MemberNode, MemberRequests {
     }
   }
 
+  /** Ends every wait as its deadline would. */
+  expire(): void {
+    for (const end of this.#waitEnds) end()
+  }
+
   async #admit(what: string, options: CallOptions): Promise<void> {
     this.asked.push(what)
     this.lastOptions = options
@@ -321,11 +327,14 @@ export class MemoryMemberNode implements MemberNode, MemberRequests {
   async #wait(options: CallOptions): Promise<void> {
     this.#setWaiting(1)
     await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, options.timeoutMs)
-      options.signal?.addEventListener('abort', () => {
+      const end = () => {
         clearTimeout(timer)
+        this.#waitEnds.delete(end)
         resolve()
-      })
+      }
+      const timer = setTimeout(end, options.timeoutMs)
+      this.#waitEnds.add(end)
+      options.signal?.addEventListener('abort', end)
     })
     this.#setWaiting(-1)
   }

@@ -9,6 +9,7 @@ export const COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cach
 /** Memory is collected seldom and by one thread, and only code that runs very often is optimized. */
 export const QUICK_FLAGS = [
   '--no-parallel-scavenge',
+  '--no-concurrent-sparkplug',
   '--min-semi-space-size=16',
   '--max-semi-space-size=16',
   '--initial-old-space-size=512',

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import { eventually } from '../../support/process-cluster.ts'
+import { QUICK_GO } from '../../support/quick-go.ts'
 
 /** Beside etcd, where there is one. */
 export const ETCDCTL = findEtcdctl()
@@ -26,6 +27,7 @@ export class Session {
 
   constructor(endpoint: string, args: readonly string[]) {
     const env = {
+      ...QUICK_GO,
       PATH: process.env['PATH'],
       ETCDCTL_ENDPOINTS: endpoint,
       // A busy machine is no difference between two clusters.

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import * as wire from '../../../member/src/wire/cluster.gen.ts'
 import { eventually, freePorts } from '../../support/process-cluster.ts'
+import { QUICK_GO } from '../../support/quick-go.ts'
 import { memberList, memberStatus } from './administration-client.ts'
 import { EtcdClient, Refused } from './etcd-client.ts'
 import { ETCD } from './etcd-cluster.ts'
@@ -190,7 +191,8 @@ export class ChangingCluster {
       ...COMMANDS[this.#program],
       ...Object.entries(all).map(([name, value]) => `--${name}=${value}`),
     ]
-    const env = { PATH: process.env['PATH'], TMPDIR: process.env['TMPDIR'], ...environment }
+    const { PATH, TMPDIR } = process.env
+    const env = { PATH, TMPDIR, ...QUICK_GO, ...environment }
     const child = spawn(program!, args as string[], { env, stdio: ['ignore', 'ignore', 'pipe'] })
     machine.child = child
     machine.output = ''

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { PlainHttp } from '../../support/plain-http.ts'
 import { eventually, freePorts } from '../../support/process-cluster.ts'
+import { QUICK_GO } from '../../support/quick-go.ts'
 
 /** The program, where one is found. */
 export const ETCD = findEtcd()
@@ -80,7 +81,8 @@ export class EtcdCluster {
       `--initial-cluster-state=${isFounder ? 'new' : 'existing'}`,
       '--log-level=error',
     ]
-    const child = spawn(ETCD!, [...flags, ...this.#extraFlags], { stdio: 'ignore' })
+    const env = { ...process.env, ...QUICK_GO }
+    const child = spawn(ETCD!, [...flags, ...this.#extraFlags], { env, stdio: 'ignore' })
     child.on('exit', () => {
       if (member.child === child) member.child = undefined
     })

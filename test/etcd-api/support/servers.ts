@@ -1,10 +1,11 @@
 // What the tests of the etcd API run against: three members of ours, and an etcd where one is found. Where etcd answers
 // otherwise the test is wrong, and so are we.
 
-import { afterAll, beforeAll, describe } from 'vitest'
+import { afterAll, beforeAll, describe, expect } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { ETCD, ETCD_RETRIES, EtcdCluster } from './etcd-cluster.ts'
-import { EtcdClient } from './etcd-client.ts'
+import { EtcdClient, refusalOf } from './etcd-client.ts'
+import { ZERO } from './operations.ts'
 
 interface Server {
   /** A client URL of each member. */
@@ -17,54 +18,57 @@ export interface Served {
   readonly isEtcd: boolean
   /** A client URL of each member. */
   readonly urls: readonly string[]
-  /** A client of each member, the same for all tests. */
+  /** A client of each member, the same for all tests of a subject. */
   readonly clients: readonly EtcdClient[]
   readonly client: EtcdClient
   /** A prefix that no other test uses. */
   prefix(): string
 }
 
+type Cases = (served: Served) => void
+/** By their names. */
+type Subjects = Readonly<Record<string, Cases>>
+
 let prefixes = 0
 
 /** Defines the same tests for each server there is; both know `flags`. */
-export function onEachServer(
-  define: (served: Served) => void,
-  flags: readonly string[] = [],
-): void {
-  onEach({ concurrent: false, flags }, define)
+export function onEachServer(define: Cases, flags: readonly string[] = []): void {
+  onEach({ concurrent: false, flags }, { clients: define })
 }
 
 /** The same for tests that wait most of the time: the servers are tested side by side. */
-export function onEachServerAtOnce(define: (served: Served) => void): void {
-  onEach({ concurrent: true, flags: [] }, define)
+export function onEachServerAtOnce(define: Cases): void {
+  onEach({ concurrent: true, flags: [] }, { clients: define })
+}
+
+/** Subjects that share the servers, whose start costs more than their tests. Each finds no key and no lease. */
+export function inTurnOnEachServer(subjects: Subjects): void {
+  onEach({ concurrent: false, flags: [] }, subjects)
 }
 
 function onEach(
   { concurrent, flags }: { readonly concurrent: boolean; readonly flags: readonly string[] },
-  define: (served: Served) => void,
+  subjects: Subjects,
 ): void {
   describe('raftbase', { concurrent }, () => {
-    defineFor({ isEtcd: false, start: () => startMembers(flags) }, define)
+    defineFor({ isEtcd: false, start: () => startMembers(flags) }, subjects)
   })
   describe.skipIf(ETCD === undefined)('etcd', { concurrent }, () => {
-    defineFor({ isEtcd: true, start: () => startEtcd(flags) }, define)
+    defineFor({ isEtcd: true, start: () => startEtcd(flags) }, subjects)
   })
 }
 
 function defineFor(
   { isEtcd, start }: { readonly isEtcd: boolean; readonly start: () => Promise<Server> },
-  define: (served: Served) => void,
+  subjects: Subjects,
 ): void {
   const clients: EtcdClient[] = []
   let server: Server | undefined
+  let isUsed = false
   beforeAll(async () => {
     server = await start()
-    clients.push(...server.urls.map((url) => new EtcdClient(url)))
   }, 60_000)
-  afterAll(async () => {
-    for (const client of clients) client.close()
-    await server?.stop()
-  })
+  afterAll(() => server?.stop())
   const served: Served = {
     isEtcd,
     clients,
@@ -77,9 +81,26 @@ function defineFor(
     prefix: () => `t${++prefixes}/`,
   }
   // Whatever runs beside it: the tests of one server run one after the other.
-  describe('clients', { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }, () => {
+  const options = { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }
+  describe.each(Object.entries(subjects))('%s', options, (_, define) => {
+    beforeAll(async () => {
+      clients.push(...served.urls.map((url) => new EtcdClient(url)))
+      if (isUsed) await empty(served.client)
+      isUsed = true
+    })
+    afterAll(() => {
+      for (const client of clients.splice(0)) client.close()
+    })
     define(served)
   })
+}
+
+async function empty(client: EtcdClient): Promise<void> {
+  for (const id of await client.leases()) {
+    // It may have run out meanwhile.
+    expect(await refusalOf(client.revoke(id))).toMatch(/^accepted$|lease not found$/)
+  }
+  await client.delete({ key: ZERO, rangeEnd: ZERO })
 }
 
 async function startMembers(flags: readonly string[]): Promise<Server> {

@@ -18,7 +18,7 @@ import { StallProbe } from './stalls.ts'
 import { type MemberStatus, statusOf, StatusWatch } from './status-watch.ts'
 import { differences, readStored } from './stored-state.ts'
 
-/** The default election timeout, which every scenario uses. */
+/** The default election timeout, which a scenario uses unless its flags say otherwise. */
 export const ELECTION_MS = 1000
 
 /** Acknowledged operations a second below which a fault would prove nothing. */

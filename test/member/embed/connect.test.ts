@@ -79,5 +79,6 @@ test('what it holds is respected by a member inside a program, and the other way
     order.push('outside')
     void other
   })
-  await expect.poll(() => order).toEqual(['outside', 'inside'])
+  // Well before the lease of the lock would run out by itself.
+  await expect.poll(() => order, { timeout: 5000 }).toEqual(['outside', 'inside'])
 })

@@ -200,6 +200,8 @@ test('a logger that throws, as on a full disk, costs log lines and nothing else'
 test('a member that its cluster gives up says so, and the program goes on', async () => {
   const [first, second, third] = await startEmbedded(3)
   await first.kv.put('a', '1')
+  // A write needs only two of the three, and a removal is refused until both that stay answer the leader.
+  await Promise.all([second!.kv.get('a'), third!.kv.get('a')])
   const leader = await vi.waitUntil(
     () =>
       first.state!.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),

@@ -1,5 +1,7 @@
 // Somebody who holds a lock, and whose member is cut off from then on.
 
+import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
 import type { Channel } from '../../../member/src/client/channel.ts'
@@ -12,6 +14,7 @@ import {
   encodeLeaseGrantResponse,
   newLeaseGrantResponse,
 } from '../../../member/src/wire/lease.gen.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TTL_SECONDS = 2
 
@@ -42,17 +45,20 @@ const SILENT: Channel = {
 }
 
 test('it learns by its own clock that others may have the lock, however long its member says nothing', async () => {
-  const cluster = new Cluster(new Caller(SILENT, SYSTEM_WORLD), 'test')
-  const askedMs = performance.now()
-  const heldMs = await new Promise<number>((resolve) => {
-    const work = ({ signal }: Held): Promise<void> =>
-      new Promise((end) => {
-        signal.addEventListener('abort', () => {
-          resolve(performance.now() - askedMs)
-          end()
-        })
-      })
-    cluster.lock('one', work, { ttlSeconds: TTL_SECONDS }).catch(() => undefined)
+  const timers = new ManualTimers()
+  const world = { ...SYSTEM_WORLD, clock: timers, timers }
+  const cluster = new Cluster(new Caller(SILENT, world), 'test')
+  const { signal } = await new Promise<Held>((resolve, reject) => {
+    const work = async (held: Held): Promise<void> => {
+      resolve(held)
+      await once(held.signal, 'abort')
+    }
+    cluster.lock('one', work, { ttlSeconds: TTL_SECONDS }).catch(reject)
   })
-  expect(heldMs).toBeLessThan(1000 * TTL_SECONDS + 200)
+  while (!signal.aborted && timers.monotonicMs() < 2000 * TTL_SECONDS) {
+    timers.advance(10)
+    await setImmediate()
+  }
+  expect(timers.monotonicMs()).toBeGreaterThan(500 * TTL_SECONDS)
+  expect(timers.monotonicMs()).toBeLessThanOrEqual(1000 * TTL_SECONDS)
 })

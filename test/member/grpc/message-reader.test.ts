@@ -1,5 +1,6 @@
 // Messages come out as they were sent, however their bytes were cut, and none is larger than it may be.
 
+import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -24,7 +25,7 @@ test('messages that come in pieces are whole, and leave nothing behind', () => {
     const longest = [2, 7, 1000, 200_000][prng.next(4)]!
     for (let at = 0; at < sent.length; ) {
       const end = at + 1 + prng.next(sent.length > 10_000 ? Math.max(longest, 500) : longest)
-      expect(reader.push(sent.subarray(at, end), BYTES_MAX)).toBeUndefined()
+      assert.equal(reader.push(sent.subarray(at, end), BYTES_MAX), undefined)
       at = end
     }
     expect(heard.map(({ length }) => length)).toEqual(sizes)

@@ -18,12 +18,15 @@ import type {
 export const FROM = new Uint8Array(1)
 export const NO_BYTES = new Uint8Array(0)
 
+const ENCODER = new TextEncoder()
+const DECODER = new TextDecoder()
+
 export function bytes(text: string): Uint8Array {
-  return new TextEncoder().encode(text)
+  return ENCODER.encode(text)
 }
 
 export function text(value: Uint8Array): string {
-  return new TextDecoder().decode(value)
+  return DECODER.decode(value)
 }
 
 export function rows(records: Records): KeyValue[] {

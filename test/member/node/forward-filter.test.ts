@@ -1,5 +1,6 @@
 // A leader proposes each carried request at most once in its term (docs/decisions/consensus.md#0009).
 
+import assert from 'node:assert/strict'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { ForwardFilter } from '../../../member/src/node/requests/forward-filter.ts'
@@ -48,7 +49,7 @@ test('requests out of order are told apart like a set would, inside the window',
     const sequence = Math.max(1, highest + 40 - prng.next(80) + (prng.next(500) === 0 ? 70_000 : 0))
     if (sequence <= highest - 65_536) continue
     const expected = accepted.has(sequence) ? 'seen' : 'new'
-    expect(filter.check(1, PEER, 'a', sequence)).toBe(expected)
+    assert.equal(filter.check(1, PEER, 'a', sequence), expected)
     filter.accept(1, PEER, 'a', sequence)
     accepted.add(sequence)
     highest = Math.max(highest, sequence)

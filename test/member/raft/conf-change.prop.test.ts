@@ -1,5 +1,6 @@
 // The algebra of membership against a naive model: a map from member to what it is in each half.
 
+import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { Prng } from '../../../lib/prng.ts'
@@ -96,7 +97,7 @@ describe('changes of membership', () => {
       for (let i = 0; i < 40; i++) {
         const next = randomChange(prng)
         const expected = modelApply(model, next)
-        expect(confChangeProblem(confState, next) === undefined).toBe(expected !== 'invalid')
+        assert.equal(confChangeProblem(confState, next) === undefined, expected !== 'invalid')
         if (expected === 'invalid') continue
         applied++
         model = expected

@@ -3,7 +3,9 @@
 
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import type { Registry } from '../../../lib/metrics.ts'
 import { admissionLimits } from '../../../member/src/limits.ts'
 import type { AuthNode, Caller } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
@@ -15,10 +17,19 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 import { listen, metric, RawClient, send, testApp, until } from './support.ts'
 
 const ONE = { ...admissionLimits(1000), runningMin: 1, runningMax: 1, runningStart: 1 }
+const PATIENT = { ...ONE, waitMsMax: 20_000 }
+const ABORTED_PUTS =
+  'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="aborted"}'
 
 /** All of a PUT but the last two bytes of its body. */
 function beginOfPut(key: string): string {
   return `PUT /v1/kv/${key} HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n1`
+}
+
+/** Resolves when the server has seen it. */
+async function goAway(client: RawClient, metrics: Registry): Promise<void> {
+  client.socket.destroy()
+  await until(() => metric(metrics, ABORTED_PUTS) === 1)
 }
 
 function codeIn(text: string): unknown {
@@ -26,14 +37,15 @@ function codeIn(text: string): unknown {
 }
 
 test('a request waits for its turn, and is carried out then', async () => {
-  const { app, node, admission } = testApp({}, ONE)
+  const { app, node, admission } = testApp({}, PATIENT)
   const port = await listen(app)
   node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/a?timeout=200ms')
+  const first = send(port, 'GET', '/v1/kv/a?timeout=20s')
   await node.waiting(1)
   const second = send(port, 'PUT', '/v1/kv/a', Buffer.from('2'))
   await until(() => admission.waiting === 1)
   node.mode = 'normal'
+  node.expire()
   expect((await first).status).toBe(504)
   expect((await second).status).toBe(200)
   expect((await send(port, 'GET', '/v1/kv/a')).body.toString()).toBe('2')
@@ -41,7 +53,7 @@ test('a request waits for its turn, and is carried out then', async () => {
 })
 
 test('a body that arrives in pieces while its request waits is stored whole', async () => {
-  const { app, admission } = testApp({}, { ...ONE, waitMsMax: 20_000 })
+  const { app, admission } = testApp({}, PATIENT)
   const port = await listen(app)
   expect(admission.maybeEnter()).toBe(true)
   const arrived = new Promise<IncomingMessage>((resolve) => app.server.once('request', resolve))
@@ -69,7 +81,7 @@ test('requests whose passwords wait to be checked keep no place from a known use
     errorOf: () => undefined,
     onChange: () => () => undefined,
   }
-  const { app, admission } = testApp({}, { ...ONE, waitMsMax: 20_000 }, undefined, access)
+  const { app, admission } = testApp({}, PATIENT, undefined, access)
   const port = await listen(app)
   const head = `Host: x\r\nAuthorization: Basic ${btoa('shop:x')}\r\n\r\n`
   const storm = [1, 2, 3].map(() =>
@@ -86,7 +98,7 @@ test('one that waits too long is refused, certainly not done, and its connection
   const { app, node, metrics, admission } = testApp({}, { ...ONE, waitMsMax: 50 })
   const port = await listen(app)
   node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/a?timeout=300ms')
+  const first = send(port, 'GET', '/v1/kv/a?timeout=20s')
   await node.waiting(1)
   const client = new RawClient(port)
   client.send('PUT /v1/kv/b HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n')
@@ -96,6 +108,7 @@ test('one that waits too long is refused, certainly not done, and its connection
   expect(answer.toLowerCase()).toContain('retry-after: 1')
   expect(answer).toContain('"outcome":"notApplied"')
   node.mode = 'normal'
+  node.expire()
   await first
   client.send('GET /v1/kv/b HTTP/1.1\r\nHost: x\r\n\r\n')
   expect(await client.untilReceived(/"code":"NOT_FOUND"/)).toContain('404')
@@ -106,50 +119,50 @@ test('one that waits too long is refused, certainly not done, and its connection
 })
 
 test('what it has waited is gone from its deadline', async () => {
-  const { app, node } = testApp({}, ONE)
+  const { app, node, admission } = testApp({}, PATIENT)
   const port = await listen(app)
-  node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/a?timeout=300ms')
-  await node.waiting(1)
-  const startMs = performance.now()
-  const second = await send(port, 'GET', '/v1/kv/a?timeout=600ms')
-  expect(codeIn(second.body.toString())).toBe('TIMEOUT')
-  expect(performance.now() - startMs).toBeLessThan(850)
-  await first
+  expect(admission.maybeEnter()).toBe(true)
+  const answer = send(port, 'GET', '/v1/kv/a?timeout=20s')
+  await until(() => admission.waiting === 1)
+  await setTimeout(100)
+  admission.leave()
+  expect((await answer).status).toBe(404)
+  expect(node.lastOptions!.timeoutMs).toBeLessThan(20_000 - 90)
 })
 
 test('a wait that outlasts the deadline ends as TIMEOUT, without a body to a HEAD', async () => {
-  const { app, node } = testApp({}, ONE)
+  const { app, node } = testApp({}, PATIENT)
   const port = await listen(app)
   node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/a?timeout=400ms')
+  const first = send(port, 'GET', '/v1/kv/a?timeout=20s')
   await node.waiting(1)
   const late = await send(port, 'GET', '/v1/kv/a?timeout=50ms')
   expect([late.status, codeIn(late.body.toString())]).toEqual([504, 'TIMEOUT'])
   const head = await send(port, 'HEAD', '/v1/kv/a?timeout=50ms')
   expect([head.status, head.body.length]).toEqual([504, 0])
+  node.expire()
   await first
 })
 
 test('whoever goes away while waiting is never carried out', async () => {
-  const { app, node, admission } = testApp({}, ONE)
+  const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
   node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/a?timeout=300ms')
+  const first = send(port, 'GET', '/v1/kv/a?timeout=20s')
   await node.waiting(1)
   const client = new RawClient(port)
   client.send('PUT /v1/kv/b HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n2')
   await until(() => admission.waiting === 1)
-  client.socket.destroy()
-  await new Promise((resolve) => app.server.getConnections(resolve))
+  await goAway(client, metrics)
   node.mode = 'normal'
+  node.expire()
   await first
   await until(() => admission.running === 0 && admission.waiting === 0)
   expect((await send(port, 'GET', '/v1/kv/b')).status).toBe(404)
 })
 
 test('a body that is slow to arrive keeps no place, and waits in line when it is there (X3)', async () => {
-  const { app, node, admission } = testApp({}, ONE)
+  const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
   const slow = ['a', 'b', 'c'].map((key) => new RawClient(port).send(beginOfPut(key)))
   await until(() => admission.running === 1)
@@ -157,15 +170,16 @@ test('a body that is slow to arrive keeps no place, and waits in line when it is
   await until(() => admission.running === 0 && admission.waiting === 0)
   // All of it has come, and somebody else is being served: it waits.
   node.mode = 'stuck'
-  const first = send(port, 'GET', '/v1/kv/d?timeout=300ms')
+  const first = send(port, 'GET', '/v1/kv/d?timeout=20s')
   await node.waiting(1)
   slow[0]!.send('11')
   await until(() => admission.waiting === 1)
   // One of them goes while it waits.
   slow[1]!.send('11')
   await until(() => admission.waiting === 2)
-  slow[1]!.socket.destroy()
+  await goAway(slow[1]!, metrics)
   node.mode = 'normal'
+  node.expire()
   expect((await first).status).toBe(504)
   expect(await slow[0]!.untilReceived(/"revision"/)).toContain('200')
   slow[2]!.send('11')
@@ -178,11 +192,12 @@ test('whoever looks after the member does not wait in line', async () => {
   const { app, node } = testApp({}, ONE)
   const port = await listen(app)
   node.mode = 'stuck'
-  const first = send(port, 'PUT', '/v1/kv/a?timeout=500ms', Buffer.from('1'))
+  const first = send(port, 'PUT', '/v1/kv/a?timeout=20s', Buffer.from('1'))
   await node.waiting(1)
   for (const path of ['/v1/status', '/cluster', '/cluster/members', '/metrics', '/readyz']) {
     expect([path, (await send(port, 'GET', path)).status]).toEqual([path, 200])
   }
+  node.expire()
   await first
 })
 

@@ -91,7 +91,8 @@ describe('slow clients (X3)', () => {
   })
 
   test('a refused body that goes on dribbling is cut off without a second answer', async () => {
-    const { app } = testApp(limits)
+    // Its first request must be read in time, also on a busy machine.
+    const { app } = testApp({ ...limits, headersTimeoutMs: 1500, requestTimeoutMs: 1500 })
     const client = new RawClient(await listen(app))
     // Also behind a request that was whole.
     client.send('GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n')
@@ -123,14 +124,13 @@ describe('slow clients (X3)', () => {
   })
 
   test('a client that does not read its answers is closed after the idle time', async () => {
-    const { app, metrics } = testApp({
+    const { app, node, metrics } = testApp({
       deadlineMsDefault: 50,
       deadlineMsMax: 100,
       idleTimeoutMs: 300,
     })
     const port = await listen(app)
-    await send(port, 'PUT', '/v1/kv/large', Buffer.alloc(1_500_000))
-    await until(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
+    await node.put({ key: Buffer.from('large'), value: Buffer.alloc(1_500_000) }, { timeoutMs: 1 })
     const client = new RawClient(port)
     client.socket.pause()
     client.send('GET /v1/kv/large HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(20))

@@ -79,9 +79,13 @@ export function metric(registry: Registry, series: string): number | undefined {
   return line === undefined ? undefined : Number(line.slice(series.length + 1))
 }
 
-/** Waits until `condition` holds; the test's timeout is the deadline. */
+/** Waits until `condition` holds. The test's timeout would not end the loop, and the worker runs other files after it. */
 export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve))
+  const endMs = performance.now() + 25_000
+  while (!condition()) {
+    if (performance.now() > endMs) throw new Error(`not within 25 s: ${String(condition)}`)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
 }
 
 export interface Received {

@@ -27,7 +27,8 @@ const transport = new PeerTransport({
   timers: systemTimers,
   prng: systemPrng(),
   log: silent,
-  limits: DEFAULT_TRANSPORT_LIMITS,
+  // It pings as often as the tests expect, or it would count as silent while it runs.
+  limits: { ...DEFAULT_TRANSPORT_LIMITS, keepAliveMs: 50 },
 })
 await transport.start({
   onMessage() {},

@@ -3,9 +3,11 @@
 import { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
+import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { FRAME_TYPE } from '../../../member/src/transport/frame.ts'
 import { encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 import {
   heartbeat,
   memberId,
@@ -19,8 +21,9 @@ import { closed, identityOf, rawConnect, rawFrame, rawHello } from './raw-peer.t
 /** Member 1, which knows a member 2 that it cannot dial. */
 async function startVictim(
   limits: Parameters<typeof startMember>[0]['limits'] = {},
+  timers: Timers = systemTimers,
 ): Promise<TestMember> {
-  const a = await startMember({ number: 1, limits })
+  const a = await startMember({ number: 1, limits, timers })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [] }])
   return a
 }
@@ -153,15 +156,23 @@ test('random frames on an accepted link never do more than close it (F41)', asyn
 })
 
 test('a handshake that does not end is closed at its deadline (X3)', async () => {
-  const a = await startVictim({ handshakeTimeoutMs: 100 })
+  const timers = new ManualTimers()
+  const a = await startVictim({ handshakeTimeoutMs: 100 }, timers)
   const link = await rawLink(a)
+  const timersBefore = timers.count
   const silent = await rawConnect(a.port)
   const dribbling = await rawConnect(a.port)
+  await until(() => timers.count === timersBefore + 2, 'both are accepted')
+  timers.advance(50)
   dribbling.write('GET /raftbase/peer HTTP/1.1\r\nRaftbase-')
+  // What was sent later has arrived, so those bytes have been read. They put nothing off.
+  link.write(MESSAGE)
+  await until(() => a.handler.messages.length === 1, 'a real peer')
+  timers.advance(50)
   await Promise.all([closed(silent), closed(dribbling)])
   // It came first, but its handshake has ended.
   link.write(MESSAGE)
-  await until(() => a.handler.messages.length === 1, 'a real peer')
+  await until(() => a.handler.messages.length === 2, 'that peer again')
   expect(link.destroyed).toBe(false)
   link.destroy()
 })

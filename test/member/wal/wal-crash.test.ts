@@ -158,7 +158,10 @@ async function check(fs: MemoryFileSystem, run: Run, what: string): Promise<stri
   const log = await openLog(fs, { after: run.after, seed: 3 })
   const found = log.model.describe()
   const possible = run.possible.map((model) => model.from(run.after).describe())
-  expect(possible, `after ${what}`).toContain(found)
+  // Thousands of times: `expect` spells out its long texts even when they fit.
+  if (!possible.includes(found)) {
+    throw new Error(`after ${what} the log is\n${found}\nand none of\n${possible.join('\nor\n')}`)
+  }
   // It takes new entries, and shows those and no others at the next start.
   const next = batch([entry(log.lastIndex + 1, 9, 50)], hardState(9, 0))
   await log.wal.save(next)

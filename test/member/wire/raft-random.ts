@@ -12,7 +12,9 @@ import type {
 import type { NodeMessage } from '../../../member/src/transport/transport.ts'
 
 export function randomBytes(prng: Prng, lengthMax: number): Uint8Array {
-  return Uint8Array.from({ length: prng.next(lengthMax + 1) }, () => prng.next(256))
+  const bytes = new Uint8Array(prng.next(lengthMax + 1))
+  for (let i = 0; i < bytes.length; i++) bytes[i] = prng.next(256)
+  return bytes
 }
 
 export function randomId(prng: Prng): MemberId {

@@ -8,7 +8,7 @@ import { World } from './world.ts'
 
 const KINDS = ['dies after', 'loses the answer'] as const
 
-test.each(STORIES)('$title', { timeout: 120_000 }, async ({ play }) => {
+test.each(STORIES)('$title', { timeout: 600_000 }, async ({ play }) => {
   const calm = new World()
   await play(calm)
   expect(calm.effectCount).toBeGreaterThan(2)

@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import type { RaftBackup, RaftBackupSchedule } from '../../../operator/src/api/backup.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { ApiServer, missingApiServer } from '../../support/api-server.ts'
-import { CHART, helm, missingHelm } from '../../support/helm.ts'
+import { CHART, helm, missingHelm, SERVER_VALIDATES } from '../../support/helm.ts'
 import { OperatorProcess } from '../support/operator-process.ts'
 import { BUCKET, servingStatus } from './world.ts'
 
@@ -96,9 +96,8 @@ async function install(...values: readonly string[]): Promise<void> {
     '--kubeconfig',
     server.kubeconfig,
   ]
-  expect(await helm('upgrade', '--install', 'raftbase', CHART, ...where, ...values)).toMatchObject({
-    code: 0,
-  })
+  const args = ['raftbase', CHART, SERVER_VALIDATES, ...where, ...values]
+  expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
 }
 
 /** Of the operator's ClusterRole. */
@@ -117,8 +116,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', { timeout: TEST_M
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
     await must('POST', '/api/v1/namespaces', { metadata: { name: 'prod', labels } })
     await must('POST', '/api/v1/namespaces/prod/serviceaccounts', { metadata: { name: 'default' } })
-    await server.mustKubectl(['apply', '--server-side', '-f', `${ROOT}crds/raftclusters.yaml`])
-    await server.servesRaftClusters()
+    await server.define(`${ROOT}crds/raftclusters.yaml`)
     await install('--set', 'crds.enabled=false')
   }, TEST_MS)
 

@@ -15,8 +15,8 @@ const SLICE = isExhaustive ? process.env['RAFTBASE_FAULT_SLICE'] : undefined
 const POINTS_MAX = 600
 /** At least this often, where not every point is tried: the shortest lives have some 30 changes. */
 const EVERY_MAX = 45
-/** Of one test: every point of a long scenario takes minutes. */
-const TIMEOUT_MS = isExhaustive ? 1_200_000 : 120_000
+/** Of one test: every point of a long scenario takes minutes, and so do a few at the low priority of `make test`. */
+const TIMEOUT_MS = isExhaustive ? 1_200_000 : 600_000
 
 export type Scenario = (world: World) => Promise<void>
 export type NamedScenario = readonly [

@@ -131,12 +131,13 @@ describe('failures', () => {
 
   test('Retry-After is passed on, and holds back later requests but not those for the Lease', async () => {
     server.fail(/GET/, { kind: 'refuse', status: 429, retryAfter: 1 }, 1)
+    const refusedMs = performance.now()
     expect((await failureOf(client.get(CONFIG_MAPS, KEY))).retryAfterMs).toBe(1000)
     const startMs = performance.now()
     await client.get(CONFIG_MAPS, KEY, { priority: 'lease' })
     expect(performance.now() - startMs).toBeLessThan(900)
     await client.get(CONFIG_MAPS, KEY)
-    expect(performance.now() - startMs).toBeGreaterThan(900)
+    expect(performance.now() - refusedMs).toBeGreaterThan(900)
   })
 
   test('a read on a kept-alive connection that the server had closed is repeated once', async () => {

@@ -82,10 +82,9 @@ describe.skipIf(SKIPPED !== undefined)('a real API server', () => {
     const lease = () =>
       server.mustKubectl(['get', 'lease', '-n', namespace, 'raftbase-operator', '-o', 'json'])
     const first = JSON.parse(await lease()) as { spec: Record<string, unknown> }
-    await new Promise((resolve) => setTimeout(resolve, 500))
-    const second = JSON.parse(await lease()) as { spec: Record<string, unknown> }
     expect(first.spec).toMatchObject({ holderIdentity: 'one', leaseDurationSeconds: 4 })
-    expect(second.spec['renewTime']).not.toBe(first.spec['renewTime'])
+    const renewTime = async () => (JSON.parse(await lease()) as typeof first).spec['renewTime']
+    await expect.poll(renewTime).not.toBe(first.spec['renewTime'])
     aborter.abort()
     expect(await holding).toBe('stopped')
     await election.release()

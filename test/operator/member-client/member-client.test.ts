@@ -225,7 +225,7 @@ describe('status streams', () => {
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
     await new Promise((resolve) => setTimeout(resolve, 1000))
-    expect(requestCount).toBeGreaterThanOrEqual(2)
+    await until('it is tried again', () => requestCount >= 2)
     expect(requestCount).toBeLessThanOrEqual(6)
     expect([woken, streams.openCount]).toEqual([[], 0])
   })

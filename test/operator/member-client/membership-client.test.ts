@@ -5,10 +5,10 @@ import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { systemTimers } from '../../../lib/clock.ts'
 import type { ChangeRequest } from '../../../operator/src/member-client/member-client.ts'
 import { MembershipClient } from '../../../operator/src/member-client/membership-client.ts'
 import { mustLead } from '../../../operator/src/kube/fenced-api.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 
 const A = 'a100000000000000'
 const B = 'b200000000000000'
@@ -17,6 +17,7 @@ let server: Server
 let client: MembershipClient
 let leads: boolean
 let asked: string[]
+let timers: ManualTimers
 let answer: (response: ServerResponse) => void
 
 beforeEach(async () => {
@@ -25,10 +26,11 @@ beforeEach(async () => {
   answer = (response) => response.end('{}')
   server = createServer((request, response) => void take(request, response))
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  timers = new ManualTimers()
   const fence = () => mustLead({ isLeader: () => leads })
   client = new MembershipClient({
     trust: new MemberTrust(),
-    timers: systemTimers,
+    timers,
     mustLead: fence,
     timeoutMs: 500,
   })
@@ -92,7 +94,7 @@ test.each([
   ['an answer of something else', problem(502, [])],
   ['a page', (response: ServerResponse) => response.writeHead(500).end('<html>')],
   ['a broken connection', (response: ServerResponse) => void response.destroy()],
-  ['silence', () => undefined],
+  ['silence', () => timers.advance(500)],
   ['a flood', (response: ServerResponse) => response.end(' '.repeat(300_000))],
 ])('%s says neither yes nor no', async (_what, answered) => {
   answer = answered

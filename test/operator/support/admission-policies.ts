@@ -3,7 +3,7 @@
 
 import { NAMESPACES } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
-import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
+import { type ApiAnswer, type ApiServer, apiServerMinorVersion } from '../../support/api-server.ts'
 import { eventually } from '../../support/process-cluster.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -24,10 +24,11 @@ interface Container {
 }
 
 /** Policies that change objects are part of Kubernetes since 1.36. Before that they have to be asked for. */
-export const POLICY_FLAGS = [
-  '--feature-gates=AllBeta=true',
-  '--runtime-config=api/beta=true',
-] as const
+export async function policyFlags(): Promise<readonly string[]> {
+  if ((await apiServerMinorVersion()) >= 36) return []
+  return ['--feature-gates=AllBeta=true', '--runtime-config=api/beta=true']
+}
+
 const GROUP = 'admissionregistration.k8s.io'
 
 const IMAGE = 'tried/member:9.9.9'
@@ -141,9 +142,10 @@ export class AdmissionPolicies {
     const metadata = { name: namespace, labels: { policy: name } }
     await this.#client.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata })
     const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets?dryRun=All`
-    await eventually(`the policy ${name} is in force`, async () => {
+    const isInForce = async (): Promise<true | undefined> => {
       const answer = await this.#server.request('POST', path, { body: STATEFUL_SET })
       return isSeen(answer) ? true : undefined
-    })
+    }
+    await eventually(`the policy ${name} is in force`, isInForce, { timeoutMs: 60_000 })
   }
 }

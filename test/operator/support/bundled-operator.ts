@@ -1,19 +1,22 @@
-// Runs the operator from one file instead of its sources and their packages, which takes half the time to start. The first
-// process that finds no bundle of the present sources makes it.
+// The operator as one file, which starts in a fraction of the time that its sources and their packages take. The first
+// test that finds no bundle of the present sources makes it.
 
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs'
-import { flushCompileCache } from 'node:module'
 import { isAbsolute, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
-import type * as Operator from '../../../operator/src/main.ts'
+import { fileURLToPath } from 'node:url'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const FOLDERS = [join(ROOT, 'lib/'), join(ROOT, 'operator/src/')]
 const CLIENT = '@kubernetes/client-node'
-/** By then most of what an operator needs is compiled. */
-const WARM_MS = 2_000
+const ENTRY = '\0entry'
+/** Node.js itself writes its compile cache at the end of the process, which a killed one never reaches. */
+const ENTRY_CODE = `
+import { flushCompileCache } from 'node:module'
+import { main } from ${JSON.stringify(join(ROOT, 'operator/src/main.ts'))}
+flushCompileCache()
+main(process.argv.slice(2)).then((code) => process.exit(code))`
 
 /** Of whatever changes the bundle. */
 function version(): string {
@@ -32,7 +35,7 @@ function version(): string {
 async function build(path: string): Promise<void> {
   const { rolldown } = await import('rolldown')
   await using bundle = await rolldown({
-    input: join(ROOT, 'operator/src/main.ts'),
+    input: ENTRY,
     platform: 'node',
     // The part that reads kubeconfigs is all that the operator uses of the client.
     resolve: {
@@ -40,12 +43,23 @@ async function build(path: string): Promise<void> {
     },
     // Generated classes for every kind of object.
     treeshake: { moduleSideEffects: (id) => !id.includes('/dist/gen/') },
+    transform: { define: { 'import.meta.main': 'false' } },
+    plugins: [
+      {
+        name: 'entry',
+        resolveId: (id) => (id === ENTRY ? id : null),
+        load: (id) => (id === ENTRY ? ENTRY_CODE : null),
+      },
+    ],
   })
-  // Another operator may be doing the same.
+  // Another test may be doing the same.
   const file = `${path}.${process.pid}`
   const { output } = await bundle.write({
     file,
-    format: 'esm',
+    // An ES module that imports node:http makes Node.js load all of fetch.
+    format: 'cjs',
+    strict: true,
+    dynamicImportInCjs: false,
     codeSplitting: false,
     comments: false,
   })
@@ -55,9 +69,9 @@ async function build(path: string): Promise<void> {
   renameSync(file, path)
 }
 
-const path = join(COMPILE_CACHE, `operator-${version()}.mjs`)
-if (!existsSync(path)) await build(path)
-const { main } = (await import(pathToFileURL(path).href)) as typeof Operator
-// Node.js itself writes the cache at the end of the process, which a killed one never reaches.
-setTimeout(flushCompileCache, WARM_MS).unref()
-process.exit(await main(process.argv.slice(2)))
+/** Resolves with the path of the program. */
+export async function bundledOperator(): Promise<string> {
+  const path = join(COMPILE_CACHE, `operator-${version()}.cjs`)
+  if (!existsSync(path)) await build(path)
+  return path
+}

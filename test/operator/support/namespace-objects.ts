@@ -5,6 +5,7 @@ import type { ApiServer } from '../../support/api-server.ts'
 
 const COLLECTIONS = {
   Certificate: 'apis/cert-manager.io/v1/certificates',
+  ConfigMap: 'api/v1/configmaps',
   Issuer: 'apis/cert-manager.io/v1/issuers',
   PersistentVolumeClaim: 'api/v1/persistentvolumeclaims',
   Pod: 'api/v1/pods',
@@ -18,9 +19,9 @@ const COLLECTIONS = {
 
 export type Kind = keyof typeof COLLECTIONS
 
-interface Applied {
+export interface Applied {
   readonly kind: string
-  readonly metadata: { readonly name: string }
+  readonly metadata: { readonly name: string; readonly [field: string]: unknown }
   readonly [field: string]: unknown
 }
 
@@ -59,9 +60,14 @@ export class NamespaceObjects {
     return this.#patch(this.#pathOf(kind, name), patch, 'application/merge-patch+json')
   }
 
+  /** As `kubectl delete --wait=false`, and for a pod `--force`. */
+  async delete(kind: Kind, name: string): Promise<void> {
+    const query = kind === 'Pod' ? '?gracePeriodSeconds=0' : ''
+    await this.#server.must('DELETE', `${this.#pathOf(kind, name)}${query}`)
+  }
+
   async #patch(path: string, body: object, contentType: string): Promise<void> {
-    const answer = await this.#server.request('PATCH', path, { body, contentType })
-    if (answer.status >= 300) throw new Error(`${path}: ${JSON.stringify(answer)}`)
+    await this.#server.must('PATCH', path, { body, contentType })
   }
 
   #pathOf(kind: Kind, name: string): string {

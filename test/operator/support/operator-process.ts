@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
 import { until } from '../support.ts'
+import { bundledOperator } from './bundled-operator.ts'
 
 const NODE = process.execPath
-const BUNDLED = [join(import.meta.dirname, 'bundled-operator.ts')]
+const BUNDLED = [await bundledOperator()]
 const CACHED = { NODE_COMPILE_CACHE: COMPILE_CACHE }
 const START_MS = 60_000
 
@@ -44,7 +45,8 @@ export class OperatorProcess {
     })
     this.#child.stderr?.on('data', (chunk: Buffer) => this.#read(chunk))
     this.exited = new Promise((resolve) => {
-      this.#child.once('exit', (code, signal) => {
+      // Not 'exit': its last lines may still be in the pipe then.
+      this.#child.once('close', (code, signal) => {
         this.#exit = code ?? signal ?? 'unknown'
         resolve(this.#exit)
       })

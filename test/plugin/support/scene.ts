@@ -1,11 +1,14 @@
 // Everything around the plugin that can be had without a node: a real API server, the real operator, and real members in the
 // namespaces `plain` and `secure`. In other namespaces no operator acts, and a test writes what one would.
 
+import { readdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { VERSION } from '../../../operator/src/version.ts'
 import { adminClientOf } from '../../operator/support.ts'
+import { following } from '../../operator/support/followed-object.ts'
 import { OperatorProcess } from '../../operator/support/operator-process.ts'
 import { RealPods } from '../../operator/support/real-pods.ts'
 import { ApiServer } from '../../support/api-server.ts'
@@ -41,12 +44,7 @@ export class Scene {
     const { kubeconfig } = this.server
     const PATH = [process.env['KUBEBUILDER_ASSETS'], process.env['PATH']].join(delimiter)
     this.plugin = await Plugin.build({ KUBECONFIG: kubeconfig, PATH })
-    await this.server.mustKubectl(['create', '--validate=false', '-f', DEFINITIONS])
-    for (const resource of ['raftclusters', 'raftbackups', 'raftbackupschedules']) {
-      const isServed = async () =>
-        (await this.server.request('GET', `/apis/raftbase.io/v1alpha1/${resource}`)).status === 200
-      await eventually(`${resource} are served`, async () => (await isServed()) || undefined, WAIT)
-    }
+    await this.server.define(...readdirSync(DEFINITIONS).map((file) => join(DEFINITIONS, file)))
     await this.must('POST', '/api/v1/nodes', {
       metadata: { name: 'node-1' },
       status: this.kubelet.nodeStatus,
@@ -71,9 +69,7 @@ export class Scene {
 
   async must<T>(method: string, path: string, body?: object): Promise<T> {
     const type = method === 'PATCH' ? { contentType: 'application/merge-patch+json' } : {}
-    const answer = await this.server.request(method, path, { body, ...type })
-    if (answer.status < 300) return answer.body as T
-    throw new Error(`${method} ${path}: ${JSON.stringify(answer.body)}`)
+    return (await this.server.must(method, path, { body, ...type })) as T
   }
 
   async namespace(name: string): Promise<void> {
@@ -122,9 +118,8 @@ export class Scene {
     isThere: (status: RaftClusterStatus) => boolean,
   ): Promise<RaftClusterStatus> {
     let status: RaftClusterStatus = {}
-    const probe = async () => {
-      const path = `${pathOf(namespace, 'raftclusters')}/demo`
-      status = (await this.must<{ status?: RaftClusterStatus }>('GET', path)).status ?? {}
+    const probe = (cluster: KubeObject) => {
+      status = cluster['status'] ?? {}
       return isThere(status) ? status : undefined
     }
     const explain = () =>
@@ -133,7 +128,10 @@ export class Scene {
         this.#operator?.log.slice(-10),
         String(this.pods.get(namespace)?.failure),
       ])
-    return eventually(`the status in ${namespace}`, probe, { ...WAIT, explain })
+    const collection = pathOf(namespace, 'raftclusters')
+    return following({ server: this.server, collection, name: 'demo' }, (latest) =>
+      eventually(`the status in ${namespace}`, () => probe(latest()), { ...WAIT, explain }),
+    )
   }
 
   isReady(namespace: string): Promise<RaftClusterStatus> {

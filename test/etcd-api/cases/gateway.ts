@@ -4,8 +4,8 @@
 import { connect } from 'node:net'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { ask } from './support/http-client.ts'
-import { onEachServer } from './support/servers.ts'
+import { ask } from '../support/http-client.ts'
+import type { Served } from '../support/servers.ts'
 
 const PATHS =
   `kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/revoke kv/lease/revoke
@@ -14,7 +14,7 @@ const PATHS =
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
-onEachServer((served) => {
+export function gatewayCases(served: Served): void {
   const post = async (path: string, body: unknown, headers = {}) => {
     const text = typeof body === 'string' ? body : JSON.stringify(body)
     const url = served.urls[0] + path
@@ -150,4 +150,4 @@ onEachServer((served) => {
     }
     expect((await post('/v3/kv/range', { key: 'YQ==' })).status).toBe(200)
   })
-})
+}

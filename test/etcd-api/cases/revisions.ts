@@ -1,9 +1,9 @@
 // How revisions are counted, and which one each answer names.
 
 import { describe, expect, test } from 'vitest'
-import type { ResponseHeader } from '../../member/src/wire/kv.gen.ts'
-import { eventually } from '../support/process-cluster.ts'
-import { bytes, type EtcdClient } from './support/etcd-client.ts'
+import type { ResponseHeader } from '../../../member/src/wire/kv.gen.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import { bytes, type EtcdClient } from '../support/etcd-client.ts'
 import {
   below,
   eventsFrom,
@@ -15,8 +15,8 @@ import {
   remove,
   revisionOf,
   ZERO,
-} from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+} from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 /** Of other services: no request of theirs is about keys. */
 const NOT_ABOUT_KEYS = [
@@ -62,8 +62,8 @@ function only(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, raftTerm: 0, revision }
 }
 
-onEachServer((served) => {
-  // First in this file: everything else changes something.
+export function revisionsCases(served: Served): void {
+  // First on its server: everything else changes something.
   test('a store that was never written to has revision 1, its first change revision 2', async () => {
     const { client } = served
     expect(await revisionOf(client)).toBe(1)
@@ -296,4 +296,4 @@ onEachServer((served) => {
       )
     })
   })
-})
+}

@@ -1,8 +1,8 @@
 // Which branch of a transaction runs, what its operations see, and what it answers.
 
 import { describe, expect, test } from 'vitest'
-import type { Compare } from '../../member/src/wire/kv.gen.ts'
-import { bytes, text } from './support/etcd-client.ts'
+import type { Compare } from '../../../member/src/wire/kv.gen.ts'
+import { bytes, text } from '../support/etcd-client.ts'
 import {
   answersOf,
   below,
@@ -14,13 +14,13 @@ import {
   nested,
   put,
   remove,
-} from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+} from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const RESULTS = ['=', '>', '<', '!='] as const
 const TARGETS = ['version', 'create', 'mod', 'lease', 'value'] as const
 
-onEachServer((served) => {
+export function txnCases(served: Served): void {
   const holds = async (...compare: Compare[]): Promise<boolean> =>
     (await served.client.txn({ compare })).succeeded
 
@@ -282,7 +282,7 @@ onEachServer((served) => {
       }
     })
   })
-})
+}
 
 type Guarded = [
   key: string,

@@ -1,8 +1,8 @@
 // Which transactions are refused, and that a refused one has changed nothing.
 
 import { describe, expect, test } from 'vitest'
-import type { Compare, RequestOp, TxnRequest } from '../../member/src/wire/kv.gen.ts'
-import { refusalOf } from './support/etcd-client.ts'
+import type { Compare, RequestOp, TxnRequest } from '../../../member/src/wire/kv.gen.ts'
+import { refusalOf } from '../support/etcd-client.ts'
 import {
   below,
   fill,
@@ -14,8 +14,8 @@ import {
   remove,
   revisionOf,
   ZERO,
-} from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+} from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const DUPLICATE = '3 etcdserver: duplicate key given in txn request'
 const TOO_MANY = '3 etcdserver: too many operations in txn request'
@@ -33,7 +33,7 @@ function guards(count: number): Compare[] {
   return Array.from({ length: count }, () => guard('x', 'version', '=', 0))
 }
 
-onEachServer((served) => {
+export function txnRefusalsCases(served: Served): void {
   const outcomeOf = (fields: Partial<TxnRequest>): Promise<string> =>
     refusalOf(served.client.txn(fields))
 
@@ -190,4 +190,4 @@ onEachServer((served) => {
       expect(await outcomeOf({ success: [needing, put({ key })] })).toBe(DUPLICATE)
     })
   })
-})
+}

@@ -1,10 +1,10 @@
 // What a read of an interval answers: which entries, how many, in which order, and as of when.
 
 import { beforeAll, describe, expect, test } from 'vitest'
-import type { RangeRequest } from '../../member/src/wire/kv.gen.ts'
-import { bytes, type Fields, refusalOf, text } from './support/etcd-client.ts'
-import { below, namesOf } from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+import type { RangeRequest } from '../../../member/src/wire/kv.gen.ts'
+import { bytes, type Fields, refusalOf, text } from '../support/etcd-client.ts'
+import { below, namesOf } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const NONE = 0
 const ASCEND = 1
@@ -13,7 +13,7 @@ const [KEY, VERSION, CREATE, MOD, VALUE] = [0, 1, 2, 3, 4]
 
 const FUTURE = '11 etcdserver: mvcc: required revision is a future revision'
 
-onEachServer((served) => {
+export function rangesCases(served: Served): void {
   const prefix = served.prefix()
   const all = below(prefix)
   /** Before the first put of what follows. */
@@ -250,4 +250,4 @@ onEachServer((served) => {
     const { kvs } = await client.range(below(large))
     expect(kvs.map((record) => record.value.length)).toEqual(Array(4).fill(value.length))
   })
-})
+}

@@ -1,10 +1,8 @@
 // The loop against a real API server, where the shapes of objects are checked, defaults are filled in and fields have owners.
 // No controller runs: pods do not appear, and members are played here. Caches show what is there when a pass begins.
 
-import { readFileSync } from 'node:fs'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { parse } from 'yaml'
-import type { KubeObject, ResourceType } from '../../operator/src/api/kube-object.ts'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import type { KubeObject, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import {
   CONFIG_MAPS,
   DISRUPTION_BUDGETS,
@@ -16,19 +14,14 @@ import {
   SERVICES,
   STATEFUL_SETS,
   VOLUME_CLAIMS,
-} from '../../operator/src/api/resource-types.ts'
-import { readRaftCluster } from '../../operator/src/api/validate.ts'
-import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { eventually } from '../support/process-cluster.ts'
-import { adminClientOf } from './support.ts'
-import { podSpec, RealScene } from './support/real-scene.ts'
-
-const SKIPPED = missingApiServer('reconciling against a real API server')
-const CRD = parse(
-  readFileSync(new URL('../../crds/raftclusters.yaml', import.meta.url), 'utf8'),
-) as KubeObject
-const PROMETHEUS = new URL('testdata/prometheus-operator.yaml', import.meta.url).pathname
+} from '../../../operator/src/api/resource-types.ts'
+import { readRaftCluster } from '../../../operator/src/api/validate.ts'
+import type { KubeClient } from '../../../operator/src/kube/client.ts'
+import type { ApiServer } from '../../support/api-server.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import { adminClientOf } from '../support.ts'
+import { DEFINITION, PROMETHEUS } from '../support/installed-kinds.ts'
+import { podSpec, RealScene } from '../support/real-scene.ts'
 
 /** Every optional field set, so that everything the operator can render is stored and read back. */
 const FULL_SPEC = {
@@ -73,30 +66,18 @@ const FULL_SPEC = {
   },
 }
 
-describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
+export function reconcileCases(started: () => ApiServer): void {
   let server: ApiServer
   let client: KubeClient
   let count = 0
 
   beforeAll(async () => {
-    server = await ApiServer.start()
+    server = started()
     client = adminClientOf(server)
-    const made = await server.request(
-      'POST',
-      '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
-      { body: CRD },
-    )
-    if (made.status !== 201) throw new Error(String(made.body['message']))
-    await eventually('the resource is served', async () => {
-      const served = await server.request('GET', '/apis/raftbase.io/v1alpha1/raftclusters')
-      return served.status === 200 ? true : undefined
-    })
+    await server.define(DEFINITION)
   }, 120_000)
 
-  afterAll(async () => {
-    client?.close()
-    await server?.stop()
-  })
+  afterAll(() => client?.close())
 
   /** A namespace of its own with a RaftCluster `demo`, and an operator for it. */
   async function scene(spec: Readonly<Record<string, unknown>> = {}): Promise<RealScene> {
@@ -399,8 +380,12 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
   })
 
   test('a webhook that is down keeps a PrometheusRule from being written, and nothing else', async () => {
-    await server.mustKubectl(['apply', '-f', PROMETHEUS, '-f', '-'], JSON.stringify(DEAD_WEBHOOK))
-    // Until the kinds are served, and the webhook is known.
+    await server.define(PROMETHEUS)
+    await server.must('POST', WEBHOOKS, { body: DEAD_WEBHOOK })
+    const webhook = `${WEBHOOKS}/${DEAD_WEBHOOK.metadata.name}`
+    // Other tests use this server.
+    onTestFinished(async () => void (await server.request('DELETE', webhook)))
+    // Until the webhook is known.
     const triesRule = async () => {
       const path = '/apis/monitoring.coreos.com/v1/namespaces/default/prometheusrules?dryRun=All'
       const [apiVersion, kind] = ['monitoring.coreos.com/v1', 'PrometheusRule']
@@ -426,8 +411,7 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
     expect(specOf((await world.get(POD_MONITORS, 'demo'))!)['selector']).toEqual({
       matchLabels: { 'raftbase.io/cluster': 'demo', 'app.kubernetes.io/name': 'raftbase' },
     })
-    const { name } = DEAD_WEBHOOK.metadata
-    await server.mustKubectl(['delete', 'validatingwebhookconfiguration', name])
+    await server.must('DELETE', webhook)
     await eventually('rules are taken', answers(201))
     // A new spec is a new try.
     const prometheusRule = { enabled: true, labels: { team: 'core' } }
@@ -437,7 +421,9 @@ describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
     const { labels } = (await world.get(PROMETHEUS_RULES, 'demo'))!.metadata
     expect(labels).toMatchObject({ team: 'core', 'raftbase.io/cluster': 'demo' })
   })
-})
+}
+
+const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
 
 /** Of the Prometheus operator, which checks rules before they are stored. */
 const DEAD_WEBHOOK = {

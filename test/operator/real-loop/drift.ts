@@ -1,8 +1,8 @@
 // What the API server stores otherwise than it was written, changed by somebody else, or refuses: a cluster that has formed goes on
 // with all of it. On a real API server, whose admission policies do here what those of a company do.
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { conditionOf } from '../../operator/src/api/conditions.ts'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import {
   CONFIG_MAPS,
   DISRUPTION_BUDGETS,
@@ -13,21 +13,16 @@ import {
   STATEFUL_SETS,
   STORAGE_CLASSES,
   VOLUME_CLAIMS,
-} from '../../operator/src/api/resource-types.ts'
-import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { adminClientOf } from './support.ts'
-import { AdmissionPolicies, type Mutation, POLICY_FLAGS } from './support/admission-policies.ts'
-import { CertificateIssuer } from './support/certificate-issuer.ts'
-import { installKinds, WRITTEN_KINDS } from './support/installed-kinds.ts'
-import { RealScene } from './support/real-scene.ts'
-
-const SKIPPED = missingApiServer('what an API server stores otherwise')
+} from '../../../operator/src/api/resource-types.ts'
+import type { KubeClient } from '../../../operator/src/kube/client.ts'
+import type { ApiServer } from '../../support/api-server.ts'
+import { adminClientOf } from '../support.ts'
+import { AdmissionPolicies, type Mutation } from '../support/admission-policies.ts'
+import { CertificateIssuer } from '../support/certificate-issuer.ts'
+import { installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
+import { RealScene } from '../support/real-scene.ts'
 
 type Json = Readonly<Record<string, unknown>>
-
-/** Each waits for the API server most of the time. */
-const TOGETHER = { concurrent: true, timeout: 300_000 } as const
 
 /** Of one pass each, until the StatefulSet is there: certificates come first, and are looked at every few passes. */
 const ROUNDS_MAX = 60
@@ -94,27 +89,24 @@ const COMPANY: readonly Mutation[] = [
   },
 ]
 
-describe.skipIf(SKIPPED !== undefined)('a cluster that has formed', TOGETHER, () => {
+export function driftCases(started: () => ApiServer): void {
   let server: ApiServer
   let client: KubeClient
   let policies: AdmissionPolicies
   let count = 0
 
   beforeAll(async () => {
-    server = await ApiServer.start(POLICY_FLAGS)
+    server = started()
     client = adminClientOf(server)
     policies = new AdmissionPolicies({ server, client })
     await installKinds(server)
   }, 120_000)
 
-  afterAll(async () => {
-    client?.close()
-    await server?.stop()
-  })
+  afterAll(() => client?.close())
 
   /** With three members that serve; `labels` are the namespace's. */
   async function formed(spec: Json = {}, labels: Record<string, string> = {}): Promise<RealScene> {
-    const namespace = `scene-${(count += 1)}`
+    const namespace = `formed-${(count += 1)}`
     const metadata = { name: namespace, labels }
     await client.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata })
     await client.create(RAFT_CLUSTERS, {
@@ -317,7 +309,7 @@ describe.skipIf(SKIPPED !== undefined)('a cluster that has formed', TOGETHER, ()
     })
     expect((await world.get(STATEFUL_SETS, 'demo'))?.metadata.finalizers).toEqual(['orphan'])
   })
-})
+}
 
 async function generationOf(world: RealScene): Promise<number | undefined> {
   return (await world.get(STATEFUL_SETS, 'demo'))?.metadata.generation

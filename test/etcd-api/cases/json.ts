@@ -3,8 +3,8 @@
 
 import { request } from 'node:http'
 import { expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
-import { onEachServer } from './support/servers.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import type { Served } from '../support/servers.ts'
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
@@ -22,7 +22,7 @@ function plain(text: string): string {
 
 const HEADER = '"header":{"cluster_id":"N","member_id":"N","revision":"N","raft_term":"N"}'
 
-onEachServer((served) => {
+export function jsonCases(served: Served): void {
   const ask = async (path: string, body: unknown, headers = {}): Promise<Answer> => {
     const text = typeof body === 'string' ? body : JSON.stringify(body)
     const response = await fetch(served.urls[0] + path, { method: 'POST', body: text, headers })
@@ -124,4 +124,4 @@ onEachServer((served) => {
     setTimeout(() => left.destroy(), 50)
     expect((await ask('/v3/kv/range', { key })).text).toBe(`{${HEADER}}`)
   })
-})
+}

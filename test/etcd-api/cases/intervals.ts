@@ -2,10 +2,10 @@
 // reads, deletes and guards.
 
 import { describe, expect, test } from 'vitest'
-import { prefixEnd } from '../../lib/bytes.ts'
-import { bytes, type EtcdClient, refusalOf } from './support/etcd-client.ts'
-import { get, guard, put, remove, ZERO } from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+import { prefixEnd } from '../../../lib/bytes.ts'
+import { bytes, type EtcdClient, refusalOf } from '../support/etcd-client.ts'
+import { get, guard, put, remove, ZERO } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const NO_KEY = '3 etcdserver: key is not provided'
 
@@ -21,8 +21,8 @@ async function keysIn(
   return (await client.range(interval)).kvs.map((record) => Buffer.from(record.key).toString('hex'))
 }
 
-onEachServer((served) => {
-  // First in this file: it counts every key that there is.
+export function intervalsCases(served: Served): void {
+  // First of its subject, which begins without keys: it counts every key that there is.
   test('the whole store is everything from the byte 0 on, in the order of unsigned bytes', async () => {
     const { client } = served
     const keys = [key(0xff, 0xff), key(0x80), key(0x61), key(0), key(0x7f), key(0, 0), key(0x61, 0)]
@@ -95,4 +95,4 @@ onEachServer((served) => {
     ]
     expect(await Promise.all(requests.map(refusalOf))).toEqual(requests.map(() => NO_KEY))
   })
-})
+}

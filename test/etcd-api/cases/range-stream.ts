@@ -8,11 +8,11 @@ import {
   newRangeRequest,
   type RangeRequest,
   type RangeResponse,
-} from '../../member/src/wire/kv.gen.ts'
-import { bytes, type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
-import type { Ending } from './support/grpc-client.ts'
-import { endOf, fill, put, remove } from './support/operations.ts'
-import { onEachServer, type Served } from './support/servers.ts'
+} from '../../../member/src/wire/kv.gen.ts'
+import { bytes, type EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
+import type { Ending } from '../support/grpc-client.ts'
+import { endOf, fill, put, remove } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 async function stream(
   client: EtcdClient,
@@ -44,7 +44,7 @@ async function underWay(served: Served) {
   return { prefix, names, value, call }
 }
 
-onEachServer((served) => {
+export function rangeStreamCases(served: Served): void {
   test('everything comes once, in key order, with the count at the end', async () => {
     const prefix = served.prefix()
     const names = Array.from({ length: 1500 }, (_, i) => `${prefix}${String(i).padStart(5, '0')}`)
@@ -161,4 +161,4 @@ onEachServer((served) => {
       '12 RangeStream does not support revision filters',
     ])
   })
-})
+}

@@ -2,10 +2,10 @@
 // recognise it by these, and nothing else is attached.
 
 import { expect, test } from 'vitest'
-import * as election from '../../member/src/wire/election.gen.ts'
-import * as kv from '../../member/src/wire/kv.gen.ts'
-import { bytes, type EtcdClient, refusalOf } from './support/etcd-client.ts'
-import { onEachServer } from './support/servers.ts'
+import * as election from '../../../member/src/wire/election.gen.ts'
+import * as kv from '../../../member/src/wire/kv.gen.ts'
+import { bytes, type EtcdClient, refusalOf } from '../support/etcd-client.ts'
+import type { Served } from '../support/servers.ts'
 
 const MISSING_LEASE = 4711n
 
@@ -48,7 +48,7 @@ const REFUSALS: Readonly<Record<string, (client: EtcdClient, key: string) => Pro
     client.ask('v3electionpb.Election/Resign', new Uint8Array(0)),
 }
 
-onEachServer((served) => {
+export function refusalsCases(served: Served): void {
   test.each(Object.entries(REFUSALS))('%s', async (sentence, call) => {
     expect(await refusalOf(call(served.client, served.prefix()))).toBe(sentence)
   })
@@ -65,4 +65,4 @@ onEachServer((served) => {
     call.send(new Uint8Array(0))
     expect(Object.keys(await ended)).not.toContain('grpc-status-details-bin')
   })
-})
+}

@@ -1,9 +1,9 @@
 // What a put writes, keeps and answers, and what a delete takes away.
 
 import { describe, expect, test } from 'vitest'
-import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
-import { below, eventsFrom, fill, namesOf, put, revisionOf } from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+import { type EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
+import { below, eventsFrom, fill, namesOf, put, revisionOf } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const NO_SUCH_KEY = '3 etcdserver: key not found'
 const NO_SUCH_LEASE = '5 etcdserver: requested lease not found'
@@ -19,7 +19,7 @@ async function entry(client: EtcdClient, key: string): Promise<unknown> {
   return found && { value: text(found.value), lease: found.lease, version: found.version }
 }
 
-onEachServer((served) => {
+export function putsCases(served: Served): void {
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 600n })).ID
 
   describe('a put', () => {
@@ -182,4 +182,4 @@ onEachServer((served) => {
       expect(namesOf(await client.range(below(prefix)))).toEqual(['a'])
     })
   })
-})
+}

@@ -1,8 +1,8 @@
 // etcd's Election service: clients campaign, one leads, and everybody can see who and what it says.
 
 import { expect, test } from 'vitest'
-import { decodeLeaderResponse } from '../../member/src/wire/election.gen.ts'
-import { decodeUnlockResponse, type UnlockResponse } from '../../member/src/wire/lock.gen.ts'
+import { decodeLeaderResponse } from '../../../member/src/wire/election.gen.ts'
+import { decodeUnlockResponse, type UnlockResponse } from '../../../member/src/wire/lock.gen.ts'
 import {
   campaign,
   leaderOf,
@@ -12,9 +12,9 @@ import {
   resign,
   standing,
   unlock,
-} from './support/coordination-client.ts'
-import { EtcdClient, refusalOf, text } from './support/etcd-client.ts'
-import { onEachServer } from './support/servers.ts'
+} from '../support/coordination-client.ts'
+import { EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
+import type { Served } from '../support/servers.ts'
 
 /** Keeps the header of every answer; all of them have it in the same place. */
 class HeaderReader extends EtcdClient {
@@ -31,7 +31,7 @@ class HeaderReader extends EtcdClient {
   }
 }
 
-onEachServer((served) => {
+export function electionCases(served: Served): void {
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 60n })).ID
 
@@ -132,4 +132,4 @@ onEachServer((served) => {
     expect(await refusalOf(proclaim(member(0), undefined, 'nobody'))).toBe(notGiven)
     expect(await refusalOf(resign(member(0), undefined))).toBe(notGiven)
   })
-})
+}

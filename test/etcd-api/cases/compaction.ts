@@ -1,15 +1,15 @@
 // What a compaction takes away and what it leaves, and when one is refused.
 
 import { describe, expect, test } from 'vitest'
-import { refusalOf, text } from './support/etcd-client.ts'
-import { below, eventsFrom, fill, get, namesOf, revisionOf, ZERO } from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+import { refusalOf, text } from '../support/etcd-client.ts'
+import { below, eventsFrom, fill, get, namesOf, revisionOf, ZERO } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const COMPACTED = '11 etcdserver: mvcc: required revision has been compacted'
 const FUTURE = '11 etcdserver: mvcc: required revision is a future revision'
 
-onEachServer((served) => {
-  // First in this file: later there has been one.
+export function compactionCases(served: Served): void {
+  // First on its server: later there has been one.
   test('before the first compaction every revision can be read; the first may be at 0, once', async () => {
     const { client } = served
     const now = await fill(client, served.prefix(), ['a', 'a'])
@@ -17,6 +17,10 @@ onEachServer((served) => {
       expect(await refusalOf(client.range({ key: 'x', revision: BigInt(revision) }))).toBe(
         'accepted',
       )
+    const stream = client.watch()
+    stream.create({ key: 'x', startRevision: -1n })
+    expect(`11 ${(await stream.next()).cancelReason}`).toBe(COMPACTED)
+    stream.call.cancel()
     const answers = []
     for (const revision of [-1, 0, 0]) answers.push(await refusalOf(client.compact(revision)))
     expect(answers).toEqual([COMPACTED, 'accepted', COMPACTED])
@@ -129,4 +133,4 @@ onEachServer((served) => {
       expect(await fill(client, served.prefix(), ['a'])).toBe(revision + 1)
     })
   })
-})
+}

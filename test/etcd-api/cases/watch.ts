@@ -1,22 +1,22 @@
 // Events as watchers of etcd's API see them: which come, in which order, in how many answers, and with what in them.
 
 import { describe, expect, test } from 'vitest'
-import type { Event } from '../../member/src/wire/mvcc.gen.ts'
+import type { Event } from '../../../member/src/wire/mvcc.gen.ts'
 import {
   encodeWatchCreateRequest,
   newWatchCreateRequest,
   type WatchResponse,
-} from '../../member/src/wire/watch.gen.ts'
-import { bytes, text } from './support/etcd-client.ts'
-import { onEachServer } from './support/servers.ts'
-import { created, DELETE, eventsOf, nextEvents, PUT, putOp, watching } from './support/watching.ts'
+} from '../../../member/src/wire/watch.gen.ts'
+import { bytes, text } from '../support/etcd-client.ts'
+import type { Served } from '../support/servers.ts'
+import { created, DELETE, eventsOf, nextEvents, PUT, putOp, watching } from '../support/watching.ts'
 
 const NO_PUTS = 0
 const NO_DELETES = 1
 /** Revisions: more than etcd puts into one answer. */
 const COUNT = 1200
 
-onEachServer((served) => {
+export function watchCases(served: Served): void {
   describe('events', () => {
     test('come in order, one answer for each revision, with the revision in its header', async () => {
       const { client } = served
@@ -274,4 +274,4 @@ onEachServer((served) => {
       stream.call.cancel()
     })
   })
-})
+}

@@ -6,26 +6,26 @@
 
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { SeededPrng } from '../../lib/prng.ts'
-import type { KubeObject } from '../../operator/src/api/kube-object.ts'
-import { conditionOf } from '../../operator/src/api/conditions.ts'
-import { withDefaults } from '../../operator/src/api/defaults.ts'
+import { SeededPrng } from '../../../lib/prng.ts'
+import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
+import { conditionOf } from '../../../operator/src/api/conditions.ts'
+import { withDefaults } from '../../../operator/src/api/defaults.ts'
 import {
   NAMESPACES,
   RAFT_CLUSTERS,
   SECRETS,
   STATEFUL_SETS,
-} from '../../operator/src/api/resource-types.ts'
-import type { KubeClient } from '../../operator/src/kube/client.ts'
-import { isKubeError, saidBy } from '../../operator/src/kube/errors.ts'
-import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
-import { adminClientOf } from './support.ts'
-import { CertificateIssuer } from './support/certificate-issuer.ts'
-import { DEFINITION, installKinds, WRITTEN_KINDS } from './support/installed-kinds.ts'
-import { acceptedSpec, type Schema } from './support/random-specs.ts'
-import { RealScene } from './support/real-scene.ts'
+} from '../../../operator/src/api/resource-types.ts'
+import type { KubeClient } from '../../../operator/src/kube/client.ts'
+import { isKubeError, saidBy } from '../../../operator/src/kube/errors.ts'
+import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
+import { adminClientOf } from '../support.ts'
+import { CertificateIssuer } from '../support/certificate-issuer.ts'
+import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
+import { acceptedSpec, type Schema } from '../support/random-specs.ts'
+import { RealScene } from '../support/real-scene.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -34,7 +34,6 @@ interface Change {
   readonly begun: number | undefined
 }
 
-const SKIPPED = missingApiServer('specs made at random')
 const SEEDS = Number(process.env['RAFTBASE_SPEC_SEEDS'] ?? 5)
 const FIRST = Number(process.env['RAFTBASE_SPEC_SEED'] ?? 1)
 
@@ -65,24 +64,22 @@ const SCHEMA: Schema = {
   ),
 }
 
-describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
+export function randomSpecCases(started: () => ApiServer): void {
   let server: ApiServer
   let client: KubeClient
 
   beforeAll(async () => {
-    server = await ApiServer.start()
+    server = started()
     client = adminClientOf(server)
     await installKinds(server)
     // Pods that name one that does not exist are refused.
     for (const name of ['a', 'b', 'disk', 'x1']) {
-      await server.mustKubectl(['create', 'priorityclass', name, '--value=1'])
+      const body = { metadata: { name }, value: 1 }
+      await server.must('POST', '/apis/scheduling.k8s.io/v1/priorityclasses', { body })
     }
   }, 120_000)
 
-  afterAll(async () => {
-    client?.close()
-    await server?.stop()
-  })
+  afterAll(() => client?.close())
 
   async function create(namespace: string, spec: Json): Promise<ApiAnswer> {
     const path = `/apis/raftbase.io/v1alpha1/namespaces/${namespace}/raftclusters?fieldValidation=Strict`
@@ -204,7 +201,7 @@ describe.skipIf(SKIPPED !== undefined)('a spec made at random', () => {
     const { asked, begun } = await settles(seed)
     expect(begun).toBe(asked)
   })
-})
+}
 
 /** By chance alone, one spec in hundreds has all that auth needs. */
 function hasUsers(seed: number): boolean {

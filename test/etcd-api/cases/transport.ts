@@ -3,11 +3,11 @@
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session } from 'node:http2'
 import { expect, onTestFinished, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
-import { bytes, refusalOf } from './support/etcd-client.ts'
-import type { GrpcCall } from './support/grpc-client.ts'
-import { ask } from './support/http-client.ts'
-import { onEachServer } from './support/servers.ts'
+import { eventually } from '../../support/process-cluster.ts'
+import { bytes, refusalOf } from '../support/etcd-client.ts'
+import type { GrpcCall } from '../support/grpc-client.ts'
+import { ask } from '../support/http-client.ts'
+import type { Served } from '../support/servers.ts'
 
 const NOTHING = new Uint8Array(0)
 const UNIMPLEMENTED = 12
@@ -30,7 +30,7 @@ function ping(session: ClientHttp2Session): Promise<boolean> {
   return new Promise((resolve) => void session.ping((error) => resolve(!error)))
 }
 
-onEachServer((served) => {
+export function transportCases(served: Served): void {
   const open = (path: string, metadata = {}, request: Uint8Array = NOTHING): GrpcCall => {
     const call = served.client.grpc.open(path, metadata)
     onTestFinished(() => call.cancel())
@@ -162,4 +162,4 @@ onEachServer((served) => {
     for (let i = 0; i < 200 && farewells.length === 0 && !idle.closed; i++) await ping(idle)
     expect(farewells[0]).toEqual([11, 'too_many_pings'])
   })
-})
+}

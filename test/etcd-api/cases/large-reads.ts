@@ -1,12 +1,12 @@
 // Reads that are large enough to be worked out in slices and sent in pieces, over gRPC and as JSON.
 
 import { beforeAll, expect, test } from 'vitest'
-import { toJson } from '../../member/src/client-url/json-messages.ts'
-import * as kv from '../../member/src/wire/kv.gen.ts'
-import { encoded } from './support/etcd-client.ts'
-import { ask } from './support/http-client.ts'
-import { below, get, guard, namesOf, nested, put, remove } from './support/operations.ts'
-import { onEachServer } from './support/servers.ts'
+import { toJson } from '../../../member/src/client-url/json-messages.ts'
+import * as kv from '../../../member/src/wire/kv.gen.ts'
+import { encoded } from '../support/etcd-client.ts'
+import { ask } from '../support/http-client.ts'
+import { below, get, guard, namesOf, nested, put, remove } from '../support/operations.ts'
+import type { Served } from '../support/servers.ts'
 
 const NAMES = Array.from({ length: 5000 }, (_, i) => String(10_000 + i))
 const ALL = below('large/')
@@ -16,7 +16,7 @@ function bodyOf(json: string): string {
   return JSON.stringify({ ...(JSON.parse(json) as object), header: undefined })
 }
 
-onEachServer((served) => {
+export function largeReadsCases(served: Served): void {
   const fill = async (): Promise<void> => {
     const puts = NAMES.map((name, i) => put({ key: ALL.key + name, value: NAMES.at(-1 - i)! }))
     while (puts.length > 0) await served.client.txn({ success: puts.splice(0, 125) })
@@ -63,4 +63,4 @@ onEachServer((served) => {
     const inner = responses[0]!.response!.value as kv.DeleteRangeResponse
     expect([inner.deleted, namesOf({ kvs: inner.prevKvs })]).toEqual([5000, NAMES])
   })
-})
+}

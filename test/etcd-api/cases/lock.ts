@@ -1,11 +1,11 @@
 // etcd's Lock service: whoever has the oldest key below a name holds the lock, as etcd's client libraries count too.
 
 import { expect, test } from 'vitest'
-import { lockKey, openLock, standing, unlock } from './support/coordination-client.ts'
-import { bytes, type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
-import { onEachServer } from './support/servers.ts'
+import { lockKey, openLock, standing, unlock } from '../support/coordination-client.ts'
+import { bytes, type EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
+import type { Served } from '../support/servers.ts'
 
-onEachServer((served) => {
+export function lockCases(served: Served): void {
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 60n })).ID
 
@@ -97,4 +97,4 @@ onEachServer((served) => {
     const { TTL } = await served.client.timeToLive(kvs[0]!.lease)
     expect(TTL).toBeLessThan(59n)
   })
-})
+}

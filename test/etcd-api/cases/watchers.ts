@@ -1,10 +1,10 @@
 // Watchers of one call: how they are made, which keys they watch, how they end, and how far they are.
 
 import { describe, expect, test } from 'vitest'
-import type { WatchResponse } from '../../member/src/wire/watch.gen.ts'
-import { text, type WatchStream } from './support/etcd-client.ts'
-import { onEachServer } from './support/servers.ts'
-import { created, eventsOf, untilProgress, watching } from './support/watching.ts'
+import type { WatchResponse } from '../../../member/src/wire/watch.gen.ts'
+import { text, type WatchStream } from '../support/etcd-client.ts'
+import type { Served } from '../support/servers.ts'
+import { created, eventsOf, untilProgress, watching } from '../support/watching.ts'
 
 const EMPTY_RANGE = 'mvcc: watcher range is empty'
 const DUPLICATE = 'mvcc: duplicate watch ID provided on the WatchStream'
@@ -19,7 +19,7 @@ async function refused(stream: WatchStream): Promise<string> {
   return answer.cancelReason
 }
 
-onEachServer((served) => {
+export function watchersCases(served: Served): void {
   describe('watchers', () => {
     test('are answered once each, in the order of asking, those that are refused too', async () => {
       const { client } = served
@@ -256,4 +256,4 @@ onEachServer((served) => {
       stream.call.cancel()
     })
   })
-})
+}
