@@ -2,8 +2,8 @@
 
 import { Etcd3 } from 'etcd3'
 import { expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
 import { onEachServer } from '../etcd-api/support/servers.ts'
+import { eventually } from '../support/eventually.ts'
 
 onEachServer((served) => {
   const connect = (): Etcd3 => new Etcd3({ hosts: [...served.urls] })
@@ -66,7 +66,7 @@ onEachServer((served) => {
         await acquired.release()
         return true
       },
-      { timeoutMs: 5000, everyMs: 50 },
+      { everyMs: 50 },
     )
   })
 })

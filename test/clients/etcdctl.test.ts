@@ -59,7 +59,7 @@ beforeAll(async () => {
   Object.assign(clusters, { ours, etcds })
   for (const cluster of [ours, etcds]) {
     cluster.startAll()
-    await cluster.agreedLeader({ timeoutMs: 60_000 })
+    await cluster.agreedLeader()
   }
 }, 150_000)
 afterAll(() => Promise.all([clusters.ours?.destroy(), clusters.etcds?.destroy()]))

@@ -12,7 +12,7 @@ async function startCluster(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(3)
   onTestFinished(() => cluster.destroy())
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   return cluster
 }
 

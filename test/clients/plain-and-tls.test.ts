@@ -13,7 +13,7 @@ import { GO_CLIENT, HAS_CURL, JAVA_LIBRARIES, PYTHON, run } from './support/prog
 async function plainServer(): Promise<{ url: string; stop(): Promise<void> }> {
   const cluster = await ProcessCluster.create(1)
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   const url = `http://127.0.0.1:${cluster.members[0]!.clientPort}`
   return { url, stop: () => cluster.destroy() }
 }
@@ -58,7 +58,7 @@ describe.each([
     await Promise.all(values.map((value, i) => etcd.put(`js/${i}`).value(value).exec()))
     const listed = Object.values(await etcd.getAll().prefix('js/').strings())
     expect(listed.map((value, i) => value === values[i])).toEqual([true, true, true])
-    await expect.poll(() => heardBytes, { timeout: 30_000 }).toBe(3_000_000)
+    await expect.poll(() => heardBytes).toBe(3_000_000)
     await watcher.cancel()
   })
 

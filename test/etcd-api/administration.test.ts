@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { DEADLINE_MS, eventually } from '../support/eventually.ts'
 import {
   alarms,
   defragment,
@@ -157,7 +157,7 @@ onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
     for (const member of running.cluster.members) await defragment(running.client(member))
     // A follower of etcd may not have finished its compaction yet.
     const isSame = async () => expect(await hashes()).toEqual([first, first, first])
-    await (running.isEtcd ? vi.waitFor(isSame, { timeout: 10_000 }) : isSame())
+    await (running.isEtcd ? vi.waitFor(isSame, DEADLINE_MS) : isSame())
     expect(await refusalOf(hashKv(client, revision - 1))).toBe(
       '11 etcdserver: mvcc: required revision has been compacted',
     )

@@ -1,6 +1,6 @@
 // Alarms: raised by hand or by the quota, obeyed by every member, kept over restarts, and ended by hand.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
 import { alarms, defragment, memberStatus } from './support/administration-client.ts'
 import { onEachCluster } from './support/clusters.ts'
@@ -15,15 +15,9 @@ const NO_SPACE = '8 etcdserver: mvcc: database space exceeded'
 const CORRUPT = '15 etcdserver: corrupt cluster'
 /** A busy machine is no reason for another leader. */
 const FLAGS = ['--quota-backend-bytes=4194304', '--election-timeout=2000']
-const PATIENT = { timeout: 20_000, interval: 20 }
 
 async function disarm(client: EtcdClient): Promise<void> {
   for (const one of await alarms(client)) await alarms(client, { action: DEACTIVATE, ...one })
-}
-
-/** `expect.poll` fails once the test of the other system, which runs beside this one, has ended. */
-function until(check: () => Promise<void>): Promise<void> {
-  return vi.waitFor(check, PATIENT)
 }
 
 onEachCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) => {
@@ -88,17 +82,17 @@ onEachCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running
       expect((await ask(`${url}/health`)).body).toContain('ALARM CORRUPT')
       expect((await ask(`${url}/livez`)).status).toBe(200)
     }
-    await until(async () => expect((await one.timeToLive(short.ID)).TTL).toBeLessThan(1))
+    await expect.poll(async () => (await one.timeToLive(short.ID)).TTL).toBeLessThan(1)
     await disarm(one)
-    await until(async () => expect(await one.leases()).not.toContain(short.ID))
+    await expect.poll(() => one.leases()).not.toContain(short.ID)
     expect(await one.leases()).toContain(ID)
   }, 60_000)
 
   test('a full quota raises an alarm that outlasts room and restarts: compact, defragment, disarm', async () => {
     const [one, other] = await clients()
     const value = new Uint8Array(200_000)
-    await until(async () => expect(await refusalOf(one.put({ key: 'a', value }))).toBe(NO_SPACE))
-    await until(async () => expect(await alarms(other)).not.toEqual([]))
+    await expect.poll(() => refusalOf(one.put({ key: 'a', value }))).toBe(NO_SPACE)
+    await expect.poll(() => alarms(other)).not.toEqual([])
     await one.compact((await one.delete({ key: 'a' })).header!.revision, true)
     const { members } = running.cluster
     for (const member of members) {
@@ -107,7 +101,7 @@ onEachCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running
         await defragment(client)
         return (await memberStatus(client)).dbSize
       }
-      await until(async () => expect(await sizeAfterDefragment()).toBeLessThan(2 * 1024 * 1024))
+      await expect.poll(() => sizeAfterDefragment()).toBeLessThan(2 * 1024 * 1024)
     }
     for (const member of members) await running.cluster.kill(member, 'SIGKILL')
     const client = running.newClient((await running.settled()).leader)

@@ -229,7 +229,7 @@ function leases(served: Served): void {
     const { ID } = await root.ask('Lease/LeaseGrant', { TTL: 3 })
     await root.try('KV/Put', { key: 'short', lease: ID })
     await expect
-      .poll(async () => (await root.ask('Lease/LeaseLeases'))['leases'] ?? [], { timeout: 20_000 })
+      .poll(async () => (await root.ask('Lease/LeaseLeases'))['leases'] ?? [])
       .not.toContainEqual({ ID })
   })
 }

@@ -64,7 +64,7 @@ onEachLoneServer(
         usedAtMs = sentAtMs
         return performance.now()
       }
-      await expect.poll(use, { timeout: 30_000, interval: 100 }).toBeGreaterThan(untilMs)
+      await expect.poll(use, { interval: 100 }).toBeGreaterThan(untilMs)
       expect(endings).not.toContain(BAD_TOKEN)
       expect(await idle.try(...READ)).toBe(BAD_TOKEN)
     })

@@ -152,9 +152,7 @@ onEachServer(
       const write = (): Promise<string> =>
         refusalOf(served.client.put({ key: served.prefix(), value }))
       // etcd counts what it has on its disk, which it looks at now and then.
-      await expect
-        .poll(write, { timeout: 10_000, interval: 20 })
-        .toBe('8 etcdserver: mvcc: database space exceeded')
+      await expect.poll(write, { interval: 20 }).toBe('8 etcdserver: mvcc: database space exceeded')
       // Each member knows once it has applied as much.
       for (const client of served.clients) await client.range({ key: 'a' })
       for (const url of served.urls) {

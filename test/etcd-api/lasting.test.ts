@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { eventually } from '../support/process-cluster.ts'
 import { onEachCluster, type ServerProcess } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
 import { watching } from './support/watching.ts'

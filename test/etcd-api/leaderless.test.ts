@@ -1,7 +1,7 @@
 // A member that has lost its leader and finds no other: what it still answers, what it refuses, and whom it sends elsewhere.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { memberList, memberStatus } from './support/administration-client.ts'
 import { ETCD } from './support/etcd-cluster.ts'
 import { refusalOf, type WatchStream } from './support/etcd-client.ts'

@@ -1,8 +1,9 @@
 // A learner has no vote and may be far behind: clients that watch, lease or lock are sent to other members.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { pollReady } from '../support/poll.ts'
-import { eventually, ProcessCluster } from '../support/process-cluster.ts'
+import { ProcessCluster } from '../support/process-cluster.ts'
 import { memberList, memberStatus } from './support/administration-client.ts'
 import { campaign, leaderOf, lockKey, observe } from './support/coordination-client.ts'
 import { ETCD, EtcdCluster } from './support/etcd-cluster.ts'
@@ -28,7 +29,7 @@ async function startOurs(): Promise<Server> {
   cluster.founders = [voter]
   cluster.startAll()
   // A leader changes no membership before it has committed an entry of its term.
-  await eventually('a ready leader', () => pollReady(voter.api), { timeoutMs: 30_000 })
+  await eventually('a ready leader', () => pollReady(voter.api))
   await post(`${voter.api}/cluster/members`, {
     name: learner.name,
     incarnation: 1,
@@ -46,7 +47,7 @@ async function startEtcd(): Promise<Server> {
   const [voter, learner] = [cluster.members[0]!, cluster.members[1]!]
   cluster.founders = [voter]
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   await post(`http://127.0.0.1:${voter.clientPort}/v3/cluster/member/add`, {
     peerURLs: [`http://127.0.0.1:${learner.peerPort}`],
     isLearner: true,
@@ -88,7 +89,7 @@ describe.each([
           next.close()
           return undefined
         },
-        { timeoutMs: 20_000, everyMs: 100 },
+        { everyMs: 100 },
       )
       client = asked
       expect((await memberStatus(asked)).isLearner).toBe(true)

@@ -1,8 +1,8 @@
 // Leases while their leader changes, stands still or is gone: never shorter than granted, and revoked by nobody who was deposed.
 
 import { expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { eventually } from '../support/process-cluster.ts'
 import { onEachCluster } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, Refused, text } from './support/etcd-client.ts'
 import { putOp, watching } from './support/watching.ts'
@@ -47,7 +47,7 @@ async function answered<T>(what: string, ask: () => Promise<T | undefined>): Pro
         throw error
       }
     },
-    { timeoutMs: 20_000, everyMs: 100 },
+    { everyMs: 100 },
   )
 }
 
@@ -96,7 +96,7 @@ onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
         await stream.next()
         return (await client.timeToLive(long)).TTL < 97n ? true : undefined
       },
-      { timeoutMs: 20_000, everyMs: 200 },
+      { everyMs: 200 },
     )
     stream.call.halfClose()
     await running.cluster.kill(leader)

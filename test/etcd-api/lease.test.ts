@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
 import { onEachServerAtOnce } from './support/servers.ts'
 import { eventsOf, putOp, watching } from './support/watching.ts'
@@ -201,7 +201,7 @@ onEachServerAtOnce((served) => {
           expect(await stream.next()).toMatchObject({ TTL: 4n })
           return watch.call.received.length > 1 ? true : undefined
         },
-        { timeoutMs: 20_000, everyMs: 200 },
+        { everyMs: 200 },
       )
       expect(performance.now() - startedMs).toBeGreaterThan(6000)
       const answer = await watch.next()
@@ -224,7 +224,7 @@ onEachServerAtOnce((served) => {
       await eventually(
         'some of its time has passed',
         async () => ((await remaining()) < 98n ? true : undefined),
-        { timeoutMs: 20_000, everyMs: 100 },
+        { everyMs: 100 },
       )
       const stream = member(1).keepAlive()
       stream.renew(ID)

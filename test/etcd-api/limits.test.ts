@@ -1,7 +1,7 @@
 // Settings that bound what a store holds: how much, and how far back.
 
 import { expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { onEachCluster } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { get, guard, put, remove, ZERO } from './support/operations.ts'
@@ -40,7 +40,7 @@ onEachCluster({ raftbase: flags, etcd: flags }, (running) => {
         await write()
         return ageOf(first)
       },
-      { timeoutMs: 20_000, everyMs: 50 },
+      { everyMs: 50 },
     )
     const ages = await Promise.all([...writtenAt.keys()].map(ageOf))
     // The revision is noted ten times while history is kept.

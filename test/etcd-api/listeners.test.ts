@@ -146,7 +146,7 @@ onEachLoneServer(
       session.on('goaway', (_code, _last, said) => reasons.push(String(said)))
       // In one write: a ping that comes after the server has hung up may take the reason with it.
       for (let i = 0; i < 9; i++) session.ping(() => undefined)
-      await expect.poll(() => reasons[0], { timeout: 20_000 }).toBe('too_many_pings')
+      await expect.poll(() => reasons[0]).toBe('too_many_pings')
     })
   },
 )

@@ -11,7 +11,8 @@ import {
 } from '../../member/src/wire/maintenance.gen.ts'
 import { ETCDCTL } from '../clients/support/etcdctl.ts'
 import { runCommand } from '../support/command.ts'
-import { eventually, ProcessCluster } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/process-cluster.ts'
 import { EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { onEachServer } from './support/servers.ts'
@@ -100,7 +101,7 @@ onEachServer((served) => {
       ]
       await mustRun(process.execPath, [cluster.program, 'snapshot', 'restore', file, ...flags])
       cluster.startAll()
-      await cluster.agreedLeader({ timeoutMs: 30_000 })
+      await cluster.agreedLeader()
       const restored = new EtcdClient(`http://127.0.0.1:${clientPort}`)
       onTestFinished(() => restored.close())
       expect((await restored.range({ key })).kvs).toEqual((await served.client.range({ key })).kvs)

@@ -1,9 +1,10 @@
 // What a member answers alone, what it needs a majority for, and what is left when all of them start again.
 
 import { describe, expect, test, vi } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
 import type { RangeResponse } from '../../member/src/wire/kv.gen.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { onEachCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf, text } from './support/etcd-client.ts'
 import { below, fill, get, nested, revisionOf, ZERO } from './support/operations.ts'

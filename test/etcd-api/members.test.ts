@@ -5,8 +5,8 @@ import { describe, expect, test, type TestContext } from 'vitest'
 import type { Membership } from '../../member/src/rest/contract.ts'
 import type { Member } from '../../member/src/wire/cluster.gen.ts'
 import { ETCDCTL, Session } from '../clients/support/etcdctl.ts'
+import { eventually } from '../support/eventually.ts'
 import { Operated } from '../support/operated-cluster.ts'
-import { eventually } from '../support/process-cluster.ts'
 import { memberStatus } from './support/administration-client.ts'
 import {
   ChangingCluster,

@@ -1,7 +1,7 @@
 // What dashboards and alerts made for etcd read from /metrics: names, labels and buckets, and that the figures move.
 
 import { expect, test } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { memberStatus } from './support/administration-client.ts'
 import { onEachCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
@@ -49,7 +49,7 @@ function reaches(member: ServerProcess, series: string, least: number): Promise<
     const value = (await scrape(member))[series] ?? 0
     return value >= least ? value : undefined
   }
-  return eventually(`${series} reaches ${least}`, read, { timeoutMs: 20_000, everyMs: 100 })
+  return eventually(`${series} reaches ${least}`, read, { everyMs: 100 })
 }
 
 onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (running) => {
@@ -194,7 +194,7 @@ onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (runnin
     expect(await reaches(leader, failed, before[failed]! + 1)).toBe(before[failed]! + 1)
     await reaches(leader, unsent, (before[unsent] ?? 0) + 1)
     const isAlone = async () => (await scrape(leader))['etcd_server_has_leader'] === 0 || undefined
-    await eventually('no leader', isAlone, { timeoutMs: 20_000, everyMs: 100 })
+    await eventually('no leader', isAlone, { everyMs: 100 })
     await reaches(leader, `etcd_network_disconnected_peers_total${link}`, 1)
     expect((await scrape(leader))[`etcd_network_active_peers${link}`]).toBe(0)
     await ask(`http://127.0.0.1:${leader.clientPort}/health`)

@@ -12,7 +12,7 @@ let client: EtcdClient
 beforeAll(async () => {
   cluster = await ProcessCluster.create(3)
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   members = [...cluster.members]
   client = new EtcdClient(`http://127.0.0.1:${members[0]!.clientPort}`)
 }, 60_000)

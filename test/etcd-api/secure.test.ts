@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSecurely, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { PREFACE } from '../support/http2-frames.ts'
-import { eventually } from '../support/process-cluster.ts'
 import { ETCD } from './support/etcd-cluster.ts'
 import { ask } from './support/http-client.ts'
 import {
@@ -61,7 +61,7 @@ describe.each([
     let hasEnded = false
     for (const event of ['close', 'error']) socket.once(event, () => (hasEnded = true))
     socket.renegotiate({}, () => undefined)
-    await expect.poll(() => hasEnded, { timeout: 20_000 }).toBe(true)
+    await expect.poll(() => hasEnded).toBe(true)
   })
 
   test('the JSON gateway and the endpoints answer over HTTP/1.1, under any name', async () => {

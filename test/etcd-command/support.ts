@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { describe, onTestFinished } from 'vitest'
 import { ETCD, ETCD_RETRIES } from '../etcd-api/support/etcd-cluster.ts'
 import { ask } from '../etcd-api/support/http-client.ts'
-import { eventually, freePorts } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePorts } from '../support/process-cluster.ts'
 
 export const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
 export const TEST_MS = 120_000

@@ -5,10 +5,11 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { inParallel, LocalCluster } from '../support/local-cluster.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { IS_LONG } from './support/duration.ts'
-import { ELECTION_MS, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
+import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
 
@@ -27,7 +28,7 @@ test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor 
     await eventually(
       'the log has moved on',
       async () => ((await run.status(leader)).firstIndex > lastIndex + 1 ? true : undefined),
-      { timeoutMs: PATIENCE_MS, everyMs: 100, explain: () => run.explain() },
+      { everyMs: 100, explain: () => run.explain() },
     )
     run.load.valueBytes = 0
     const slow = { bytesPerSecond: MB, closeAfterBytes: 2 * MB }
@@ -38,7 +39,7 @@ test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor 
     await eventually(
       'the transfer breaks',
       () => (run.links.counts(leader.name, name).closed > 0 ? true : undefined),
-      { timeoutMs: PATIENCE_MS, explain: () => run.explain() },
+      { explain: () => run.explain() },
     )
     for (const from of [leader, other]) {
       run.links.set(from.name, name, { bytesPerSecond: MB })
@@ -46,7 +47,7 @@ test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor 
     await eventually(
       'an installed snapshot',
       () => (follower.output.includes('snapshot installed') ? true : undefined),
-      { timeoutMs: PATIENCE_MS, explain: () => run.explain() },
+      { explain: () => run.explain() },
     )
     const bytes = run.links.counts(leader.name, name).forwardedBytes
     run.note(
@@ -112,10 +113,8 @@ test(`a follower that is away for ${ENTRIES} entries costs bounded memory and di
   expect(logBytesMax).toBeLessThan(stateBytes + 2 * SNAPSHOT_LOG_BYTES + 4 * 64 * 1024 * 1024)
   expect(snapshotBytes).toBeLessThan(3 * stateBytes)
   const back = await cluster.startMember(name)
-  await eventually(
-    'it has caught up',
-    () => (back.status().applied >= lastIndex ? true : undefined),
-    { timeoutMs: PATIENCE_MS },
+  await eventually('it has caught up', () =>
+    back.status().applied >= lastIndex ? true : undefined,
   )
   expect(back.status().revision).toBe(leader.status().revision)
   await cluster.destroy()

@@ -6,7 +6,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 

@@ -5,8 +5,9 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { FAILPOINTS, type FailpointName } from '../../lib/failpoints.ts'
+import { eventually } from '../support/eventually.ts'
 import { pollReady } from '../support/poll.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { type Figure, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
 import { statusOf } from './support/status-watch.ts'
@@ -196,7 +197,7 @@ async function fallBehind(run: FaultRun, member: MemberProcess): Promise<void> {
   await eventually(
     'the log has moved on',
     async () => ((await run.status(leader)).firstIndex > lastIndex + 1 ? true : undefined),
-    { timeoutMs: 60_000, everyMs: 100, explain: () => run.explain() },
+    { everyMs: 100, explain: () => run.explain() },
   )
 }
 
@@ -318,7 +319,7 @@ test('one of three killed at any step of its first start is the third of that cl
       for (const member of [a, b]) cluster.start(member)
       const [, signal] = (await exited) as [number | null, string | null]
       expect(signal, `${name}\n${victim.output}`).toBe('SIGKILL')
-      await cluster.agreedLeader({ among: [a, b], timeoutMs: PATIENCE_MS })
+      await cluster.agreedLeader({ among: [a, b] })
       const put = await fetch(`${a.api}/v1/kv/k`, { method: 'PUT', body: name })
       expect(put.status).toBe(200)
       victim.environment = {}
@@ -360,8 +361,5 @@ test('a member that hits its memory limit while it applies is back within 5 s (F
 
 async function isReady(member: MemberProcess): Promise<void> {
   const ask = () => pollReady(member.api)
-  await eventually(`${member.name} is ready`, ask, {
-    timeoutMs: PATIENCE_MS,
-    explain: () => member.output,
-  })
+  await eventually(`${member.name} is ready`, ask, { explain: () => member.output })
 }

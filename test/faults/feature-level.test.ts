@@ -4,7 +4,8 @@
 import { fileURLToPath } from 'node:url'
 import { expect, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
 
@@ -47,7 +48,7 @@ async function agreed(run: FaultRun, expected: { inForce: number; known: number[
       `${member.name}: ${JSON.stringify(expected)}`,
       async () =>
         JSON.stringify(await levels(member)) === JSON.stringify(expected) ? true : undefined,
-      { timeoutMs: PATIENCE_MS, everyMs: 20, explain: () => run.explain() },
+      { everyMs: 20, explain: () => run.explain() },
     )
   }
 }

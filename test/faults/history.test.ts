@@ -3,7 +3,8 @@
 
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { Churner } from './support/churner.ts'
 import { IS_LONG, lasting, sleep } from './support/duration.ts'
 import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
@@ -87,7 +88,7 @@ test('a member that ends in the middle of a compaction loses no key and brings n
               ? true
               : undefined
           },
-          { timeoutMs: PATIENCE_MS, explain: () => run.explain() },
+          { explain: () => run.explain() },
         )
         run.note(`round ${round + 1}`, `${role} ended at ${place}, compacted to ${revision - 50}`)
       }
@@ -131,7 +132,7 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
           ? all
           : undefined
       },
-      { timeoutMs: PATIENCE_MS, everyMs: 200, explain: () => run.explain() },
+      { everyMs: 200, explain: () => run.explain() },
     )
     run.note('written', `${megabytes(churner.bytes)} MB in ${churner.count} writes`)
     for (const [i, member] of run.members.entries()) {

@@ -4,7 +4,8 @@
 import { expect, test, vi } from 'vitest'
 import { EtcdClient, text } from '../etcd-api/support/etcd-client.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { lasting } from './support/duration.ts'
 import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
 import { CONFIG_MAPS, KubernetesUsers } from './support/kubernetes-users.ts'
@@ -96,7 +97,7 @@ async function checkUnderFaults(
     expect([...users.made].filter(([name, at]) => versions.get(name) !== at)).toEqual([])
     // A write whose outcome was unknown may follow them.
     const events = () => users.watched.slice(0, objects.length)
-    await expect.poll(() => events().length, { timeout: PATIENCE_MS }).toBe(objects.length)
+    await expect.poll(() => events().length).toBe(objects.length)
     expect(events().map(({ name, resourceVersion }) => [name, resourceVersion])).toEqual(objects)
     expect(users.violations).toEqual([])
     run.note('objects, lists', `${objects.length}, ${users.listCount}`)

@@ -2,9 +2,10 @@
 // cut is made and undone by the proxies, whose counts show that it was one.
 
 import { expect, test, vi } from 'vitest'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { IS_LONG, lasting, LEFT_TO_LONG, sleep } from './support/duration.ts'
-import { ELECTION_MS, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
+import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 
@@ -282,7 +283,7 @@ test.each(IS_LONG ? [FAR, NEAR] : [FAR])(
       await eventually(
         `${least} acknowledged operations`,
         () => (run.load.acknowledged - before >= least ? true : undefined),
-        { timeoutMs: PATIENCE_MS, everyMs: 100, explain: () => run.explain() },
+        { everyMs: 100, explain: () => run.explain() },
       )
       const all = names(run.members)
       const pairs = all.flatMap((from) => all.map((to) => [from, to] as const))

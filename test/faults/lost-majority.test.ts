@@ -10,8 +10,9 @@ import type { MembershipDocument } from '../../lib/membership-file.ts'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
 import { type Status, StatusSchema } from '../../member/src/rest/contract.ts'
 import { DiskFileSystem } from '../../member/src/wal/disk.ts'
+import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 30_000 })
 
@@ -30,7 +31,7 @@ function succeeds<T>(member: MemberProcess, path: string, init: RequestInit): Pr
     const body = (await response.json()) as T
     return response.ok ? body : undefined
   }
-  return eventually(`${path} at ${member.name}`, ask, { timeoutMs: 30_000, everyMs: 50 })
+  return eventually(`${path} at ${member.name}`, ask, { everyMs: 50 })
 }
 
 async function put(member: MemberProcess, key: string): Promise<number> {

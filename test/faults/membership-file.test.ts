@@ -10,8 +10,9 @@ import { Value } from 'typebox/value'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import { type StatusEvent, StatusSchema } from '../../member/src/rest/contract.ts'
+import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { EventReader } from '../support/sse.ts'
 import { StallProbe } from './support/stalls.ts'
 
@@ -289,6 +290,6 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
   expect(await c.kill(next, 'SIGTERM')).toBe(0)
   expect(reader.newest).toMatchObject({ state: 'stopping', ready: false })
   expect(reader.isEnded).toBe(true)
-  const successor = await c.agreedLeader({ among: c.running, timeoutMs: 2000 })
+  const successor = await c.agreedLeader({ among: c.running })
   expect(successor.name).not.toBe(next.name)
 })

@@ -6,9 +6,10 @@ import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
 import { memberIdOf } from '../../lib/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
-import { ELECTION_MS, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
+import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
@@ -47,14 +48,18 @@ function spareOf(run: FaultRun): MemberProcess {
 }
 
 /** Asks again until the answer has this status; returns it. */
-function until(run: FaultRun, status: number, ask: () => Promise<Answered>): Promise<Answered> {
+function answeredWith(
+  run: FaultRun,
+  status: number,
+  ask: () => Promise<Answered>,
+): Promise<Answered> {
   return eventually(
     `an answer ${status}`,
     async () => {
       const answer = await ask()
       return answer.status === status ? answer : undefined
     },
-    { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => run.explain() },
+    { everyMs: 50, explain: () => run.explain() },
   )
 }
 
@@ -62,7 +67,7 @@ function ended(run: FaultRun, member: MemberProcess): Promise<true> {
   return eventually(
     `the end of ${member.name}`,
     () => (member.child === undefined ? true : undefined),
-    { timeoutMs: PATIENCE_MS, explain: () => run.explain() },
+    { explain: () => run.explain() },
   )
 }
 
@@ -88,14 +93,14 @@ test('a learner is added under load, killed while it catches up, and promoted on
       'bytes on their way to it',
       () =>
         run.links.counts(leader.name, learner.name).forwardedBytes > 50_000 ? true : undefined,
-      { timeoutMs: PATIENCE_MS, everyMs: 5 },
+      { everyMs: 5 },
     )
     await run.cluster.kill(learner)
     run.links.heal()
     const again = await call(leader, 'POST', `/${id}/promote`, {})
     expect([again.status, again.body.code]).toEqual([503, 'NOT_READY'])
     run.cluster.start(learner)
-    await until(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
+    await answeredWith(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
     await run.ready(learner)
     await run.acknowledges(50)
     expect(run.watch.changesAfter(term)).toBe(0)
@@ -175,7 +180,7 @@ test('a removed member does not come back with its old data; its name does, unde
     await ended(run, gone)
     await rm(gone.dataDir, { recursive: true })
     run.cluster.start(gone)
-    await until(run, 200, () => call(leader, 'POST', `/${added.body.id}/promote`, {}))
+    await answeredWith(run, 200, () => call(leader, 'POST', `/${added.body.id}/promote`, {}))
     await run.ready(gone)
     await run.acknowledges(50)
   })
@@ -202,13 +207,13 @@ test('a second change at once and one that would lose the majority are refused, 
     // One of three is dead: without another there would be no majority that answers.
     await run.cluster.kill(b)
     await sleep(ELECTION_MS)
-    const unsafe = await until(run, 409, () => call(leader, 'DELETE', `/${idOf(run, a)}`))
+    const unsafe = await answeredWith(run, 409, () => call(leader, 'DELETE', `/${idOf(run, a)}`))
     expect(unsafe.body.code).toBe('MEMBERSHIP_UNSAFE')
     expect(String(unsafe.body['instead'])).toContain(b.name)
 
     // The safe order: the learner that was added takes the place of the dead one in one change.
     run.join(spare, run.members)
-    const replaced = await until(run, 200, () =>
+    const replaced = await answeredWith(run, 200, () =>
       call(leader, 'POST', `/${idOf(run, b)}/replace`, { by: idOf(run, spare) }),
     )
     // Whose answer may have been lost.
@@ -231,9 +236,9 @@ test('a member that was away while the leader joined follows it when it is back 
     expect((await call(leader, 'POST', '', addition(joining))).status).toBe(200)
     run.join(joining, run.members)
     const id = idOf(run, joining)
-    await until(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
+    await answeredWith(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
     await run.ready(joining)
-    await until(run, 200, async () => {
+    await answeredWith(run, 200, async () => {
       const url = `${leader.api}/cluster/leader`
       const body = JSON.stringify({ target: id })
       const headers = { 'content-type': 'application/json' }

@@ -6,9 +6,9 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { test, vi } from 'vitest'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { lasting } from './support/duration.ts'
-import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
+import { FaultRun } from './support/fault-run.ts'
 import type { FloodCount, FloodOrder } from './support/flood.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
@@ -78,7 +78,7 @@ async function overload(run: FaultRun, flood: FloodProgram): Promise<boolean> {
   await eventually(
     'probes are answered at their own pace again',
     () => (run.load.rate >= 80 ? true : undefined),
-    { timeoutMs: PATIENCE_MS, everyMs: 20, explain: () => run.explain() },
+    { everyMs: 20, explain: () => run.explain() },
   )
   // The rate is that of the last second.
   const recoveredMs = Math.max(over.toMs, performance.now() - 1000)

@@ -5,12 +5,8 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import {
-  eventually,
-  freePorts,
-  type MemberProcess,
-  ProcessCluster,
-} from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
@@ -69,7 +65,7 @@ async function asked(what: string, { url, pid, count = ASKED }: Asked): Promise<
   onTestFinished(() => asker.stop())
   const { answers } = asker
   const enough = (): true | undefined => (answers.length >= count ? true : undefined)
-  await eventually(what, enough, { timeoutMs: 30_000, explain: () => cluster?.outputs() ?? '' })
+  await eventually(what, enough, { explain: () => cluster?.outputs() ?? '' })
   await asker.stop()
   console.log(`${what}: ${summaryOf(answers)} (limit ${ANSWER_MS} ms)`)
   return answers
@@ -170,7 +166,7 @@ test('under more load than it can bear a member is alive, and tells its status',
   }
   const workers = Array.from({ length: 128 }, (_, worker) => work(worker))
   try {
-    await eventually('load', () => (done > 300 ? true : undefined), { timeoutMs: 30_000 })
+    await eventually('load', () => (done > 300 ? true : undefined))
     const before = done
     await answers('livez under load', leader, `${probes}/livez`)
     await answers('status under load', leader, `${leader.api}/v1/status`)

@@ -2,7 +2,8 @@
 // is what each adds: figures and what clients may and may not see.
 
 import { expect, test, vi } from 'vitest'
-import { eventually, type MemberProcess } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import type { MemberProcess } from '../support/process-cluster.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })

@@ -3,8 +3,9 @@
 
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
+import { eventually } from '../support/eventually.ts'
 import { PlainHttp } from '../support/plain-http.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
 import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'

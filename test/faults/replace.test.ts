@@ -5,8 +5,9 @@ import { rm } from 'node:fs/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
+import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
-import { eventually, type MemberProcess, type ProcessCluster } from '../support/process-cluster.ts'
+import type { MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 30_000 })
 
@@ -89,7 +90,7 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
       const answer = await call(leader, 'POST', `/${oldId}/replace`, { by: newId })
       return answer.status === 200 ? answer.body : undefined
     },
-    { timeoutMs: 20_000, everyMs: 100, explain: () => c.outputs() },
+    { everyMs: 100, explain: () => c.outputs() },
   )
   expect(replaced.epoch).toBeGreaterThan(added.body.epoch)
   const back = await operated.until(lost, 'ready', (status) => status.ready)

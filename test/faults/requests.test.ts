@@ -4,7 +4,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { connect } from '../../member/src/embed/index.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
@@ -159,7 +160,7 @@ describe('members that allow the largest request there is', { timeout: 240_000 }
   test('send it by snapshot to one that was away, which finds it again after a restart', async () => {
     const [away, other] = large.members as [MemberProcess, MemberProcess]
     await large.kill(away)
-    await large.agreedLeader({ timeoutMs: 30_000 })
+    await large.agreedLeader()
     const { body } = await put(other, 'away', LARGEST_BYTES - 'away'.length)
     await put(other, 'filler', LARGEST_BYTES - 'filler'.length)
     for (const said of ['snapshot installed', 'data directory read']) {

@@ -7,13 +7,9 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
-import {
-  eventually,
-  freePorts,
-  type MemberProcess,
-  ProcessCluster,
-} from '../support/process-cluster.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
 import { IS_LONG } from './support/duration.ts'
 

@@ -4,8 +4,9 @@
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { raftbase } from '../member/cli/support.ts'
+import { eventually } from '../support/eventually.ts'
 import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
 import { StallProbe } from './support/stalls.ts'
 
@@ -43,7 +44,7 @@ test('a follower that was away longer than the log lasts catches up by snapshot,
   await eventually(
     'an installed snapshot',
     () => (follower.output.includes('snapshot installed') ? true : undefined),
-    { timeoutMs: 20_000, explain: () => c.outputs() },
+    { explain: () => c.outputs() },
   )
   const report = await writer.stop()
   console.log(

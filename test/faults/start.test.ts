@@ -7,12 +7,8 @@ import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
-import {
-  eventually,
-  freePorts,
-  type MemberProcess,
-  ProcessCluster,
-} from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 
@@ -232,7 +228,7 @@ test('members of two clusters refuse each other and say which entry differs (pro
       .flags(n3)
       .map((flag) => (flag.startsWith('-initial-cluster=') ? `-initial-cluster=${wrong}` : flag)),
   )
-  await c.agreedLeader({ among: [n1, n2], timeoutMs: 60_000 })
+  await c.agreedLeader({ among: [n1, n2] })
   await eventually(
     'the refusal, and what differs',
     () => {
@@ -240,13 +236,13 @@ test('members of two clusters refuse each other and say which entry differs (pro
       const url = `http://127.0.0.1:${n1.peerPort}`
       return lines.some((line) => line.includes(url)) ? true : undefined
     },
-    { timeoutMs: 60_000, explain: () => c.outputs() },
+    { explain: () => c.outputs() },
   )
   // Whether it answers within its second is not the question here: on a busy machine it is asked again.
   const status = await eventually(
     'what the others say of it',
     async () => (await c.nodes(n1))?.find((node) => node.name === 'n3')?.status,
-    { timeoutMs: 60_000, explain: () => c.outputs() },
+    { explain: () => c.outputs() },
   )
   expect(status).toBe('unreachable')
 })

@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { sleep } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
 

@@ -74,8 +74,7 @@ test('0.1.0 is upgraded under writes, member by member, and its commands go on w
     const client = new EtcdClient(`http://127.0.0.1:${n2.clientPort}`)
     onTestFinished(() => client.close())
     // Asked again where a busy machine costs the cluster its leader.
-    const granting = () =>
-      expect.poll(() => refusalOf(client.grant({ TTL: 600n })), { timeout: 60_000 })
+    const granting = () => expect.poll(() => refusalOf(client.grant({ TTL: 600n })))
     await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
     await command(program, run, ['finalize'])
     await granting().toBe('accepted')

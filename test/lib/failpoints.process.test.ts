@@ -15,7 +15,8 @@ import {
   parseFailpoints,
 } from '../../lib/failpoints.ts'
 import { hasCode } from '../../lib/errors.ts'
-import { eventually, freePorts } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePorts } from '../support/process-cluster.ts'
 import { QUICK_GO } from '../support/quick-go.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -161,7 +162,7 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
       const put = await fetch(`${url}/v1/kv/a`, { method: 'PUT', body: 'b' }).catch(() => undefined)
       return put?.status === 200 ? true : undefined
     }
-    await eventually('the put', isStored, { timeoutMs: 60_000 })
+    await eventually('the put', isStored)
   } finally {
     member.kill('SIGTERM')
   }

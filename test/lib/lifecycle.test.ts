@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Lifecycle } from '../../lib/lifecycle.ts'
 import { createLogger } from '../../lib/logger.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 
 interface Ended {
   readonly code: number | null

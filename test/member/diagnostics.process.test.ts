@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 const CANARY_KEY = 'canary-key-1f6c'
 const CANARY_VALUE = 'canary-value-93d0'

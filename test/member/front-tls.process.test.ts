@@ -8,8 +8,8 @@ import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
 import { revocationList } from '../support/certificates.ts'
+import { eventually } from '../support/eventually.ts'
 import { hasOpenssl, makeChain } from '../support/openssl.ts'
-import { eventually } from '../support/process-cluster.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../support/secure-member.ts'
 
 describe('with certificates, and clients that need one', () => {

@@ -5,7 +5,8 @@ import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 async function status(member: MemberProcess): Promise<Status> {
   const response = await fetch(`${member.api}/v1/status`)

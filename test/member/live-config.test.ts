@@ -9,8 +9,8 @@ import { createLogger } from '../../lib/logger.ts'
 import { type LoadedConfig, loadMemberConfig } from '../../member/src/config.ts'
 import { type DynamicSettings, LiveConfig } from '../../member/src/live-config.ts'
 import { MEMBER_SETTINGS } from '../../member/src/settings.ts'
+import { eventually } from '../support/eventually.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
-import { eventually } from '../support/process-cluster.ts'
 
 let directory = ''
 let file = ''
@@ -25,7 +25,7 @@ interface Scene {
   readonly changes: DynamicSettings[]
   readonly lines: string[]
   /** Lets a second pass and waits until the status says what it must. */
-  readonly until: (expected: object) => Promise<void>
+  readonly reaches: (expected: object) => Promise<void>
 }
 
 type Content = Readonly<Record<string, unknown>>
@@ -59,7 +59,7 @@ async function sceneOf(
   live.onChange((settings) => changes.push(settings))
   await beforeFirstLook()
   await live.start()
-  const until = async (expected: object): Promise<void> => {
+  const reaches = async (expected: object): Promise<void> => {
     await eventually(
       'the status',
       () => {
@@ -69,7 +69,7 @@ async function sceneOf(
       { explain: () => JSON.stringify(live.status) },
     )
   }
-  return { live, changes, lines, until }
+  return { live, changes, lines, reaches }
 }
 
 /** As an editor does: a new file under the old name. */
@@ -80,7 +80,7 @@ async function write(content: unknown): Promise<void> {
 }
 
 test('what can change does, is published once, and is acknowledged by the epoch of the file', async () => {
-  const { live, changes, lines, until } = await scene({ epoch: 1, 'log-level': 'info' })
+  const { live, changes, lines, reaches } = await scene({ epoch: 1, 'log-level': 'info' })
   expect(live.status).toEqual({ epoch: 1, pendingRestart: [] })
   await write({
     epoch: 2,
@@ -91,7 +91,7 @@ test('what can change does, is published once, and is acknowledged by the epoch 
     'auto-compaction-mode': 'revision',
     'auto-compaction-retention': 500,
   })
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   const expected = {
     logLevel: 'debug',
     snapshotLogBytes: 70_000,
@@ -104,19 +104,19 @@ test('what can change does, is published once, and is acknowledged by the epoch 
   expect(lines.filter((line) => line.includes('configuration changed'))).toHaveLength(1)
   // A setting that is left out goes back to its default.
   await write({ epoch: 3 })
-  await until({ epoch: 3, pendingRestart: [] })
+  await reaches({ epoch: 3, pendingRestart: [] })
   expect(live.current.logLevel).toBe('info')
   live.stop()
 })
 
 test('what cannot change is named until it is as it was, and everything else takes effect', async () => {
-  const { live, lines, until } = await scene({ epoch: 1, name: 'n1' })
+  const { live, lines, reaches } = await scene({ epoch: 1, name: 'n1' })
   await write({ epoch: 2, 'heartbeat-interval': 50, 'api-addr': ':9090', 'log-level': 'warn' })
-  await until({ epoch: 2, pendingRestart: ['api-addr', 'heartbeat-interval', 'name'] })
+  await reaches({ epoch: 2, pendingRestart: ['api-addr', 'heartbeat-interval', 'name'] })
   expect(live.current.logLevel).toBe('warn')
   expect(lines.filter((line) => line.includes('wait for a restart'))).toHaveLength(1)
   await write({ epoch: 3, name: 'n1' })
-  await until({ epoch: 3, pendingRestart: [] })
+  await reaches({ epoch: 3, pendingRestart: [] })
   live.stop()
 })
 
@@ -133,10 +133,10 @@ describe('a file that is refused changes nothing', () => {
     ['an epoch that is none', { epoch: 'six' }, /is not an epoch/],
     ['no epoch any more', { 'log-level': 'debug' }, /epoch fell from 5 to none/],
   ])('%s', async (_name, content, problem) => {
-    const { live, changes, lines, until } = await scene({ epoch: 5, 'log-level': 'info' })
+    const { live, changes, lines, reaches } = await scene({ epoch: 5, 'log-level': 'info' })
     await write(content)
     await eventually('the problem', async () => {
-      await until({ ...live.status })
+      await reaches({ ...live.status })
       return live.status?.problem
     })
     expect(live.status).toEqual({
@@ -149,52 +149,52 @@ describe('a file that is refused changes nothing', () => {
     const refused = lines.filter((line) => line.includes('configuration refused'))
     expect(refused).toHaveLength(1)
     await write({ epoch: 6, 'log-level': 'warn' })
-    await until({ epoch: 6, pendingRestart: [] })
+    await reaches({ epoch: 6, pendingRestart: [] })
     expect(live.current.logLevel).toBe('warn')
     live.stop()
   })
 
   test('a file that is gone, or far too large', async () => {
-    const { live, until } = await scene({ 'log-level': 'warn' })
+    const { live, reaches } = await scene({ 'log-level': 'warn' })
     await rm(file)
-    await until({ pendingRestart: [], problem: 'does not exist' })
+    await reaches({ pendingRestart: [], problem: 'does not exist' })
     await write(' '.repeat(1024 * 1024 + 1))
-    await until({ pendingRestart: [], problem: 'is too large to be what it should be' })
+    await reaches({ pendingRestart: [], problem: 'is too large to be what it should be' })
     expect(live.current.logLevel).toBe('warn')
     live.stop()
   })
 })
 
 test('a change that Windows saved is read like any other', async () => {
-  const { live, until } = await scene({ epoch: 1 })
+  const { live, reaches } = await scene({ epoch: 1 })
   await writeFile(file, Buffer.from('\uFEFF{"epoch": 2,\r\n "log-level": "DEBUG",\r\n}', 'utf16le'))
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   expect(live.current.logLevel).toBe('debug')
   live.stop()
 })
 
 test('a flag wins over the file, after a change as at the start', async () => {
-  const { live, changes, until } = await scene({ epoch: 1 }, ['-log-level', 'error'])
+  const { live, changes, reaches } = await scene({ epoch: 1 }, ['-log-level', 'error'])
   await write({ epoch: 2, 'log-level': 'debug' })
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   expect(live.current.logLevel).toBe('error')
   expect(changes).toEqual([])
   live.stop()
 })
 
 test('whoever shows how the file is hears of each change of that, and of nothing else', async () => {
-  const { live, until } = await scene({ epoch: 1 })
+  const { live, reaches } = await scene({ epoch: 1 })
   const told: unknown[] = []
   live.onStatus(() => told.push(live.status))
   await write({ epoch: 1, 'log-level': 'debug' })
   await eventually('the level', async () => {
-    await until({ ...live.status })
+    await reaches({ ...live.status })
     return live.current.logLevel === 'debug' ? true : undefined
   })
   expect(told).toEqual([])
   const pending = { epoch: 2, pendingRestart: ['name'] }
   await write({ epoch: 2, name: 'n2' })
-  await until(pending)
+  await reaches(pending)
   expect(told).toEqual([pending])
   live.stop()
 })
@@ -208,31 +208,31 @@ test('a mounted ConfigMap changes by an exchange of symbolic links', async () =>
   }
   await publish('..1', { epoch: 1 })
   await symlink('..data/raftbase.json', file)
-  const { live, until } = await sceneOf([`-config=${file}`])
+  const { live, reaches } = await sceneOf([`-config=${file}`])
   await publish('..2', { epoch: 2, 'log-level': 'debug' })
   await rm(join(directory, '..1'), { recursive: true })
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   expect(live.current.logLevel).toBe('debug')
   live.stop()
 })
 
 test('a change between the first read and the first look is not missed', async () => {
   await write({ epoch: 1 })
-  const { live, until } = await sceneOf([`-config=${file}`], () =>
+  const { live, reaches } = await sceneOf([`-config=${file}`], () =>
     write({ epoch: 2, 'log-level': 'debug' }),
   )
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   expect(live.current.logLevel).toBe('debug')
   live.stop()
 })
 
 test('a file that becomes a pipe nobody writes to is refused, and one that comes after it is read', async () => {
-  const { live, until } = await scene({ epoch: 1 })
+  const { live, reaches } = await scene({ epoch: 1 })
   await rm(file)
   execFileSync('mkfifo', [file])
-  await until({ epoch: 1, pendingRestart: [], problem: 'is a pipe or a device, not a file' })
+  await reaches({ epoch: 1, pendingRestart: [], problem: 'is a pipe or a device, not a file' })
   await write({ epoch: 2 })
-  await until({ epoch: 2, pendingRestart: [] })
+  await reaches({ epoch: 2, pendingRestart: [] })
   expect(live.status?.epoch).toBe(2)
   live.stop()
 })

@@ -3,14 +3,10 @@
 
 import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { type HeldObjects, isNoMore } from '../support/held-objects.ts'
 import { sendOddConnections, type Target } from '../support/odd-requests.ts'
-import {
-  eventually,
-  freePorts,
-  type MemberProcess,
-  ProcessCluster,
-} from '../support/process-cluster.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { ca, certificateFlags, client, get, startMember } from '../support/secure-member.ts'
 
 vi.setConfig({ testTimeout: 120_000 })

@@ -27,6 +27,6 @@ test('members on a unix and a unixs URL elect a leader', async () => {
       `-initial-cluster=n1=${urls[0]},n2=${urls[1]}`,
     ])
   }
-  expect(members).toContain(await cluster.agreedLeader({ timeoutMs: 30_000 }))
+  expect(members).toContain(await cluster.agreedLeader())
   expect(() => tcpNetwork().connect(new URL(urls[0]!))).toThrow('neither http nor https')
 }, 60_000)

@@ -75,7 +75,7 @@ async function scene(settings: object): Promise<Scene> {
     },
     async change(changed) {
       await write(changed)
-      await expect.poll(isTaken, { timeout: 20_000, interval: 5 }).toBe(true)
+      await expect.poll(isTaken, { interval: 5 }).toBe(true)
     },
   }
 }
@@ -104,8 +104,8 @@ test.each(['node', 'own'])(
       'auto-compaction-retention': '2',
     })
     expect(await put(1_900_000)).toEqual(['accepted', 200])
-    await expect.poll(() => node.status().snapshotIndex, { timeout: 20_000 }).toBeGreaterThan(0)
-    await expect.poll(() => node.status().compactRevision, { timeout: 20_000 }).toBeGreaterThan(0)
+    await expect.poll(() => node.status().snapshotIndex).toBeGreaterThan(0)
+    await expect.poll(() => node.status().compactRevision).toBeGreaterThan(0)
     await change({ ...fixed, 'max-request-bytes': 2_000_000, 'quota-backend-bytes': 1_048_576 })
     expect(await put(1000)).toEqual(['8 etcdserver: mvcc: database space exceeded', 507])
   },

@@ -6,12 +6,8 @@ import { createServer } from 'node:http'
 import type { AddressInfo, Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import {
-  eventually,
-  freePorts,
-  type MemberProcess,
-  ProcessCluster,
-} from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 const WRITER = fileURLToPath(new URL('../e2e/support/writer-pod.mjs', import.meta.url))
 

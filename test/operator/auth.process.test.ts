@@ -14,7 +14,7 @@ import { type Credentials, MemberTrust } from '../../operator/src/member-client/
 import { connectWith } from '../../operator/src/pki/secrets.ts'
 import { VERSION } from '../../operator/src/version.ts'
 import { ApiServer, missingApiServer } from '../support/api-server.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { get } from '../support/secure-member.ts'
 import { adminClientOf } from './support.ts'
 import { following } from './support/followed-object.ts'

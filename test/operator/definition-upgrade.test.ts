@@ -12,7 +12,7 @@ import {
   missingApiServer,
   NO_WATCH_CACHE,
 } from '../support/api-server.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -126,10 +126,8 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     if (SKIPPED !== undefined) return
     const made = await server.request('POST', DEFINITIONS, { body: read(`${earlier}.yaml`) })
     if (made.status !== 201) throw new Error(String(made.body['message']))
-    await eventually(
-      'the resource to be served',
-      async () => ((await server.request('GET', PATH)).status === 200 ? true : undefined),
-      { timeoutMs: 30_000 },
+    await eventually('the resource to be served', async () =>
+      (await server.request('GET', PATH)).status === 200 ? true : undefined,
     )
     for (const object of objects) {
       const created = await server.request('POST', `${PATH}?fieldValidation=Strict`, {
@@ -151,10 +149,8 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
       body: { ...marked(TODAY, mark), metadata },
     })
     if (replaced.status !== 200) throw new Error(String(replaced.body['message']))
-    await eventually(
-      'today’s definition to be in force',
-      async () => (JSON.stringify(await openApi()).includes(mark) ? true : undefined),
-      { timeoutMs: 30_000 },
+    await eventually('today’s definition to be in force', async () =>
+      JSON.stringify(await openApi()).includes(mark) ? true : undefined,
     )
   }, 120_000)
 
@@ -164,9 +160,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     await server.must('DELETE', `${DEFINITIONS}/${NAME}`)
     const isGone = async () =>
       (await server.request('GET', `${DEFINITIONS}/${NAME}`)).status === 404
-    await eventually('the definition to go', async () => (await isGone()) || undefined, {
-      timeoutMs: 60_000,
-    })
+    await eventually('the definition to go', async () => (await isGone()) || undefined)
   }, 120_000)
 
   test('its objects say all that they could say', () => {

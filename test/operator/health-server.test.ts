@@ -2,9 +2,9 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { HealthServer } from '../../operator/src/health-server.ts'
+import { eventually } from '../support/eventually.ts'
 import { heldObjects, isNoMore } from '../support/held-objects.ts'
 import { sendOddConnections } from '../support/odd-requests.ts'
-import { eventually } from '../support/process-cluster.ts'
 
 async function start(renderMetrics: () => string) {
   const errors: unknown[] = []

@@ -3,9 +3,9 @@
 // `make test` shows one of each kind, `make test-faults` every operation with each.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
 import type { ParsedRequest } from '../support/fake-api-request.ts'
-import { until } from './support.ts'
 import { LivingCluster, missingMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 import { tagsOf } from './crash/sim-kubernetes.ts'
@@ -16,7 +16,6 @@ const isLong = process.env['RAFTBASE_FAULTS'] === 'long'
 /** Between the deadline and the end of the Lease, a leader must have time to end on a busy machine. */
 const QUICK = ['-lease-duration', '6s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const TEST_MS = 180_000
-const STEP_MS = 60_000
 
 let server: FakeApiServer
 let cluster: LivingCluster
@@ -81,11 +80,11 @@ function start(name: string): OperatorProcess {
 /** A healthy cluster of three and two operators that are ready; the first leads. */
 async function startAll(): Promise<readonly [OperatorProcess, OperatorProcess]> {
   const one = start('one')
-  await until('one leads', () => one.isLeading, STEP_MS)
+  await eventually('one leads', () => one.isLeading)
   const two = start('two')
   await two.hasStarted()
   cluster.create({ update: { minHealthySeconds: 2 } })
-  await until('the cluster is healthy', () => cluster.isSettledAt(3), STEP_MS)
+  await eventually('the cluster is healthy', () => cluster.isSettledAt(3))
   return [one, two]
 }
 
@@ -119,14 +118,14 @@ describe.skipIf(SKIPPED !== undefined)(
       async ({ begin, isHalfWay, isOver }) => {
         const [one, two] = await startAll()
         begin()
-        await until('it is half-way', isHalfWay, STEP_MS)
+        await eventually('it is half-way', isHalfWay)
         cutOff(one)
-        await until('two leads', () => two.isLeading, STEP_MS)
+        await eventually('two leads', () => two.isLeading)
         expect(one.exit).toBe(1)
         expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
           code: 'notLeading',
         })
-        await until('it is over', isOver, STEP_MS)
+        await eventually('it is over', isOver)
         expectUnharmed()
         expect(two.exit).toBeUndefined()
       },
@@ -140,10 +139,10 @@ describe.skipIf(SKIPPED !== undefined)(
       async ({ begin, isHalfWay, isOver }) => {
         const [one, two] = await startAll()
         begin()
-        await until('it is half-way', isHalfWay, STEP_MS)
+        await eventually('it is half-way', isHalfWay)
         one.signal('SIGSTOP')
-        await until('two leads', () => two.isLeading, STEP_MS)
-        await until('it is over', isOver, STEP_MS)
+        await eventually('two leads', () => two.isLeading)
+        await eventually('it is over', isOver)
         const [requests, changes] = [server.requests.length, cluster.changes.length]
         one.signal('SIGCONT')
         expect(await one.exited).toBe(1)
@@ -161,19 +160,19 @@ describe.skipIf(SKIPPED !== undefined)(
         const [one, two] = await startAll()
         const held = cluster.holdNext('add')
         cluster.change({ replicas: 5 })
-        await until('one asks for a learner', () => cluster.heldCount === 1, STEP_MS)
+        await eventually('one asks for a learner', () => cluster.heldCount === 1)
         one.signal('SIGSTOP')
-        await until('two leads', () => two.isLeading, STEP_MS)
+        await eventually('two leads', () => two.isLeading)
         const isJoining = () => (cluster.members.raft?.configuration.members.size ?? 0) > 3
-        await until('two has added it', isJoining, STEP_MS)
+        await eventually('two has added it', isJoining)
         cluster.change({ replicas: 3 })
         const isBack = () => cluster.isSettledAt(3) && cluster.members.raft?.removed.size !== 0
-        await until('two has taken it back', isBack, STEP_MS)
+        await eventually('two has taken it back', isBack)
 
         const before = structuredClone(cluster.members.raft!.configuration)
         const count = cluster.changes.length
         held.release()
-        await until('it arrives', () => cluster.changes.length > count)
+        await eventually('it arrives', () => cluster.changes.length > count)
         expect(cluster.changes[count]).toMatchObject({
           request: { type: 'add', name: 'demo-3', incarnation: 1 },
           epoch: 0,

@@ -3,8 +3,8 @@
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
-import { until } from './support.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 
 /** With the durations of production. */
@@ -43,10 +43,10 @@ async function startPair(
   args: readonly string[] = QUICK,
 ): Promise<[OperatorProcess, OperatorProcess]> {
   const one = start('one', args)
-  await until('one leads', () => one.isLeading, 60_000)
+  await eventually('one leads', () => one.isLeading)
   const two = start('two', args)
   await two.hasStarted()
-  await until('two has looked at the Lease', () => lookedAtLease(two))
+  await eventually('two has looked at the Lease', () => lookedAtLease(two))
   return [one, two]
 }
 
@@ -88,7 +88,7 @@ describe('two operators (F56)', () => {
     async () => {
       const [one, two] = await startPair()
       createCluster('demo')
-      await until('the cluster is made', () => hasStatefulSet('demo'))
+      await eventually('the cluster is made', () => hasStatefulSet('demo'))
       expect(changesBy(one).length).toBeGreaterThan(5)
       expect(changesBy(two)).toEqual([])
       expect(await two.get('/readyz')).toEqual({ status: 200, text: 'ok\n' })
@@ -106,9 +106,9 @@ describe('two operators (F56)', () => {
       await one.exited
       const killedAtMs = performance.now()
       createCluster('demo')
-      await until('two leads', () => two.isLeading, 30_000)
+      await eventually('two leads', () => two.isLeading)
       expect(performance.now() - killedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
-      await until('two makes the cluster', () => hasStatefulSet('demo'))
+      await eventually('two makes the cluster', () => hasStatefulSet('demo'))
       expect(two.isLeading).toBe(true)
     },
     TEST_MS,
@@ -121,7 +121,7 @@ describe('two operators (F56)', () => {
       const toldAtMs = performance.now()
       one.signal('SIGTERM')
       expect(await one.exited).toBe(0)
-      await until('two leads', () => two.isLeading)
+      await eventually('two leads', () => two.isLeading)
       expect(performance.now() - toldAtMs).toBeLessThan(5000)
       expect(one.log.filter(({ level }) => level !== 'info')).toEqual([])
       expect(one.find('leadership released')).toBeDefined()
@@ -140,14 +140,14 @@ describe('two operators (F56)', () => {
         1,
       )
       createCluster('demo')
-      await until('the pass is in the middle', () =>
+      await eventually('the pass is in the middle', () =>
         server.requests.some(({ method, url }) => method === 'PATCH' && url.includes('/services/')),
       )
       one.signal('SIGSTOP')
       const stoppedAtMs = performance.now()
-      await until('two leads', () => two.isLeading, 30_000)
+      await eventually('two leads', () => two.isLeading)
       expect(performance.now() - stoppedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
-      await until('two has finished the cluster', () => hasStatefulSet('demo'))
+      await eventually('two has finished the cluster', () => hasStatefulSet('demo'))
       const before = server.requests.length
       createCluster('second')
       one.signal('SIGCONT')
@@ -156,7 +156,7 @@ describe('two operators (F56)', () => {
       expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
         code: 'notLeading',
       })
-      await until('two makes the second cluster', () => hasStatefulSet('second'))
+      await eventually('two makes the second cluster', () => hasStatefulSet('second'))
     },
     TEST_MS,
   )
@@ -169,9 +169,9 @@ describe('two operators (F56)', () => {
       await server.stop()
       expect(await one.exited).toBe(1)
       server = await FakeApiServer.start(store, port)
-      await until('two leads', () => two.isLeading, 30_000)
+      await eventually('two leads', () => two.isLeading)
       createCluster('demo')
-      await until('the cluster is made', () => hasStatefulSet('demo'))
+      await eventually('the cluster is made', () => hasStatefulSet('demo'))
       expect(two.exit).toBeUndefined()
     },
     TEST_MS,
@@ -186,12 +186,12 @@ describe('one operator (F56)', () => {
       await server.stop()
       const one = start('one')
       const waiting = 'waiting until everything can be listed, and goes on by itself'
-      await until('it says what it waits for', () => one.find(waiting) !== undefined, 60_000)
+      await eventually('it says what it waits for', () => one.find(waiting) !== undefined)
       expect(await one.get('/healthz')).toEqual({ status: 200, text: 'ok\n' })
       const { status, text } = await one.get('/readyz')
       expect([status, text]).toEqual([503, expect.stringContaining('RaftCluster: unavailable, ')])
       server = await FakeApiServer.start(store, port)
-      await until('it leads', () => one.isLeading, 60_000)
+      await eventually('it leads', () => one.isLeading)
       expect((await one.get('/readyz')).status).toBe(200)
     },
     TEST_MS,
@@ -201,18 +201,18 @@ describe('one operator (F56)', () => {
     'a pass that was cut off by a restart is finished by the next process',
     async () => {
       const one = start('one')
-      await until('one leads', () => one.isLeading, 60_000)
+      await eventually('one leads', () => one.isLeading)
       server.fail(
         ({ method, url }) => method === 'PATCH' && url.includes('/statefulsets/'),
         { kind: 'hang' },
         1,
       )
       createCluster('demo')
-      await until('the pass hangs', () => server.hungCount === 1)
+      await eventually('the pass hangs', () => server.hungCount === 1)
       one.signal('SIGKILL')
       await one.exited
       start('two')
-      await until('the cluster is made', () => hasStatefulSet('demo'), 60_000)
+      await eventually('the cluster is made', () => hasStatefulSet('demo'))
       expect(server.store.list('apps/v1/statefulsets').length).toBe(1)
     },
     TEST_MS,
@@ -222,14 +222,14 @@ describe('one operator (F56)', () => {
     'an API server that is slow and throws errors at random is outlived without a crash',
     async () => {
       const one = start('one')
-      await until('one leads', () => one.isLeading, 60_000)
+      await eventually('one leads', () => one.isLeading)
       const prng = new SeededPrng(17)
       const oneIn = (count: number) => () => prng.next(count) === 0
       server.fail(oneIn(20), { kind: 'refuse', status: 500 })
       server.fail(oneIn(10), { kind: 'delay', delayMs: 200 })
       server.fail(oneIn(30), { kind: 'reset' })
       for (const name of ['a', 'b', 'c', 'd', 'e']) createCluster(name)
-      await until('all are made', () => ['a', 'b', 'c', 'd', 'e'].every(hasStatefulSet), 60_000)
+      await eventually('all are made', () => ['a', 'b', 'c', 'd', 'e'].every(hasStatefulSet))
       expect([one.exit, one.log.filter(({ level }) => level === 'fatal')]).toEqual([undefined, []])
       expect((await one.get('/healthz')).status).toBe(200)
     },

@@ -6,9 +6,9 @@ import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { createAuthority } from '../../lib/pki/certificate.ts'
 import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
+import { eventually } from '../support/eventually.ts'
 import { CHART, helm, missingHelm, SERVER_VALIDATES } from '../support/helm.ts'
 import { company, givenData, memberLeaf } from './support/given-certificates.ts'
-import { until } from './support.ts'
 import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
@@ -59,7 +59,7 @@ async function startAsAccount(name: string, args: readonly string[]): Promise<Op
     args: ['-namespace', OPERATOR_NAMESPACE, ...args],
   })
   processes.push(process)
-  await until(`${name} leads`, () => process.isLeading, 60_000)
+  await eventually(`${name} leads`, () => process.isLeading)
   return process
 }
 
@@ -78,14 +78,6 @@ async function clearAway(): Promise<void> {
 async function refusals(process: OperatorProcess): Promise<string[]> {
   const requests = await process.metric('raftbase_operator_api_requests_total')
   return [...requests.keys()].filter((labels) => /code="(401|403)"/.test(labels))
-}
-
-async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 60_000
-  while (!(await condition())) {
-    if (performance.now() > endMs) throw new Error(`not in time: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 100))
-  }
 }
 
 /** What the StatefulSet's controller and a kubelet would have made. */
@@ -165,7 +157,7 @@ function tell(kind: 'Issuer' | 'Certificate', name: string, message: string): Pr
   return prod.merge(kind, `${name}/status`, { status: { conditions } })
 }
 
-function said(what: string): Promise<void> {
+function said(what: string): Promise<true> {
   const pointer = / \(see docs\/operator\.md#issuernotready\)$/
   return eventually(`it says: ${what}`, async () =>
     (await tlsReady('signed')).replace(pointer, '').endsWith(what),
@@ -228,7 +220,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
     async () => {
       const process = new OperatorProcess({ name: 'early', kubeconfig: server.kubeconfig })
       processes.push(process)
-      await until('it says so', () => process.find('list or watch failed') !== undefined, 60_000)
+      await eventually('it says so', () => process.find('list or watch failed') !== undefined)
       expect(process.find('list or watch failed')).toMatchObject({
         level: 'warn',
         kind: 'RaftCluster',
@@ -237,7 +229,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
       expect((await process.get('/readyz')).status).toBe(503)
       expect((await process.get('/healthz')).status).toBe(200)
       await install(['rbac.scope=Cluster'])
-      await until('it leads', () => process.isLeading, 60_000)
+      await eventually('it leads', () => process.isLeading)
       expect((await process.get('/readyz')).status).toBe(200)
       // What it waits for is a line of its own, where that takes more than a moment.
       const warnings = process.log.filter(
@@ -492,7 +484,7 @@ describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
         return !(await doomed.exists('RaftCluster', 'doomed'))
       })
       const line = () => process.find('let go with its namespace')
-      await expect.poll(line, { timeout: 60_000 }).toBeDefined()
+      await expect.poll(line).toBeDefined()
     },
     TEST_MS,
   )

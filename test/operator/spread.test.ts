@@ -3,9 +3,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { keepSpread, spreadOnce } from '../../operator/src/spread.ts'
 import type { KubeClient } from '../../operator/src/kube/client.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
-import { clientOf, plainAccess, silentLog, until } from './support.ts'
+import { clientOf, plainAccess, silentLog } from './support.ts'
 
 type Fields = Parameters<FakeApiServer['store']['create']>[1]
 
@@ -108,11 +109,11 @@ test('one that comes back to the same node is moved again ever more seldom', asy
   let minute = 0
   for (const pause of [1, 10, 20, 40]) {
     addOperator('waits', 'a')
-    await until('it waits', () => timers.count === 1)
+    await eventually('it waits', () => timers.count === 1)
     timers.advance((pause - 0.5) * MINUTE_MS)
     expect(operators()).toEqual(['acts', 'waits'])
     timers.advance(0.5 * MINUTE_MS)
-    await until('it is moved', () => operators().length === 1)
+    await eventually('it is moved', () => operators().length === 1)
     minutes.push((minute += pause))
   }
   aborter.abort()

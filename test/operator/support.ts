@@ -59,20 +59,6 @@ export function clientOf(
   })
 }
 
-/** Resolves when `condition` holds; the deadline is generous because a loaded machine is slow, not wrong. */
-export async function until(
-  what: string,
-  condition: () => boolean,
-  timeoutMs = 15_000,
-): Promise<void> {
-  const deadline = performance.now() + timeoutMs
-  // What takes long is asked for less often.
-  for (let pauseMs = 1; !condition(); pauseMs = Math.min(pauseMs + 1, 20)) {
-    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, pauseMs))
-  }
-}
-
 export function configMap(
   name: string,
   data: Record<string, string> = {},

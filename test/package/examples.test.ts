@@ -60,7 +60,7 @@ async function startCluster(): Promise<string> {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   return `http://127.0.0.1:${cluster.members[0]!.clientPort}`
 }
 
@@ -118,9 +118,9 @@ describe.skipIf(TARBALL === undefined)('the examples', () => {
     using cluster = connect({ endpoints: endpoint })
     await cluster.kv.put('config/limit', '42')
     const { lines } = run('live-configuration', ['follow.ts'], { ENDPOINTS: endpoint })
-    await expect.poll(() => lines, { timeout: 20_000 }).toEqual(["{ 'config/limit': '42' }"])
+    await expect.poll(() => lines).toEqual(["{ 'config/limit': '42' }"])
     await cluster.kv.delete('config/limit')
-    await expect.poll(() => lines.at(-1), { timeout: 20_000 }).toBe('{}')
+    await expect.poll(() => lines.at(-1)).toBe('{}')
   })
 
   test('sessions outlive the service that made them', async () => {
@@ -128,7 +128,7 @@ describe.skipIf(TARBALL === undefined)('the examples', () => {
     const [port, otherPort] = await freePorts(2)
     const start = async (at: number): Promise<Program> => {
       const program = run('sessions', ['server.ts'], { ENDPOINTS: endpoint, PORT: String(at) })
-      await expect.poll(() => program.lines.length, { timeout: 20_000 }).toBe(1)
+      await expect.poll(() => program.lines.length).toBe(1)
       return program
     }
     const first = await start(port!)
@@ -149,14 +149,12 @@ describe.skipIf(TARBALL === undefined)('the examples', () => {
     await moveSchedulerPorts()
     const programs = ['n1', 'n2', 'n3'].map((name) => run('scheduler', ['scheduler.ts', name]))
     const runs = (): readonly string[] => programs.flatMap(({ lines }) => lines)
-    await expect.poll(() => runs().length, { timeout: 30_000 }).toBeGreaterThan(1)
+    await expect.poll(() => runs().length).toBeGreaterThan(1)
     const working = programs.filter(({ lines }) => lines.length > 0)
     expect(working).toHaveLength(1)
     working[0]!.child.kill('SIGKILL')
     const others = programs.filter((program) => program !== working[0])
-    await expect
-      .poll(() => others.flatMap(({ lines }) => lines).length, { timeout: 30_000 })
-      .toBeGreaterThan(1)
+    await expect.poll(() => others.flatMap(({ lines }) => lines).length).toBeGreaterThan(1)
     const numbers = runs().map((line) => Number(/run (\d+)$/.exec(line)?.[1]))
     expect(numbers.toSorted((a, b) => a - b)).toEqual(numbers.map((_, i) => i + 1))
   })

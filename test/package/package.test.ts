@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
-import { eventually } from '../support/process-cluster.ts'
+import { eventually } from '../support/eventually.ts'
 
 const TARBALL = process.env.RAFTBASE_TEST_TARBALL
 const ROOT = join(import.meta.dirname, '../..')

@@ -12,8 +12,8 @@ import { identityOf } from '../../member/src/node/identity.ts'
 import { Member } from '../../member/src/node/member.ts'
 import { nodeSettings } from '../../member/src/node/settings.ts'
 import { DiskFileSystem } from '../../member/src/wal/disk.ts'
+import { eventually } from './eventually.ts'
 import { MemoryNetwork } from './memory-transport.ts'
-import { eventually } from './process-cluster.ts'
 
 const MIB = 1024 * 1024
 const STOP_GRACE_MS = 100

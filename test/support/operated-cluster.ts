@@ -5,8 +5,9 @@ import { mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { clusterIdOf, describeInitialCluster } from '../../lib/identity.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
+import { eventually } from './eventually.ts'
 import { pollJson } from './poll.ts'
-import { eventually, freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
 /** Of their cluster. */
 export const TOKEN = 'b7f0c2de-uid'
@@ -108,7 +109,7 @@ export class Operated {
         const status = await this.status(member)
         return status !== undefined && condition(status) ? status : undefined
       },
-      { timeoutMs: 20_000, everyMs: 20, explain: () => this.cluster.outputs() },
+      { everyMs: 20, explain: () => this.cluster.outputs() },
     )
   }
 

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../member/src/cli/dev-members.ts'
+import { DEADLINE_MS, eventually } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { pollJson } from './poll.ts'
 
@@ -51,27 +52,6 @@ export interface MemberProcess {
   launcher: readonly string[]
   /** Everything the current and earlier processes of this member printed. */
   output: string
-}
-
-/** Between two looks of `eventually`: a tenth of the time so far, within these bounds. */
-const PAUSE_MS = { min: 5, max: 40 } as const
-
-/** Resolves with the first defined result of `probe`; rejects at the deadline. Whoever measures the time gives `everyMs`. */
-export async function eventually<T>(
-  what: string,
-  probe: () => Promise<T | undefined> | T | undefined,
-  options: { timeoutMs?: number; everyMs?: number; explain?: () => string } = {},
-): Promise<T> {
-  const fromMs = Date.now()
-  const deadline = fromMs + (options.timeoutMs ?? 10_000)
-  for (;;) {
-    const result = await probe()
-    if (result !== undefined) return result
-    if (Date.now() > deadline)
-      throw new Error(`${what}: not within the deadline\n${options.explain?.() ?? ''}`)
-    const pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, (Date.now() - fromMs) / 10))
-    await new Promise((resolve) => setTimeout(resolve, options.everyMs ?? Math.round(pauseMs)))
-  }
 }
 
 export class ProcessCluster {
@@ -246,7 +226,7 @@ export class ProcessCluster {
         if (first === undefined || leaders.some((name) => name !== first)) return undefined
         return among.find((member) => member.name === first)
       },
-      { timeoutMs: options.timeoutMs ?? 15_000, explain: () => this.outputs() },
+      { timeoutMs: options.timeoutMs ?? DEADLINE_MS, explain: () => this.outputs() },
     )
   }
 

@@ -7,7 +7,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { eventually, freePorts } from './process-cluster.ts'
+import { eventually } from './eventually.ts'
+import { freePorts } from './process-cluster.ts'
 
 const BUILT = join(import.meta.dirname, '../../node_modules/.cache/raftbase-s3/versitygw')
 

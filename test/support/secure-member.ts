@@ -6,7 +6,8 @@ import { type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { authority, leaf } from './certificates.ts'
-import { eventually, freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
+import { eventually } from './eventually.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
 export const ca = authority()
 /** The member's. */

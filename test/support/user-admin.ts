@@ -1,7 +1,7 @@
 // Users and roles of a test's cluster, managed through etcd's JSON gateway as root.
 
 import { prefixEnd } from '../../lib/bytes.ts'
-import { eventually } from './process-cluster.ts'
+import { eventually } from './eventually.ts'
 
 export const ROOT_LOGIN = { user: 'root', password: 'root-secret' } as const
 

@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
 
 /** Beside etcd, where there is one. */

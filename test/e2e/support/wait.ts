@@ -1,10 +1,10 @@
-// Waiting for a condition, never for a duration: a probe is repeated until it is content or the
-// deadline has passed, and the failure says what was awaited and what was last seen.
+// `eventually` for probes that go through kubectl or docker: they may fail while a pod restarts, and
+// the error at the deadline says what they saw last.
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { eventually } from '../../support/eventually.ts'
 
 export interface WaitOptions {
-  /** Completes the sentence "waited in vain for …". */
+  /** Completes the sentence "timed out waiting for …". */
   readonly what: string
   readonly timeoutMs: number
   /** Between the end of one probe and the start of the next. */
@@ -24,20 +24,19 @@ export async function waitFor<R>(
   { what, timeoutMs, periodMs = 50 }: WaitOptions,
   probe: () => Promise<R>,
 ): Promise<Exclude<R, NotYet>> {
-  const deadlineMs = performance.now() + timeoutMs
   let seen: unknown
-  do {
+  const attempt = async () => {
     try {
       const result = await probe()
-      if (!isNotYet(result)) return result as Exclude<R, NotYet>
+      if (!isNotYet(result)) return { result: result as Exclude<R, NotYet> }
       seen = result.notYet
     } catch (error) {
       seen = error instanceof Error ? (error.cause ?? error) : error
     }
-    await delay(periodMs)
-  } while (performance.now() < deadlineMs)
-  const last = seen instanceof Error ? String(seen) : JSON.stringify(seen)
-  throw new Error(`waited in vain for ${what} (${timeoutMs} ms); last seen: ${last}`)
+    return undefined
+  }
+  const explain = () => `last seen: ${seen instanceof Error ? String(seen) : JSON.stringify(seen)}`
+  return (await eventually(what, attempt, { timeoutMs, everyMs: periodMs, explain })).result
 }
 
 function isNotYet(result: unknown): result is NotYet {

@@ -3,7 +3,7 @@
 
 import { request } from 'node:http'
 import { expect, test } from 'vitest'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { Served } from '../support/servers.ts'
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')

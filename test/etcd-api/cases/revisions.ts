@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { ResponseHeader } from '../../../member/src/wire/kv.gen.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { bytes, type EtcdClient } from '../support/etcd-client.ts'
 import {
   below,
@@ -111,7 +111,7 @@ export function revisionsCases(served: Served): void {
           const { count, header } = await client.range(below(prefix))
           return count === 0 ? header!.revision : undefined
         },
-        { timeoutMs: 20_000, everyMs: 100 },
+        { everyMs: 100 },
       )
       expect(gone).toBe(before + 1)
     })

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session } from 'node:http2'
 import { expect, onTestFinished, test } from 'vitest'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { bytes, refusalOf } from '../support/etcd-client.ts'
 import type { GrpcCall } from '../support/grpc-client.ts'
 import { ask } from '../support/http-client.ts'

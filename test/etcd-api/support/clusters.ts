@@ -65,7 +65,7 @@ function defineFor(
   beforeAll(async () => {
     cluster = await create()
     cluster.startAll()
-    await cluster.agreedLeader({ timeoutMs: 30_000 })
+    await cluster.agreedLeader()
   }, 60_000)
   afterAll(async () => {
     for (const client of all) client.close()
@@ -94,7 +94,7 @@ function defineFor(
         if (member.child === undefined) cluster!.start(member)
         else member.child.kill('SIGCONT')
       }
-      const leader = await cluster!.agreedLeader({ among: members, timeoutMs: 30_000 })
+      const leader = await cluster!.agreedLeader({ among: members })
       return { leader, followers: members.filter((member) => member !== leader) }
     },
   }

@@ -3,6 +3,7 @@
 import { expect, vi } from 'vitest'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as lock from '../../../member/src/wire/lock.gen.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 import { bytes, type EtcdClient } from './etcd-client.ts'
 import type { GrpcCall } from './grpc-client.ts'
 
@@ -69,5 +70,5 @@ export function observe(client: EtcdClient, name: string): GrpcCall {
 /** Resolves once this many keys stand below the name. */
 export async function standing(client: EtcdClient, name: string, count: number): Promise<void> {
   const range = { key: `${name}/`, rangeEnd: `${name}0`, countOnly: true }
-  await vi.waitFor(async () => expect((await client.range(range)).count).toBe(count), 10_000)
+  await vi.waitFor(async () => expect((await client.range(range)).count).toBe(count), DEADLINE_MS)
 }

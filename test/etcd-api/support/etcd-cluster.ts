@@ -6,8 +6,9 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { PlainHttp } from '../../support/plain-http.ts'
-import { eventually, freePorts } from '../../support/process-cluster.ts'
+import { freePorts } from '../../support/process-cluster.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
 
 /** The program, where one is found. */
@@ -112,7 +113,7 @@ export class EtcdCluster {
         if (leader === undefined || views.some((view) => view?.leader !== leader)) return undefined
         return among[views.findIndex((view) => view?.id === leader)]
       },
-      { timeoutMs: options.timeoutMs ?? 15_000, everyMs: 20 },
+      { timeoutMs: options.timeoutMs ?? DEADLINE_MS, everyMs: 20 },
     )
   }
 

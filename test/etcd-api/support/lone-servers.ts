@@ -2,7 +2,8 @@
 
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe } from 'vitest'
-import { eventually, freePorts, ProcessCluster } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+import { freePorts, ProcessCluster } from '../../support/process-cluster.ts'
 import { ETCD, EtcdCluster } from './etcd-cluster.ts'
 import { ask } from './http-client.ts'
 
@@ -37,11 +38,7 @@ export function onEachLoneServer(
     const start = async (): Promise<void> => {
       const cluster = etcd ?? ours
       cluster.startAll()
-      await eventually('a ready server', isReady, {
-        timeoutMs: 30_000,
-        everyMs: 20,
-        explain: () => ours.outputs(),
-      })
+      await eventually('a ready server', isReady, { everyMs: 20, explain: () => ours.outputs() })
     }
     const server = {
       isEtcd: kind === 'etcd',

@@ -21,7 +21,7 @@ export async function startMinority(isEtcd: boolean): Promise<Minority> {
 interface Cluster<Member> {
   readonly members: readonly Member[]
   startAll(): void
-  agreedLeader(options: { readonly timeoutMs: number }): Promise<Member>
+  agreedLeader(options?: { readonly timeoutMs: number }): Promise<Member>
   kill(member: Member): Promise<unknown>
   destroy(): Promise<void>
 }
@@ -30,7 +30,7 @@ async function minorityOf<Member extends { readonly clientPort: number }>(
   cluster: Cluster<Member>,
 ): Promise<Minority> {
   cluster.startAll()
-  const left = await cluster.agreedLeader({ timeoutMs: 30_000 })
+  const left = await cluster.agreedLeader()
   const url = `http://127.0.0.1:${left.clientPort}`
   const client = new EtcdClient(url)
   return {

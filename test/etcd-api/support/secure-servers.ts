@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { authority, leaf, revocationList } from '../../support/certificates.ts'
-import { eventually, freePorts, ProcessCluster } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+import { freePorts, ProcessCluster } from '../../support/process-cluster.ts'
 import { ask } from './http-client.ts'
 
 const ca = authority()
@@ -116,6 +117,6 @@ async function healthy(url: string, explain = () => ''): Promise<void> {
         return undefined // It does not listen yet: asked again until the deadline.
       }
     },
-    { timeoutMs: 30_000, everyMs: 50, explain },
+    { everyMs: 50, explain },
   )
 }

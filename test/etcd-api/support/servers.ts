@@ -106,7 +106,7 @@ async function empty(client: EtcdClient): Promise<void> {
 async function startMembers(flags: readonly string[]): Promise<Server> {
   const cluster = await ProcessCluster.create(3, flags)
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   return {
     urls: cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`),
     stop: () => cluster.destroy(),
@@ -116,7 +116,7 @@ async function startMembers(flags: readonly string[]): Promise<Server> {
 async function startEtcd(flags: readonly string[]): Promise<Server> {
   const cluster = await EtcdCluster.create(1, flags)
   cluster.startAll()
-  await cluster.agreedLeader({ timeoutMs: 30_000 })
+  await cluster.agreedLeader()
   return {
     urls: cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`),
     stop: () => cluster.destroy(),

@@ -4,9 +4,10 @@
 
 import { rm } from 'node:fs/promises'
 import { memberIdOf } from '../../../lib/identity.ts'
-import { eventually, type MemberProcess } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+import type { MemberProcess } from '../../support/process-cluster.ts'
 import { sleep } from './duration.ts'
-import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
+import type { FaultRun } from './fault-run.ts'
 import type { Nemesis } from './nemesis.ts'
 import type { OperatorCalls } from './operator-calls.ts'
 
@@ -82,7 +83,7 @@ export class Churn {
     await eventually(
       `the end of ${member.name}, which was removed`,
       () => (member.child === undefined ? true : undefined),
-      { timeoutMs: PATIENCE_MS, explain: () => this.#run.explain() },
+      { explain: () => this.#run.explain() },
     )
     const told = member.output.slice(from)
     if (!told.includes('MEMBER_REMOVED'))

@@ -7,11 +7,12 @@ import { appendFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
 import { freeze } from '../../support/freeze.ts'
 import { pollReady } from '../../support/poll.ts'
 import { writtenBy } from '../../sim/checkers/revision-order.ts'
 import { checkLinearizable } from '../../sim/checkers/linearizability.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { LinkProxies } from './link-proxy.ts'
 import { DEFAULT_LOAD, Load, type LoadOptions } from './load.ts'
 import { StallProbe } from './stalls.ts'
@@ -175,7 +176,7 @@ export class FaultRun {
     await eventually(
       `${this.id}: ${rate} acknowledged operations a second`,
       () => (this.load.rate >= rate ? true : undefined),
-      { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => this.explain() },
+      { everyMs: 50, explain: () => this.explain() },
     )
   }
 
@@ -199,9 +200,7 @@ export class FaultRun {
   }
 
   async status(member: MemberProcess): Promise<MemberStatus> {
-    return eventually(`status of ${member.name}`, () => statusOf(member), {
-      timeoutMs: PATIENCE_MS,
-    })
+    return eventually(`status of ${member.name}`, () => statusOf(member))
   }
 
   /** A figure is met when one attempt of three meets it; the verdicts at the end hold for every attempt. */
@@ -214,7 +213,6 @@ export class FaultRun {
   async ready(member: MemberProcess): Promise<Figure> {
     const fromMs = performance.now()
     await eventually(`${member.name} is ready`, () => pollReady(member.api), {
-      timeoutMs: PATIENCE_MS,
       everyMs: 25,
       explain: () => this.explain(),
     })
@@ -230,7 +228,7 @@ export class FaultRun {
     await eventually(
       `${member.name} reaches ${points}`,
       () => (/^failpoint /m.test(member.output.slice(from)) ? true : undefined),
-      { timeoutMs: PATIENCE_MS, everyMs: 5, explain: () => this.explain() },
+      { everyMs: 5, explain: () => this.explain() },
     )
   }
 
@@ -324,7 +322,7 @@ export class FaultRun {
         const isAtRest = all.every((status) => status?.compactRevision === status?.revision)
         return isEqual && (isAtRest || !compacts) ? true : undefined
       },
-      { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => this.explain() },
+      { everyMs: 50, explain: () => this.explain() },
     )
     for (const member of members) {
       if (member.child !== undefined) await this.cluster.kill(member, 'SIGTERM')

@@ -3,8 +3,9 @@
 
 import { rm } from 'node:fs/promises'
 import { memberIdOf } from '../../../lib/identity.ts'
-import { eventually, type MemberProcess } from '../../support/process-cluster.ts'
-import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
+import { eventually } from '../../support/eventually.ts'
+import type { MemberProcess } from '../../support/process-cluster.ts'
+import type { FaultRun } from './fault-run.ts'
 import type { OperatorCalls } from './operator-calls.ts'
 
 /** Which the names of the founders are by now. */
@@ -72,12 +73,12 @@ export class LostDisks {
         if (member.child === undefined) this.#run.join(member, this.#calls.listed)
         return undefined
       },
-      { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => this.#run.explain() },
+      { everyMs: 50, explain: () => this.#run.explain() },
     )
     await eventually(
       `the end of ${member.name}`,
       () => (member.child === undefined ? true : undefined),
-      { timeoutMs: PATIENCE_MS, explain: () => this.#run.explain() },
+      { explain: () => this.#run.explain() },
     )
   }
 

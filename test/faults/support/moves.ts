@@ -2,8 +2,9 @@
 // were, or while they are down, or they tell it themselves when they are started there . Each time everybody comes to
 // know where they are. An update names the epoch it means: one that a frozen process holds for seconds must not undo a later one.
 
-import { eventually, type MemberProcess } from '../../support/process-cluster.ts'
-import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
+import { eventually } from '../../support/eventually.ts'
+import type { MemberProcess } from '../../support/process-cluster.ts'
+import type { FaultRun } from './fault-run.ts'
 import type { Nemesis } from './nemesis.ts'
 import type { OperatorCalls } from './operator-calls.ts'
 import { statusOf } from './status-watch.ts'
@@ -62,7 +63,7 @@ export class Moves {
           const known = (await statusOf(by))?.members.find((other) => other.id === id)
           return known?.peerUrls.join() === url ? true : undefined
         },
-        { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => this.#run.explain() },
+        { everyMs: 50, explain: () => this.#run.explain() },
       )
     }
   }

@@ -4,10 +4,11 @@
 // of it, on every member.
 
 import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
-import { eventually, type MemberProcess } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+import type { MemberProcess } from '../../support/process-cluster.ts'
 import { Churn } from './churn.ts'
 import { ConfigRewriter } from './config-rewriter.ts'
-import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
+import type { FaultRun } from './fault-run.ts'
 import { LostDisks } from './lost-disks.ts'
 import { Moves } from './moves.ts'
 import type { Nemesis } from './nemesis.ts'
@@ -103,7 +104,7 @@ export class Operations {
             .join(', ')
           return told === expected ? true : undefined
         },
-        { timeoutMs: PATIENCE_MS, everyMs: 50, explain: () => this.#run.explain() },
+        { everyMs: 50, explain: () => this.#run.explain() },
       )
       await this.#files.settled(member)
     }

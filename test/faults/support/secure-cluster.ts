@@ -6,8 +6,9 @@ import { onTestFinished } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { MemberClient } from '../../../member/src/cli/member-client.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { ProbeTls } from '../../support/probe-writer.ts'
-import { eventually, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 
 const NAMES = ['ca.crt', 'tls.crt', 'tls.key', 'crl.pem'] as const
 
@@ -103,7 +104,7 @@ export async function allSay(
         }
         return true
       },
-      { timeoutMs: 20_000, everyMs: 50, explain: () => secure.cluster.outputs() },
+      { everyMs: 50, explain: () => secure.cluster.outputs() },
     )
   } finally {
     client.close()

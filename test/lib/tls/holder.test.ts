@@ -9,8 +9,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { TlsHolder } from '../../../lib/tls/holder.ts'
 import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { eventually } from '../../support/process-cluster.ts'
 
 const PERIOD_MS = 5
 const ca = authority()

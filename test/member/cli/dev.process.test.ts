@@ -6,7 +6,7 @@ import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../member/raftbase.js')

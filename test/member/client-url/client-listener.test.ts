@@ -221,11 +221,11 @@ test('a connection that speaks HTTP/2 is handed over with its first word still t
   await new Promise((resolve) => setTimeout(resolve, 20))
   expect(handedOver).toEqual([])
   client.send(preface.slice(2))
-  await vi.waitFor(() => expect(handedOver).toHaveLength(1))
+  await expect.poll(() => handedOver).toHaveLength(1)
   const [socket] = handedOver
   let heard = ''
   socket!.on('data', (chunk: Buffer) => (heard += chunk.toString()))
-  await vi.waitFor(() => expect(heard).toBe(preface))
+  await expect.poll(() => heard).toBe(preface)
   socket!.destroy()
   await client.untilClosed()
 })
@@ -253,7 +253,7 @@ test.each([
   client.socket.pause()
   client.send(`POST ${path} HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}`)
   const response = await answered
-  await vi.waitFor(() => expect(response.headersSent).toBe(true))
+  await expect.poll(() => response.headersSent).toBe(true)
   expect(response.writableFinished).toBe(false)
   expect(response.socket?.timeout ?? 0).toBe(timeoutMs)
   client.socket.destroy()

@@ -8,8 +8,9 @@ import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Accept, Call } from '../../../member/src/grpc/connection.ts'
 import { Room } from '../../../member/src/grpc/room.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
+import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
-import { RawClient, send, until } from '../rest/support.ts'
+import { RawClient, send } from '../rest/support.ts'
 
 const PAGES = { corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }
 
@@ -55,12 +56,12 @@ const NOBODY: Accept = () => ({
 test('a connection of HTTP/2 may be silent for ever, ends with its client, and is cut at a stop', async () => {
   const { server, handedOver, port } = await serve(NOBODY)
   const clients = [1, 2].map(() => new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'))
-  await until(() => handedOver.length === 2)
+  await eventually(() => handedOver.length === 2)
   const [first, second] = handedOver.map((socket) => socket.resume()) as [Socket, Socket]
   expect([first.timeout ?? 0, first.listenerCount('timeout')]).toEqual([0, 0])
   const [one] = clients
   one!.socket.end()
-  await until(() => handedOver.some((socket) => socket.destroyed))
+  await eventually(() => handedOver.some((socket) => socket.destroyed))
   const left = first.destroyed ? second : first
   expect(left.destroyed).toBe(false)
   server.closeAllConnections()
@@ -72,7 +73,7 @@ test('the system finds out when a client of HTTP/2 is gone without a word (X3)',
   onTestFinished(() => keptAlive.mockRestore())
   const { handedOver, port } = await serve(NOBODY)
   new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
-  await until(() => handedOver.length === 1)
+  await eventually(() => handedOver.length === 1)
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
 })
 
@@ -121,14 +122,14 @@ test('a watch as JSON stops for a client that does not read, and has the metadat
   client.socket.pause()
   const head = 'POST /v3/watch HTTP/1.1\r\nHost: a\r\nGrpc-Metadata-HasLeader: true\r\n'
   client.send(`${head}Content-Length: 2\r\n\r\n{}`)
-  await until(() => isPaused)
+  await eventually(() => isPaused)
   expect(call!.header('hasleader')).toBe('true')
   // The system finds out when a client is gone without a word.
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
   client.socket.resume()
   expect(await client.untilReceived(/\r\n0\r\n\r\n$/)).toContain('{"result":{}}\n')
   client.socket.destroy()
-  await until(() => ends === 1)
+  await eventually(() => ends === 1)
   expect(call!.send(new Uint8Array(5))).toBe(true)
 })
 

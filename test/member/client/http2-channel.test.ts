@@ -11,8 +11,8 @@ import {
 import { expect, onTestFinished, test } from 'vitest'
 import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { until } from '../rest/support.ts'
 
 async function urlOf(server: Server): Promise<string> {
   const sockets: Socket[] = []
@@ -85,7 +85,7 @@ test.each(['is late', 'hangs up', 'answers no ping'])(
     const { call, timers, whoAnswers } = channelTo([await member('a', waiting), await member('b')])
     await whoAnswers()
     const reply = call('/wait', what === 'is late' ? { timeoutMs: 1000 } : {})
-    await until(() => waiting.length === 1)
+    await eventually(() => waiting.length === 1)
     if (what === 'hangs up') waiting[0]!.session!.destroy()
     // Two pings fall due before the answer to the first can come.
     else timers.advance(what === 'is late' ? 1500 : 4000)
@@ -109,7 +109,7 @@ test('a member that answers its pings is kept, and a call that is given up ends 
   aborter.abort()
   await reply
   channel.close()
-  await until(() => waiting[0]!.closed && timers.count === 0)
+  await eventually(() => waiting[0]!.closed && timers.count === 0)
 })
 
 test('a member that never says a word has seen no request, and is left', async () => {

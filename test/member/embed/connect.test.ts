@@ -54,7 +54,7 @@ test('a program outside reads, writes, watches and holds locks while each member
   const written = Number((await cluster.kv.get('count')).value)
   expect(doubts).toEqual(doubts.map(() => 'OUTCOME_UNKNOWN'))
   expect(written).toBeGreaterThanOrEqual(90 - doubts.length)
-  await expect.poll(() => seen.at(-1), { timeout: 10_000 }).toBe(written)
+  await expect.poll(() => seen.at(-1)).toBe(written)
   aborter.abort()
   await expect(watching).rejects.toMatchObject({ name: 'AbortError' })
   expect(seen).toEqual([...new Set(seen)].toSorted((a, b) => a - b))
@@ -80,5 +80,5 @@ test('what it holds is respected by a member inside a program, and the other way
     void other
   })
   // Well before the lease of the lock would run out by itself.
-  await expect.poll(() => order, { timeout: 5000 }).toEqual(['outside', 'inside'])
+  await expect.poll(() => order).toEqual(['outside', 'inside'])
 })

@@ -123,7 +123,7 @@ test('a program that stands still for three seconds costs its member no leadersh
   await first.kv.put('a', '1')
   // A write needs only two of the three: this one may not have heard of a leader yet.
   await second!.kv.get('a')
-  await expect.poll(() => second!.state!.status.leader, { timeout: 20_000 }).toBeDefined()
+  await expect.poll(() => second!.state!.status.leader).toBeDefined()
   const { term, leader } = second!.state!.status
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000)
   await first.kv.put('a', '2')

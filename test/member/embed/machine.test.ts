@@ -126,7 +126,7 @@ test('a member whose program lacks a machine says so, and can open it later', as
     await machine.propose({ buyer: 'first' })
     await machine.propose({ buyer: 'second' })
   }
-  await expect.poll(() => missing, { timeout: 30_000 }).toEqual(['n2 shelf', 'n2 stock'])
+  await expect.poll(() => missing).toEqual(['n2 shelf', 'n2 stock'])
   expect(warned).toContain('stock')
   const late = await lacking!.machine(stock(3))
   expect(await late.read(({ buyers }) => buyers.join(' '))).toBe('first second')

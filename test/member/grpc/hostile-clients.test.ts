@@ -3,11 +3,12 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { GrpcServer, type PingTimes } from '../../../member/src/grpc/server.ts'
 import { packPlain } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
+import { eventually } from '../../support/eventually.ts'
 import {
   ACK,
   CONTINUATION,
@@ -39,10 +40,6 @@ function request(path: string): Uint8Array {
     [':path', path],
     ['content-type', 'application/grpc'],
   ])
-}
-
-async function until(isSo: () => boolean): Promise<void> {
-  await vi.waitUntil(isSo, PATIENT)
 }
 
 async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
@@ -86,12 +83,12 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
   /** Resolves once the server has read them, or has hung up. */
   const say = async (...frames: Buffer[]): Promise<void> => {
     client.write(Buffer.concat(frames))
-    await until(() => client.destroyed || served.bytesRead === client.bytesWritten)
+    await eventually(() => client.destroyed || served.bytesRead === client.bytesWritten)
   }
   const answersPing = async (): Promise<boolean> => {
     const before = pingsWith(ACK).length
     client.write(A_PING)
-    await until(() => client.destroyed || pingsWith(ACK).length > before)
+    await eventually(() => client.destroyed || pingsWith(ACK).length > before)
     return pingsWith(ACK).length > before
   }
   await say(PREFACE)
@@ -162,7 +159,7 @@ describe.each([
     await say(OPEN)
     for (const count of [1, 2, 3]) {
       timers.advance(6000)
-      await until(() => pingsWith(0).length === count)
+      await eventually(() => pingsWith(0).length === count)
       if (count < 3) await say(frame(PING, ACK, 0, pingsWith(0).at(-1)))
     }
     timers.advance(1000)
@@ -181,7 +178,7 @@ describe.each([
       expect(await answersPing()).toBe(true)
     }
     for (let i = 0; i < 4 && !heard().includes('too_many_pings'); i++) await answersPing()
-    await until(() => client.destroyed)
+    await eventually(() => client.destroyed)
     expect(heard()).toContain('too_many_pings')
   })
 })

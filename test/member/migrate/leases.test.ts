@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { KeptLeases } from '../../../member/src/migrate/leases.ts'
 import { Side } from '../../../member/src/migrate/side.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { PATIENTLY, startServer, TEST_MS } from './support.ts'
 
 test(

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import {
   ALL,
   expectSwitched,

@@ -4,7 +4,7 @@
 import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
 import { judgeFounding, type KnownBy } from '../../../member/src/node/start/founding.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { idOf, MemberGroup, type Running } from './member-group.ts'
 
 vi.setConfig({ testTimeout: 30_000 })

@@ -21,8 +21,8 @@ import type { KnownBy } from '../../../member/src/node/start/founding.ts'
 import { Starter } from '../../../member/src/node/start/starter.ts'
 import type { ConfChangeSingle, MemberId } from '../../../member/src/raft/types.ts'
 import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
+import { eventually } from '../../support/eventually.ts'
 import { MemoryNetwork } from '../../support/memory-transport.ts'
-import { eventually } from '../../support/process-cluster.ts'
 
 export const TOKEN = 'group'
 const SETTINGS = nodeSettings({

@@ -5,7 +5,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../../member/src/node/member-node.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { entryOf, idOf, MemberGroup, type Running } from './member-group.ts'
 
 const NAMES = ['a', 'b', 'c'] as const
@@ -19,7 +19,7 @@ async function threeMembers(): Promise<MemberGroup> {
   return group
 }
 
-function until(running: Running, what: string, holds: (status: NodeStatus) => boolean) {
+function statusWhen(running: Running, what: string, holds: (status: NodeStatus) => boolean) {
   return eventually(`${running.name} ${what}`, () => {
     const status = running.host.status()
     return holds(status) ? status : undefined
@@ -35,7 +35,7 @@ test.each(['follower', 'leader'])(
       role === 'leader' ? leader : [...group.running.values()].find((one) => one !== leader)!
     await leader.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
     await group.change([{ type: 'remove', memberId: idOf(gone.name) }])
-    const parked = await until(gone, 'parked', ({ state }) => state === 'parked')
+    const parked = await statusWhen(gone, 'parked', ({ state }) => state === 'parked')
     expect(parked.dataDirectory).toEqual({
       state: 'Tombstoned',
       code: 'MEMBER_REMOVED',
@@ -74,7 +74,7 @@ test('members stay away as soon as the file says that their cluster is being rec
   await leader.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
   group.publish({ phase: 'Recovering' })
   for (const member of group.running.values()) {
-    const parked = await until(member, 'parked', ({ state }) => state === 'parked')
+    const parked = await statusWhen(member, 'parked', ({ state }) => state === 'parked')
     expect(parked).toMatchObject({
       startupPhase: 'parked',
       memberId: idOf(member.name),
@@ -96,7 +96,7 @@ test('members stay away as soon as the file says that their cluster is being rec
   // And again, in the same processes.
   group.publish({ phase: 'Recovering' })
   for (const member of group.running.values()) {
-    await until(member, 'parked again', ({ state }) => state === 'parked')
+    await statusWhen(member, 'parked again', ({ state }) => state === 'parked')
   }
 })
 
@@ -105,13 +105,13 @@ test('a member that was removed while it was away learns it from its own log, if
   const leader = await group.leader()
   const away = [...group.running.values()].find((one) => one !== leader)!
   await group.change([{ type: 'remove', memberId: idOf(away.name) }])
-  await until(leader, 'without it', ({ members }) => members.length === 2)
-  await until(away, 'parked', ({ state }) => state === 'parked')
+  await statusWhen(leader, 'without it', ({ members }) => members.length === 2)
+  await statusWhen(away, 'parked', ({ state }) => state === 'parked')
   await group.stop(away.name)
   // As if it had been killed between its last entry and the tombstone.
   await rm(join(group.dataDir(away.name), 'removed.json'))
   const back = await group.start(away.name)
-  await until(back, 'parked again', ({ state }) => state === 'parked')
+  await statusWhen(back, 'parked again', ({ state }) => state === 'parked')
   expect(back.host.status().dataDirectory.state).toBe('Tombstoned')
 })
 
@@ -123,13 +123,13 @@ test('a promoted learner that lost its disk waits, although the file is behind a
   group.publish({ phase: 'Running', members })
   const joined = await group.start('d')
   await group.change([{ type: 'addLearner', memberId: idOf('d') }], ['d'])
-  await until(joined, 'a learner', ({ role, applied }) => role === 'learner' && applied > 0)
+  await statusWhen(joined, 'a learner', ({ role, applied }) => role === 'learner' && applied > 0)
   await group.change([{ type: 'addVoter', memberId: idOf('d') }])
   await eventually('its readiness', () => joined.host.isReady() || undefined)
   await group.stop('d')
   await rm(group.dataDir('d'), { recursive: true })
   const back = await group.start('d')
-  await until(back, 'parked', ({ state }) => state === 'parked')
+  await statusWhen(back, 'parked', ({ state }) => state === 'parked')
   expect(back.host.status().dataDirectory.state).toBe('AwaitingReplacement')
 })
 
@@ -146,7 +146,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
   await group.stop(lost)
   await rm(group.dataDir(lost), { recursive: true })
   await group.change([{ type: 'remove', memberId: idOf(lost) }])
-  await until(leader, 'without it', ({ members }) => members.length === 2)
+  await statusWhen(leader, 'without it', ({ members }) => members.length === 2)
   const members = NAMES.map((name, ordinal) => entryOf(name, { ordinal }))
   const others = members.filter(({ name }) => name !== lost)
   group.publish({ phase: 'Running', members })
@@ -156,7 +156,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
   const learner = entryOf(lost, { incarnation: 2, state: 'Learner' })
   await group.change([{ type: 'addLearner', memberId: idOf(lost, 2) }], [lost])
   group.publish({ members: [...others, learner] })
-  const joined = await until(waiting, 'caught up', ({ state, applied }) => {
+  const joined = await statusWhen(waiting, 'caught up', ({ state, applied }) => {
     return state === 'running' && applied >= leader.host.status().committed
   })
   expect(joined).toMatchObject({
@@ -181,7 +181,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
   // It is the same member after a restart, before anybody has made it a voter.
   await group.stop(lost)
   const restarted = await group.start(lost)
-  await until(restarted, 'a learner again', ({ role }) => role === 'learner')
+  await statusWhen(restarted, 'a learner again', ({ role }) => role === 'learner')
   await group.change([{ type: 'addVoter', memberId: idOf(lost, 2) }])
   await eventually('its readiness', () => restarted.host.isReady() || undefined)
   expect(restarted.host.status().members.map(({ role }) => role)).toEqual([
@@ -195,7 +195,7 @@ test('a blank member that a peer knows waits, and one that nobody knows starts',
   const group = await MemberGroup.create(['a'])
   group.publish({ members: [entryOf('a')] })
   const solo = await group.start('a')
-  await until(solo, 'leading', ({ role }) => role === 'leader')
+  await statusWhen(solo, 'leading', ({ role }) => role === 'leader')
 
   const other = await MemberGroup.create(['x', 'y'])
   const clusterId = other.document['clusterId'] as string

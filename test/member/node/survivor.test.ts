@@ -2,7 +2,7 @@
 // refuses, and that the survivor has its old data or the whole new cluster wherever it is interrupted.
 
 import { setImmediate } from 'node:timers/promises'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { hasCode } from '../../../lib/errors.ts'
 import { recoveredClusterIdOf } from '../../../lib/identity.ts'
 import { createLogger } from '../../../lib/logger.ts'
@@ -222,7 +222,7 @@ test.each<readonly [string, object]>([
   const fs = await usedDisk()
   const before = await stateOn(fs)
   expect((await parkWith(fs, { recovery: ORDER }, later)).clusterId).toBe(OLD.clusterId)
-  await vi.waitFor(async () => expect(await stateOn(fs)).toEqual(before))
+  await expect.poll(() => stateOn(fs)).toEqual(before)
 })
 
 test("somebody else's files in the data directory stay", async () => {

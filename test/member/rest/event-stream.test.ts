@@ -11,6 +11,6 @@ test('a reader that has gone already is left at once', async () => {
   await new Promise((resolve) => setImmediate(resolve))
   const onClose = vi.fn<() => void>()
   const stream = new EventStream(response, { onDrain() {}, onClose })
-  await vi.waitFor(() => expect(onClose).toHaveBeenCalled())
+  await expect.poll(() => onClose).toHaveBeenCalled()
   stream.end()
 })

@@ -8,9 +8,9 @@ import type { KeyValue } from '../../../member/src/node/member-node.ts'
 import { EventStream } from '../../../member/src/rest/event-stream.ts'
 import { KeyStreams } from '../../../member/src/rest/key-streams.ts'
 import { StatusStreams } from '../../../member/src/rest/status-stream.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
-import { until } from './support.ts'
 
 /** More than any buffer on the way takes. */
 const LARGE = 'x'.repeat(12 * 1024 * 1024)
@@ -30,7 +30,7 @@ class Reader {
   }
 
   async until(text: string): Promise<string> {
-    await until(() => this.heard.includes(text))
+    await eventually(() => this.heard.includes(text))
     return this.heard
   }
 }
@@ -55,7 +55,7 @@ test('a reader is cut off once it has taken nothing for three heartbeats in a ro
     stream = new EventStream(opened, { onDrain: () => drains++, onClose: () => ends++ })
   })
   const { socket } = new Reader(port)
-  await until(() => stream !== undefined)
+  await eventually(() => stream !== undefined)
   stream!.beat()
   for (const round of [1, 2]) {
     socket.pause()
@@ -66,11 +66,11 @@ test('a reader is cut off once it has taken nothing for three heartbeats in a ro
     expect([response!.destroyed, response!.writableLength]).toEqual([false, heldBytes])
     if (round === 2) break
     socket.resume()
-    await until(() => drains === round)
+    await eventually(() => drains === round)
   }
   stream!.beat()
   expect(response!.destroyed).toBe(true)
-  await until(() => ends === 1)
+  await eventually(() => ends === 1)
 })
 
 const KV: KeyValue = {
@@ -108,7 +108,7 @@ test('watches of keys live on a heartbeat, are only so many, and leave nothing w
     timers.advance(5000)
     for (const client of clients) await client.until(': heartbeat\n\n')
     for (const { socket } of clients) socket.destroy()
-    await until(() => watches.length === 0)
+    await eventually(() => watches.length === 0)
     expect(timers.count).toBe(0)
   }
 })
@@ -145,7 +145,7 @@ test('a slow reader of keys is waited for, and what came before its answer began
   // The last change of a revision has its number: whoever comes back with it has missed nothing.
   expect(listener.changed([large, { ...change, kv: undefined }])).toBe(false)
   slow.socket.resume()
-  await until(() => watches[1]!.resumed === 2)
+  await eventually(() => watches[1]!.resumed === 2)
   const heard = await slow.until('event: delete\nid: 2\n')
   expect(heard.match(/^id: \d+$/gm)).toEqual(['id: 1', 'id: 2', 'id: 2'])
   listener.compacted(9)
@@ -181,6 +181,6 @@ test('a slow reader of the status is told the newest, and never again what was b
   const heard = await client.until('"last"')
   expect(heard.match(/^id: \d+$/gm)).toEqual([1, 2, 4, 5, 6].map((id) => `id: ${id}`))
   client.socket.destroy()
-  await until(() => streams.count === 0)
+  await eventually(() => streams.count === 0)
   expect([timers.count, node.listenerCount]).toEqual([0, 0])
 })

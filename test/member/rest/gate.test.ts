@@ -13,8 +13,9 @@ import { Gate } from '../../../member/src/rest/gate.ts'
 import { RequestLedger } from '../../../member/src/rest/ledger.ts'
 import { REST_LIMITS } from '../../../member/src/rest/limits.ts'
 import { ROUTES } from '../../../member/src/rest/routes.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { listen, metric, RawClient, send, testApp, until } from './support.ts'
+import { listen, metric, RawClient, send, testApp } from './support.ts'
 
 const ONE = { ...admissionLimits(1000), runningMin: 1, runningMax: 1, runningStart: 1 }
 const PATIENT = { ...ONE, waitMsMax: 20_000 }
@@ -29,7 +30,7 @@ function beginOfPut(key: string): string {
 /** Resolves when the server has seen it. */
 async function goAway(client: RawClient, metrics: Registry): Promise<void> {
   client.socket.destroy()
-  await until(() => metric(metrics, ABORTED_PUTS) === 1)
+  await eventually(() => metric(metrics, ABORTED_PUTS) === 1)
 }
 
 function codeIn(text: string): unknown {
@@ -43,13 +44,13 @@ test('a request waits for its turn, and is carried out then', async () => {
   const first = send(port, 'GET', '/v1/kv/a?timeout=20s')
   await node.waiting(1)
   const second = send(port, 'PUT', '/v1/kv/a', Buffer.from('2'))
-  await until(() => admission.waiting === 1)
+  await eventually(() => admission.waiting === 1)
   node.mode = 'normal'
   node.expire()
   expect((await first).status).toBe(504)
   expect((await second).status).toBe(200)
   expect((await send(port, 'GET', '/v1/kv/a')).body.toString()).toBe('2')
-  await until(() => admission.running === 0)
+  await eventually(() => admission.running === 0)
 })
 
 test('a body that arrives in pieces while its request waits is stored whole', async () => {
@@ -60,7 +61,7 @@ test('a body that arrives in pieces while its request waits is stored whole', as
   const client = new RawClient(port).send(beginOfPut('b'))
   const request = await arrived
   client.send('23')
-  await until(() => request.readableLength === 3)
+  await eventually(() => request.readableLength === 3)
   admission.leave()
   expect(await client.untilReceived(/HTTP.1.1 \d+/)).toContain(' 200 ')
   expect((await send(port, 'GET', '/v1/kv/b')).body.toString()).toBe('123')
@@ -87,11 +88,11 @@ test('requests whose passwords wait to be checked keep no place from a known use
   const storm = [1, 2, 3].map(() =>
     new RawClient(port).send(`GET /v1/kv/a?timeout=1m HTTP/1.1\r\n${head}`),
   )
-  await expect.poll(() => deadlines, { timeout: 20_000 }).toEqual([60_000, 60_000, 60_000])
+  await expect.poll(() => deadlines).toEqual([60_000, 60_000, 60_000])
   expect((await send(port, 'PUT', '/v1/kv/a', Buffer.from('1'))).status).toBe(200)
   checked.resolve(caller)
   for (const client of storm) expect(await client.untilReceived(/HTTP.1.1 \d+/)).toContain(' 200 ')
-  await until(() => admission.running === 0)
+  await eventually(() => admission.running === 0)
 })
 
 test('one that waits too long is refused, certainly not done, and its connection goes on', async () => {
@@ -112,7 +113,7 @@ test('one that waits too long is refused, certainly not done, and its connection
   await first
   client.send('GET /v1/kv/b HTTP/1.1\r\nHost: x\r\n\r\n')
   expect(await client.untilReceived(/"code":"NOT_FOUND"/)).toContain('404')
-  await until(() => admission.running === 0)
+  await eventually(() => admission.running === 0)
   const series = 'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="5xx"}'
   expect(metric(metrics, series)).toBe(1)
   expect(metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
@@ -123,7 +124,7 @@ test('what it has waited is gone from its deadline', async () => {
   const port = await listen(app)
   expect(admission.maybeEnter()).toBe(true)
   const answer = send(port, 'GET', '/v1/kv/a?timeout=20s')
-  await until(() => admission.waiting === 1)
+  await eventually(() => admission.waiting === 1)
   await setTimeout(100)
   admission.leave()
   expect((await answer).status).toBe(404)
@@ -152,12 +153,12 @@ test('whoever goes away while waiting is never carried out', async () => {
   await node.waiting(1)
   const client = new RawClient(port)
   client.send('PUT /v1/kv/b HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n2')
-  await until(() => admission.waiting === 1)
+  await eventually(() => admission.waiting === 1)
   await goAway(client, metrics)
   node.mode = 'normal'
   node.expire()
   await first
-  await until(() => admission.running === 0 && admission.waiting === 0)
+  await eventually(() => admission.running === 0 && admission.waiting === 0)
   expect((await send(port, 'GET', '/v1/kv/b')).status).toBe(404)
 })
 
@@ -165,18 +166,18 @@ test('a body that is slow to arrive keeps no place, and waits in line when it is
   const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
   const slow = ['a', 'b', 'c'].map((key) => new RawClient(port).send(beginOfPut(key)))
-  await until(() => admission.running === 1)
+  await eventually(() => admission.running === 1)
   expect((await send(port, 'PUT', '/v1/kv/d', Buffer.from('4'))).status).toBe(200)
-  await until(() => admission.running === 0 && admission.waiting === 0)
+  await eventually(() => admission.running === 0 && admission.waiting === 0)
   // All of it has come, and somebody else is being served: it waits.
   node.mode = 'stuck'
   const first = send(port, 'GET', '/v1/kv/d?timeout=20s')
   await node.waiting(1)
   slow[0]!.send('11')
-  await until(() => admission.waiting === 1)
+  await eventually(() => admission.waiting === 1)
   // One of them goes while it waits.
   slow[1]!.send('11')
-  await until(() => admission.waiting === 2)
+  await eventually(() => admission.waiting === 2)
   await goAway(slow[1]!, metrics)
   node.mode = 'normal'
   node.expire()
@@ -185,7 +186,7 @@ test('a body that is slow to arrive keeps no place, and waits in line when it is
   slow[2]!.send('11')
   expect(await slow[2]!.untilReceived(/"revision"/)).toContain('200')
   expect((await send(port, 'GET', '/v1/kv/b')).status).toBe(404)
-  await until(() => admission.running === 0 && admission.waiting === 0)
+  await eventually(() => admission.running === 0 && admission.waiting === 0)
 })
 
 test('whoever looks after the member does not wait in line', async () => {
@@ -219,7 +220,7 @@ test('a connection that leaves more answers to come than it may is answered so f
   for (const key of ['d', 'e', 'f']) {
     expect((await send(port, 'GET', `/v1/kv/${key}`)).status).toBe(404)
   }
-  await until(() => admission.running === 0)
+  await eventually(() => admission.running === 0)
 })
 
 test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, string]>([
@@ -232,8 +233,8 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
     'once more, for it came slowly,',
     async (port, admission) => {
       const client = new RawClient(port).send(beginOfPut('a'))
-      await until(() => admission.running === 1)
-      await until(() => admission.running === 0)
+      await eventually(() => admission.running === 1)
+      await eventually(() => admission.running === 0)
       return client
     },
     '11',
@@ -248,9 +249,9 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
     const first = new RawClient(port).send('GET /v1/kv/a HTTP/1.1\r\nHost: x\r\n\r\n')
     await node.waiting(1)
     const write = client?.send(rest) ?? (await begin(port, admission))
-    await until(() => admission.waiting === 1)
+    await eventually(() => admission.waiting === 1)
     first.socket.destroy()
-    await until(() => node.asked.length === 2)
+    await eventually(() => node.asked.length === 2)
     write.send('garbage\r\n\r\n')
     // An answer here would be read as the answer to the write, whose outcome is still open.
     expect(await write.untilClosed()).toBe('')
@@ -292,7 +293,7 @@ test('nobody waits on for a client that goes while its slow body waits in line',
     gate.leave(scope)
     expect(admission.maybeEnter()).toBe(true)
   })
-  await until(() => admission.waiting === 1)
+  await eventually(() => admission.waiting === 1)
   scope.abort()
   await expect(received).rejects.toThrow('client has gone')
   // Whoever asks only now learns it as well.

@@ -1,7 +1,8 @@
 // What hostile, slow and broken clients meet: raw sockets against a listening app.
 
 import { describe, expect, test } from 'vitest'
-import { listen, metric, RawClient, send, testApp, until } from './support.ts'
+import { eventually } from '../../support/eventually.ts'
+import { listen, metric, RawClient, send, testApp } from './support.ts'
 
 const aborted = 'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="aborted"}'
 const inFlight = 'raftbase_rest_in_flight_requests'
@@ -46,9 +47,9 @@ describe('clients that go away', () => {
     const { app, node, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('abc', { length: 100 }))
-    await until(() => (metric(metrics, held) ?? 0) > 0)
+    await eventually(() => (metric(metrics, held) ?? 0) > 0)
     client.socket.destroy()
-    await until(() => metric(metrics, inFlight) === 0)
+    await eventually(() => metric(metrics, inFlight) === 0)
     expect(metric(metrics, held)).toBe(0)
     expect(node.asked).toEqual([])
   })
@@ -61,7 +62,7 @@ describe('slow clients (X3)', () => {
     const { app, metrics } = testApp(limits)
     const client = new RawClient(await listen(app))
     expect(codeIn(await client.untilClosed())).toBe('TIMEOUT')
-    await until(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
+    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
   })
 
   test('headers that dribble in are cut off with 408, however steadily they dribble', async () => {
@@ -86,7 +87,7 @@ describe('slow clients (X3)', () => {
     expect(text).toMatch(/^HTTP\/1.1 408 /)
     expect(text).toContain('"outcome":"notApplied"')
     expect(node.asked).toEqual([])
-    await until(() => metric(metrics, inFlight) === 0)
+    await eventually(() => metric(metrics, inFlight) === 0)
     expect(metric(metrics, held)).toBe(0)
   })
 
@@ -111,7 +112,7 @@ describe('slow clients (X3)', () => {
     const client = new RawClient(port)
     client.socket.pause()
     client.send('GET /v1/kv/large HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(5))
-    await until(() => node.asked.length >= 3)
+    await eventually(() => node.asked.length >= 3)
     const { kv } = await node.get(
       { key: Buffer.from('large'), consistency: 'serializable' },
       { timeoutMs: 1 },
@@ -119,7 +120,7 @@ describe('slow clients (X3)', () => {
     // What a state does with its memory once a read is over.
     kv!.value.fill(0x7a)
     client.socket.resume()
-    await until(() => client.received.length > 4_500_000)
+    await eventually(() => client.received.length > 4_500_000)
     expect(client.received.slice(0, 4_500_000)).not.toContain('zz')
   })
 
@@ -134,8 +135,8 @@ describe('slow clients (X3)', () => {
     const client = new RawClient(port)
     client.socket.pause()
     client.send('GET /v1/kv/large HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(20))
-    await until(() => metric(metrics, 'raftbase_rest_open_connections') === 1)
-    await until(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
+    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 1)
+    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
     expect(metric(metrics, inFlight)).toBe(0)
   })
 })
@@ -235,7 +236,7 @@ describe('bounds', () => {
     const { app, metrics } = testApp({ requestBytesMax: 40_000, bodyBytesInFlightMax: 40_000 })
     const part = 'a'.repeat(19_000)
     const client = new RawClient(await listen(app)).send(putText(part, { length: 38_000 }))
-    await until(() => metric(metrics, held) === 19_000)
+    await eventually(() => metric(metrics, held) === 19_000)
     expect(await client.send(part).untilReceived(/revision/)).toMatch(/^HTTP\/1.1 200 /)
   })
 
@@ -243,7 +244,7 @@ describe('bounds', () => {
     const { app, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('a', { length: 1_500_000 }))
-    await until(() => (metric(metrics, held) ?? 0) > 0)
+    await eventually(() => (metric(metrics, held) ?? 0) > 0)
     expect(metric(metrics, held)).toBeLessThanOrEqual(16_384)
   })
 
@@ -261,7 +262,7 @@ describe('bounds', () => {
     const { app, metrics } = testApp({ connectionsMax: 2 })
     const port = await listen(app)
     const first = [new RawClient(port), new RawClient(port)]
-    await until(() => metric(metrics, 'raftbase_rest_open_connections') === 2)
+    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 2)
     await new RawClient(port).untilClosed()
     expect(metric(metrics, 'raftbase_rest_dropped_connections_total')).toBe(1)
     expect(first.map((client) => client.isClosed)).toEqual([false, false])

@@ -3,7 +3,8 @@
 import { expect, test } from 'vitest'
 import { Value } from 'typebox/value'
 import { KeyListSchema } from '../../../member/src/rest/contract.ts'
-import { listen, testApp, until } from './support.ts'
+import { eventually } from '../../support/eventually.ts'
+import { listen, testApp } from './support.ts'
 
 test('the keys below a prefix are listed in pages, text as text and other bytes in base64', async () => {
   const { app } = testApp()
@@ -65,11 +66,11 @@ test('changes come as events whose ids say where to go on', async () => {
   const reading = (async () => {
     for await (const chunk of response.body!) heard += Buffer.from(chunk).toString()
   })()
-  await until(() => heard.includes('id: 7'))
+  await eventually(() => heard.includes('id: 7'))
   await app.inject({ method: 'PUT', url: '/v1/kv/a', payload: 'x' })
   await app.inject({ method: 'PUT', url: '/v1/kv/b', payload: 'x' })
   await app.inject({ method: 'DELETE', url: '/v1/kv/a' })
-  await until(() => heard.includes('event: delete'))
+  await eventually(() => heard.includes('event: delete'))
   expect(heard.slice(heard.indexOf('event:'))).toBe(
     'event: put\nid: 2\ndata: {"key":"a","value":"x","createRevision":2,"modRevision":2,"version":1}\n\n' +
       'event: delete\nid: 4\ndata: {"key":"a","modRevision":4}\n\n',

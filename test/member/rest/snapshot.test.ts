@@ -4,7 +4,8 @@
 import { connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { listen, RawClient, send, testApp, until } from './support.ts'
+import { eventually } from '../../support/eventually.ts'
+import { listen, RawClient, send, testApp } from './support.ts'
 
 const PIECE = new Uint8Array(256 * 1024).fill(7)
 
@@ -76,9 +77,9 @@ test('a client that goes away lets the state go', async () => {
   onTestFinished(() => void socket.destroy())
   socket.write('GET /v1/snapshot HTTP/1.1\r\nhost: a\r\n\r\n')
   socket.resume()
-  await until(() => made > 10)
+  await eventually(() => made > 10)
   socket.destroy()
-  await until(() => node.openExports === 0)
+  await eventually(() => node.openExports === 0)
   expect(lines.filter(({ level }) => level === 'warn' || level === 'error')).toEqual([])
 })
 
@@ -99,8 +100,8 @@ test.each([
   socket.on('error', () => undefined)
   socket.pause()
   socket.write('GET /v1/snapshot HTTP/1.1\r\nhost: a\r\n\r\n')
-  await until(() => made > 0)
-  await until(() => node.openExports === 0)
+  await eventually(() => made > 0)
+  await eventually(() => node.openExports === 0)
   // The kernel's buffers on both sides, and one piece of ours.
   expect(made * PIECE.length).toBeLessThan(16 * 1024 * 1024)
   expect(lines.map(({ message }) => message)).toContain('answer cut off')
@@ -126,6 +127,6 @@ test('a client that has gone before the answer begins is no reason to make one',
   socket.destroy()
   await send(port, 'GET', '/healthz')
   gate.resolve()
-  await until(() => node.asked.length > 0 && node.openExports === 0)
+  await eventually(() => node.asked.length > 0 && node.openExports === 0)
   expect(made).toBe(0)
 })

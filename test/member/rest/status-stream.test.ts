@@ -4,9 +4,10 @@ import { connect } from 'node:net'
 import { Value } from 'typebox/value'
 import { expect, onTestFinished, test } from 'vitest'
 import { type StatusEvent, StatusEventSchema } from '../../../member/src/rest/contract.ts'
+import { eventually } from '../../support/eventually.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
 import { EventReader } from '../../support/sse.ts'
-import { listen, metric, RawClient, send, testApp, until } from './support.ts'
+import { listen, metric, RawClient, send, testApp } from './support.ts'
 
 async function watched(limits: Parameters<typeof testApp>[0] = {}) {
   const made = testApp(limits)
@@ -22,7 +23,7 @@ async function watched(limits: Parameters<typeof testApp>[0] = {}) {
 test('says how the member is, and again when something has changed', async () => {
   const { node, watch } = await watched()
   const reader = watch()
-  await until(() => reader.events.length === 1)
+  await eventually(() => reader.events.length === 1)
   expect(Value.Errors(StatusEventSchema, reader.newest)).toEqual([])
   expect(reader.newest).toEqual({
     name: 'n1',
@@ -41,13 +42,13 @@ test('says how the member is, and again when something has changed', async () =>
   node.leader = MEMBER_IDS[1]
   node.changed()
   node.changed()
-  await until(() => reader.events.length === 2)
+  await eventually(() => reader.events.length === 2)
   expect(reader.newest).toMatchObject({ role: 'follower', leaderName: 'n2', ready: true })
   // Nothing that is told has changed: no event.
   node.changed()
   node.state = 'parked'
   node.changed()
-  await until(() => reader.events.length === 3)
+  await eventually(() => reader.events.length === 3)
   expect(reader.newest).toMatchObject({ state: 'parked', ready: false })
   expect(reader.events.map(({ event }) => event)).toEqual(['status', 'status', 'status'])
 })
@@ -55,12 +56,12 @@ test('says how the member is, and again when something has changed', async () =>
 test('what changes in one turn is one event, the same for every watcher', async () => {
   const { node, watch } = await watched()
   const readers = [watch(), watch(), watch()]
-  await until(() => readers.every(({ events }) => events.length === 1))
+  await eventually(() => readers.every(({ events }) => events.length === 1))
   for (const leader of [undefined, MEMBER_IDS[1], MEMBER_IDS[2]]) {
     node.leader = leader
     node.changed()
   }
-  await until(() => readers.every(({ events }) => events.length === 2))
+  await eventually(() => readers.every(({ events }) => events.length === 2))
   for (const { newest } of readers) expect(newest).toMatchObject({ leader: MEMBER_IDS[2] })
 })
 
@@ -70,7 +71,7 @@ test('a reader that does not read holds the newest event and no more', async () 
   onTestFinished(() => void socket.destroy())
   socket.pause()
   socket.write('GET /v1/status/stream HTTP/1.1\r\nhost: a\r\n\r\n')
-  await until(() => node.listenerCount > 0)
+  await eventually(() => node.listenerCount > 0)
   // Far more than the buffers of a connection hold.
   const changes = 40_000
   for (let i = 0; i < changes; i++) {
@@ -87,7 +88,7 @@ test('a reader that does not read holds the newest event and no more', async () 
     text += chunk
   })
   socket.resume()
-  await until(() => text.includes(`"leader":"${MEMBER_IDS[2]}"`))
+  await eventually(() => text.includes(`"leader":"${MEMBER_IDS[2]}"`))
   expect(text.split('event: status').length).toBeLessThan(changes)
   expect(text.lastIndexOf('event: status')).toBeLessThan(
     text.indexOf(`"leader":"${MEMBER_IDS[2]}"`),
@@ -98,29 +99,29 @@ test('a reader that does not read holds the newest event and no more', async () 
 test('there is room for so many and the next is refused; one that leaves makes room', async () => {
   const { port, watch, node } = await watched({ statusStreamsMax: 2 })
   const readers = [watch(), watch()]
-  await until(() => readers.every(({ events }) => events.length === 1))
+  await eventually(() => readers.every(({ events }) => events.length === 1))
   const refused = await send(port, 'GET', '/v1/status/stream')
   expect([refused.status, JSON.parse(refused.body.toString())]).toMatchObject([
     503,
     { code: 'OVERLOADED', outcome: 'notApplied' },
   ])
   readers[0]!.close()
-  await until(() => readers[0]!.isEnded)
+  await eventually(() => readers[0]!.isEnded)
   const late = watch()
-  await until(() => late.events.length === 1)
+  await eventually(() => late.events.length === 1)
   for (const reader of [readers[1]!, late]) reader.close()
-  await until(() => node.listenerCount === 0)
+  await eventually(() => node.listenerCount === 0)
 })
 
 test('a stop is told, and ends the streams without waiting for anybody', async () => {
   const { app, node, watch } = await watched()
   const reader = watch()
-  await until(() => reader.events.length === 1)
+  await eventually(() => reader.events.length === 1)
   node.state = 'stopping'
   const startMs = performance.now()
   await app.close()
   expect(performance.now() - startMs).toBeLessThan(1000)
-  await until(() => reader.isEnded)
+  await eventually(() => reader.isEnded)
   expect(reader.newest).toMatchObject({ state: 'stopping', ready: false })
 })
 
@@ -129,7 +130,7 @@ test('parameters and other methods are refused, and streams count as requests', 
   expect((await send(port, 'GET', '/v1/status/stream?a=1')).status).toBe(400)
   expect((await send(port, 'POST', '/v1/status/stream')).status).toBe(405)
   const reader = watch()
-  await until(() => reader.events.length === 1)
+  await eventually(() => reader.events.length === 1)
   expect(metric(metrics, 'raftbase_rest_in_flight_requests')).toBe(1)
   const raw = await new RawClient(port)
     .send('GET /v1/status/stream HTTP/1.1\r\nhost: a\r\n\r\n')

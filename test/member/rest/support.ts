@@ -11,6 +11,7 @@ import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import { createRestApp } from '../../../member/src/rest/app.ts'
 import { REST_LIMITS, type RestLimits } from '../../../member/src/rest/limits.ts'
+import { eventually } from '../../support/eventually.ts'
 import { type InjectableApp, injectable } from '../../support/injectable-app.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
@@ -77,15 +78,6 @@ export function metric(registry: Registry, series: string): number | undefined {
     .split('\n')
     .find((text) => text.startsWith(`${series} `))
   return line === undefined ? undefined : Number(line.slice(series.length + 1))
-}
-
-/** Waits until `condition` holds. The test's timeout would not end the loop, and the worker runs other files after it. */
-export async function until(condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + 25_000
-  while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`not within 25 s: ${String(condition)}`)
-    await new Promise((resolve) => setImmediate(resolve))
-  }
 }
 
 export interface Received {
@@ -155,12 +147,12 @@ export class RawClient {
 
   /** Everything that came until the server closed the connection. */
   async untilClosed(): Promise<string> {
-    await until(() => this.#isClosed)
+    await eventually(() => this.#isClosed)
     return this.#received
   }
 
   async untilReceived(pattern: RegExp): Promise<string> {
-    await until(() => pattern.test(this.#received) || this.#isClosed)
+    await eventually(() => pattern.test(this.#received) || this.#isClosed)
     return this.#received
   }
 }

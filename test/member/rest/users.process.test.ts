@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
 import { ask } from '../../etcd-api/support/http-client.ts'
-import { eventually, ProcessCluster } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ProcessCluster } from '../../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { raftbase } from '../cli/support.ts'
 import { requestsOf, statusOf } from './users-support.ts'
@@ -31,7 +32,7 @@ let statusWhileOff: number
 beforeAll(async () => {
   cluster = await ProcessCluster.create(3, ['-bcrypt-cost=4'])
   cluster.startAll()
-  const leader = await cluster.agreedLeader({ timeoutMs: 30_000 })
+  const leader = await cluster.agreedLeader()
   // Users change at one member, and are asked for at another.
   api = cluster.members.find((member) => member !== leader)!.api
   admin = new UserAdmin(`http://127.0.0.1:${leader.clientPort}`)
@@ -47,7 +48,7 @@ beforeAll(async () => {
   await admin.turn('on')
   for (const member of cluster.members) {
     const isOn = async () => (await statusOf(`${member.api}/cluster`)) === 401 || undefined
-    await eventually('authentication that is on', isOn, { timeoutMs: 30_000, everyMs: 20 })
+    await eventually('authentication that is on', isOn, { everyMs: 20 })
   }
 }, 90_000)
 

@@ -5,7 +5,8 @@ import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../member/src/raft/types.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
-import { addressOf, heartbeat, memberId, startCluster, startMember, until } from './harness.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, heartbeat, memberId, startCluster, startMember } from './harness.ts'
 import { identityOf, startAcceptor, welcome } from './raw-peer.ts'
 
 function entriesOf(count: number, bytes: number): Entry[] {
@@ -26,7 +27,7 @@ test('messages arrive once each, in the order sent, with the identity of the con
     a!.transport.send([heartbeat({ from: memberId(9), to: b!.id }, i)])
     if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve))
   }
-  await until(() => b!.handler.messages.length >= count, 'all messages')
+  await eventually('all messages', () => b!.handler.messages.length >= count)
   expect(b!.handler.messages.map((m) => (m.type === 'MsgHeartbeat' ? m.commit : -1))).toEqual(
     Array.from({ length: count }, (_, i) => i),
   )
@@ -58,7 +59,7 @@ test('everything queued for a peer in one turn leaves in one write', async () =>
   for (let i = 0; i < 50; i++) a!.transport.send([heartbeat({ from: a!.id, to: b!.id }, i)])
   const forward = { type: 'Forward', term: 1, origin: '00000000000000aa', requests: [] } as const
   expect(a!.transport.sendToNode(b!.id, forward)).toBe(true)
-  await until(() => b!.handler.nodeMessages.length === 1, 'the last message')
+  await eventually('the last message', () => b!.handler.nodeMessages.length === 1)
   expect(b!.handler.messages.length).toBe(50)
   expect(writes).toBe(1)
 })
@@ -79,7 +80,10 @@ test('an append of a megabyte reaches two peers byte for byte', async () => {
     { ...append, to: c!.id, entries: [...entries] },
     { ...append, to: b!.id, entries: entries.slice(0, 1), commit: 1 },
   ])
-  await until(() => b!.handler.messages.length === 2 && c!.handler.messages.length === 1, 'appends')
+  await eventually(
+    'appends',
+    () => b!.handler.messages.length === 2 && c!.handler.messages.length === 1,
+  )
   for (const member of [b!, c!]) {
     const message = member.handler.messages[0]!
     expect(message.to).toBe(member.id)
@@ -107,7 +111,7 @@ test('appends that differ in one thing only are not taken for the same', async (
     { ...base, prevIndex: 1, entries: [] },
   ]
   a!.transport.send(sent)
-  await until(() => b!.handler.messages.length === sent.length, 'all of them')
+  await eventually('all of them', () => b!.handler.messages.length === sent.length)
   const plain = b!.handler.messages.map((message) =>
     message.type === 'MsgApp'
       ? {
@@ -136,7 +140,7 @@ test('a handler is never called from inside send', async () => {
     }
   }
   a!.transport.send([heartbeat({ from: a!.id, to: b!.id }, 0)])
-  await until(() => a!.handler.messages.length > 100, 'a hundred rounds')
+  await eventually('a hundred rounds', () => a!.handler.messages.length > 100)
   expect(reentered).toBe(false)
 })
 
@@ -163,7 +167,7 @@ test('a peer that stops reading fills its queue and no more; the others are not 
   const [a, c] = await startCluster(2, { limits })
   const b = await startAcceptor({ answer: welcome(identityOf(3)), reads: false })
   a!.transport.setPeers([addressOf(c!), { id: memberId(3), name: 'n3', peerUrls: [b.url] }])
-  await until(() => b.sockets.length === 1, 'the dial')
+  await eventually('the dial', () => b.sockets.length === 1)
   const append = {
     type: 'MsgApp',
     from: a!.id,
@@ -182,7 +186,7 @@ test('a peer that stops reading fills its queue and no more; the others are not 
   const forward = { type: 'Forward', term: 1, origin: '00000000000000aa', requests } as const
   expect(a!.transport.sendToNode(memberId(3), forward)).toBe(false)
   a!.transport.send([heartbeat({ from: a!.id, to: c!.id }, 7)])
-  await until(() => c!.handler.messages.length === 1, 'the other peer hears')
+  await eventually('the other peer hears', () => c!.handler.messages.length === 1)
   await b.close()
 })
 
@@ -191,7 +195,7 @@ test('the queue is bounded in number as well', async () => {
   const messages = Array.from({ length: 25 }, (_, i) => heartbeat({ from: a!.id, to: b!.id }, i))
   a!.transport.send(messages)
   expect(a!.drops).toEqual(Array.from({ length: 15 }, () => 'queueFull'))
-  await until(() => b!.handler.messages.length === 10, 'those that fitted')
+  await eventually('those that fitted', () => b!.handler.messages.length === 10)
 })
 
 test('a message that no frame can hold is dropped with one line in the log (X5)', async () => {
@@ -208,7 +212,7 @@ test('a message that no frame can hold is dropped with one line in the log (X5)'
   a!.transport.send([{ ...append, entries: entriesOf(1, 10_001) }])
   a!.transport.send([{ ...append, entries: entriesOf(1, 20_000) }])
   a!.transport.send([{ ...append, entries: entriesOf(1, 9000) }])
-  await until(() => b!.handler.messages.length === 1, 'the small one')
+  await eventually('the small one', () => b!.handler.messages.length === 1)
   expect(a!.drops).toEqual(['tooLarge', 'tooLarge'])
   expect(a!.log.warnings.map((line) => line.message)).toEqual([
     'a message is larger than a frame may be and was dropped',

@@ -4,7 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { MsgAppResp } from '../../../member/src/raft/message.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
-import { startCluster, until } from './harness.ts'
+import { eventually } from '../../support/eventually.ts'
+import { startCluster } from './harness.ts'
 
 type Answer = Pick<MsgAppResp, 'term' | 'index' | 'reject'>
 
@@ -37,6 +38,6 @@ test.each<[string, readonly Answer[], readonly boolean[]]>([
     hasLeft.push(written() > before)
   }
   expect(hasLeft).toEqual(expected)
-  await until(() => b!.handler.messages.length === answers.length, 'all answers')
+  await eventually('all answers', () => b!.handler.messages.length === answers.length)
   expect(b!.handler.messages).toMatchObject(answers)
 })

@@ -7,7 +7,8 @@ import {
   type Evidence,
 } from '../../../member/src/transport/evidence.ts'
 import type { PeerIdentity } from '../../../member/src/transport/options.ts'
-import { heartbeat, introduce, memberId, startMember, until } from './harness.ts'
+import { eventually } from '../../support/eventually.ts'
+import { heartbeat, introduce, memberId, startMember } from './harness.ts'
 import { identityOf, rawHello } from './raw-peer.ts'
 
 const SEEN: Evidence = { life: '00000000000000aa', term: 7, index: 41 }
@@ -37,11 +38,11 @@ test('dialler and acceptor are told what the other has seen, before any message'
     })
   const [a, b] = [await start(1), await start(2)]
   introduce([a, b])
-  await until(() => met.every((contacts) => contacts.length === 2), 'both connections')
+  await eventually('both connections', () => met.every((contacts) => contacts.length === 2))
   for (const peer of met[0]!) {
     expect(peer).toMatchObject({ life: '0000000000000002', evidence: { ...SEEN, index: 1 } })
   }
-  await until(() => a.handler.events.length > 0, 'up')
+  await eventually('up', () => a.handler.events.length > 0)
   expect(a.transport.peerStatus(b.id).life).toBe('0000000000000002')
 })
 
@@ -57,12 +58,12 @@ test('nothing passes between two of whom one does not deal with the other', asyn
   })
   const b = await startMember({ number: 2 })
   introduce([a, b])
-  await until(() => asked >= 4, 'several attempts')
+  await eventually('several attempts', () => asked >= 4)
   b.transport.send([heartbeat({ from: b.id, to: a.id }, 1)])
-  await until(() => asked >= 8, 'several more')
+  await eventually('several more', () => asked >= 8)
   expect([a.handler.events, a.handler.messages]).toEqual([[], []])
   isAdmitted = true
-  await until(() => a.handler.events.length > 0, 'up')
+  await eventually('up', () => a.handler.events.length > 0)
 })
 
 test('a member of 0.1.0 tells nothing about disks, and is let in', async () => {
@@ -75,7 +76,7 @@ test('a member of 0.1.0 tells nothing about disks, and is let in', async () => {
     false,
     false,
   ])
-  await until(() => met.length === 1, 'the contact')
+  await eventually('the contact', () => met.length === 1)
   expect(met[0]).not.toHaveProperty('life')
   expect(met[0]).not.toHaveProperty('evidence')
   socket.destroy()

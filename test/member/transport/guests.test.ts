@@ -3,6 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerIdentity } from '../../../member/src/transport/options.ts'
+import { eventually } from '../../support/eventually.ts'
 import {
   addressOf,
   heartbeat,
@@ -10,7 +11,6 @@ import {
   memberId,
   startMember,
   type TestMember,
-  until,
 } from './harness.ts'
 import { identityOf, rawHello } from './raw-peer.ts'
 
@@ -31,13 +31,13 @@ function start(number: number, options: object = {}): Promise<TestMember> {
 test('a caller that joined while this member was away is let in and answered', async () => {
   const [away, leader] = [await start(1), await start(4)]
   leader.transport.setPeers([addressOf(away)])
-  await until(() => away.handler.events.length === 1, 'up on the one that was away')
-  await until(() => leader.handler.events.length === 1, 'up on the caller')
+  await eventually('up on the one that was away', () => away.handler.events.length === 1)
+  await eventually('up on the caller', () => leader.handler.events.length === 1)
   expect(away.handler.events).toEqual(['up 4'])
   leader.transport.send([heartbeat({ from: leader.id, to: away.id }, 7)])
-  await until(() => away.handler.messages.length === 1, 'the heartbeat')
+  await eventually('the heartbeat', () => away.handler.messages.length === 1)
   away.transport.send([heartbeat({ from: away.id, to: leader.id }, 8)])
-  await until(() => leader.handler.messages.length === 1, 'the answer')
+  await eventually('the answer', () => leader.handler.messages.length === 1)
   expect(away.log.warnings).toEqual([])
 })
 
@@ -46,7 +46,7 @@ test('a guest stays while the membership that is catching up does not tell of it
   const isRemoved = (id: string): boolean => removed.has(id)
   const [away, leader, other] = [await start(1, { isRemoved }), await start(4), await start(2)]
   leader.transport.setPeers([addressOf(away)])
-  await until(() => away.handler.events.length === 1, 'the guest')
+  await eventually('the guest', () => away.handler.events.length === 1)
   away.transport.setPeers([addressOf(other)])
   away.transport.setPeers([addressOf(other), addressOf(leader)])
   away.transport.setPeers([addressOf(other), addressOf(leader)])
@@ -55,7 +55,7 @@ test('a guest stays while the membership that is catching up does not tell of it
   expect(leader.handler.events).toEqual(['up 1'])
   removed.add(leader.id)
   away.transport.setPeers([addressOf(other)])
-  await until(() => leader.handler.events.length === 2, 'cut off')
+  await eventually('cut off', () => leader.handler.events.length === 2)
   expect(leader.handler.events).toEqual(['up 1', 'down 1'])
 })
 
@@ -68,10 +68,10 @@ test('a guest that turns out to be removed is cut off, and kept out', async () =
   let told = 0
   const gone = await start(4, { onRemoved: () => told++ })
   gone.transport.setPeers([addressOf(away)])
-  await until(() => gone.handler.events.length === 1, 'the guest')
+  await eventually('the guest', () => gone.handler.events.length === 1)
   removed.add(gone.id)
   away.transport.setPeers([addressOf(other)])
-  await until(() => told > 0, 'the word')
+  await eventually('the word', () => told > 0)
   expect(gone.handler.events).toEqual(['up 1', 'down 1'])
   expect(away.transport.peerStatus(gone.id).connected).toBe(false)
 })
@@ -131,16 +131,16 @@ test('members that all moved while one was away find it, and it finds them (F38)
   const [away, ...moved] = members as [TestMember, TestMember, TestMember]
   // It knows where they were.
   away.transport.setPeers(moved.map((member) => addressOf(member, nowhere)))
-  await until(() => away.log.lines.some((line) => line.level === 'info'), 'nobody is there')
+  await eventually('nobody is there', () => away.log.lines.some((line) => line.level === 'info'))
   for (const member of moved) {
     const others = members.filter((other) => other !== member)
     member.transport.setPeers(others.map((other) => addressOf(other)))
   }
-  await until(() => away.handler.events.length === 2, 'both up')
+  await eventually('both up', () => away.handler.events.length === 2)
   expect(away.handler.events.toSorted()).toEqual(['up 2', 'up 3'])
   introduce(members)
   away.transport.send([heartbeat({ from: away.id, to: moved[0].id }, 3)])
-  await until(() => moved[0].handler.messages.length === 1, 'a message to a member that moved')
+  await eventually('a message to a member that moved', () => moved[0].handler.messages.length === 1)
 })
 
 /** Eight others in each round; nobody is there. */
@@ -156,9 +156,8 @@ test('a caller that says ever new URLs costs bounded memory (promise 8)', async 
     a.log.lines.filter(({ fields }) => fields['url'] === url).length
   const call = async (round: number, count: number): Promise<void> => {
     const { socket } = await rawHello(a, identityOf(2, { peerUrls: urlsOf(round) }))
-    await until(
-      () => urlsOf(round).every((url) => lines(url) >= count),
-      `all of round ${round} were tried`,
+    await eventually(`all of round ${round} were tried`, () =>
+      urlsOf(round).every((url) => lines(url) >= count),
     )
     socket.destroy()
   }
@@ -173,9 +172,9 @@ test('a snapshot goes where the open connection leads, whatever URLs are told me
   const [leader, moved] = [await start(1), await start(2)]
   const nowhere = 'http://127.0.0.1:1'
   leader.transport.setPeers([addressOf(moved, nowhere)])
-  await until(() => leader.log.lines.some((line) => line.level === 'info'), 'nobody is there')
+  await eventually('nobody is there', () => leader.log.lines.some((line) => line.level === 'info'))
   moved.transport.setPeers([addressOf(leader)])
-  await until(() => leader.handler.events.length === 1, 'up, where it said that it is')
+  await eventually('up, where it said that it is', () => leader.handler.events.length === 1)
   // The list of URLs changes under the open connection: what was the second of it is the first now.
   leader.transport.setPeers([{ ...addressOf(moved), peerUrls: [moved.url, nowhere] }])
   const sent = leader.transport.sendSnapshot(moved.id, chunks(), new AbortController().signal)
@@ -189,7 +188,7 @@ test('a snapshot of a leader nobody has heard of is taken', async () => {
     for await (const chunk of chunks) taken.push(chunk.length)
   }
   leader.transport.setPeers([addressOf(away)])
-  await until(() => leader.handler.events.length === 1, 'up')
+  await eventually('up', () => leader.handler.events.length === 1)
   await leader.transport.sendSnapshot(away.id, chunks(), new AbortController().signal)
   expect(taken.reduce((sum, length) => sum + length, 0)).toBe(10)
 })

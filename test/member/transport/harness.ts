@@ -22,6 +22,7 @@ import type {
   PeerAddress,
   TransportHandler,
 } from '../../../member/src/transport/transport.ts'
+import { eventually } from '../../support/eventually.ts'
 import { CLUSTER_ID, memberId } from './identities.ts'
 
 export { CLUSTER_ID, memberId }
@@ -210,7 +211,9 @@ export async function startCluster(
     members.push(await startMember({ ...options, number }))
   }
   introduce(members)
-  await until(() => members.every((m) => m.handler.events.length === count - 1), 'all pairs up')
+  await eventually('all pairs up', () =>
+    members.every((m) => m.handler.events.length === count - 1),
+  )
   return members
 }
 
@@ -223,17 +226,4 @@ export function introduce(members: readonly TestMember[]): void {
 
 export function heartbeat(ids: { from: MemberId; to: MemberId }, commit: number): MsgHeartbeat {
   return { type: 'MsgHeartbeat', ...ids, term: 1, commit, held: 0, heldByAll: 0, context: '' }
-}
-
-/** Resolves when `condition` holds; rejects after five seconds with `what`. */
-export async function until(
-  condition: () => boolean,
-  what: string,
-  deadlineMs = 5000,
-): Promise<void> {
-  const end = performance.now() + deadlineMs
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`not within ${deadlineMs} ms: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 2))
-  }
 }

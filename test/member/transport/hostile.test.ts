@@ -7,15 +7,9 @@ import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { FRAME_TYPE } from '../../../member/src/transport/frame.ts'
 import { encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import {
-  heartbeat,
-  memberId,
-  startCluster,
-  startMember,
-  type TestMember,
-  until,
-} from './harness.ts'
+import { heartbeat, memberId, startCluster, startMember, type TestMember } from './harness.ts'
 import { closed, identityOf, rawConnect, rawFrame, rawHello } from './raw-peer.ts'
 
 /** Member 1, which knows a member 2 that it cannot dial. */
@@ -44,7 +38,7 @@ BAD_CRC[5]! ^= 1
 test('frames that come right behind the handshake are not lost', async () => {
   const a = await startVictim()
   const { socket } = await rawHello(a, identityOf(2), { tail: Buffer.concat([MESSAGE, MESSAGE]) })
-  await until(() => a.handler.messages.length === 2, 'both')
+  await eventually('both', () => a.handler.messages.length === 2)
   expect(a.log.warnings).toEqual([])
   socket.destroy()
 })
@@ -56,7 +50,7 @@ test('a frame that arrives byte by byte is one message', async () => {
     socket.write(Buffer.from([byte]))
     await new Promise((resolve) => setImmediate(resolve))
   }
-  await until(() => a.handler.messages.length === 1, 'the message')
+  await eventually('the message', () => a.handler.messages.length === 1)
   expect(a.handler.messages[0]).toMatchObject({ type: 'MsgHeartbeat', commit: 5 })
   socket.destroy()
 })
@@ -90,7 +84,7 @@ test.each([
     const socket = await rawLink(a)
     socket.write(Buffer.concat([MESSAGE, bytes, MESSAGE]))
     await closed(socket)
-    await until(() => a.log.warnings.length > 0, 'the line')
+    await eventually('the line', () => a.log.warnings.length > 0)
     expect(a.log.warnings).toEqual([
       {
         level: 'warn',
@@ -131,7 +125,7 @@ test('random bytes on the port change nothing for the members of the cluster (F4
   await Promise.all(sockets.map((socket) => closed(socket)))
   a!.transport.send([heartbeat({ from: a!.id, to: b!.id }, 1)])
   b!.transport.send([heartbeat({ from: b!.id, to: a!.id }, 1)])
-  await until(() => a!.handler.messages.length + b!.handler.messages.length === 2, 'messages')
+  await eventually('messages', () => a!.handler.messages.length + b!.handler.messages.length === 2)
   expect(a!.handler.events).toEqual(['up 2'])
   expect(a!.log.warnings).toEqual([])
 })
@@ -150,7 +144,7 @@ test('random frames on an accepted link never do more than close it (F41)', asyn
   const socket = await rawLink(a)
   const before = a.handler.messages.length
   socket.write(MESSAGE)
-  await until(() => a.handler.messages.length === before + 1, 'a real message')
+  await eventually('a real message', () => a.handler.messages.length === before + 1)
   expect(a.handler.messages.at(-1)).toMatchObject({ type: 'MsgHeartbeat', commit: 5 })
   socket.destroy()
 })
@@ -162,17 +156,17 @@ test('a handshake that does not end is closed at its deadline (X3)', async () =>
   const timersBefore = timers.count
   const silent = await rawConnect(a.port)
   const dribbling = await rawConnect(a.port)
-  await until(() => timers.count === timersBefore + 2, 'both are accepted')
+  await eventually('both are accepted', () => timers.count === timersBefore + 2)
   timers.advance(50)
   dribbling.write('GET /raftbase/peer HTTP/1.1\r\nRaftbase-')
   // What was sent later has arrived, so those bytes have been read. They put nothing off.
   link.write(MESSAGE)
-  await until(() => a.handler.messages.length === 1, 'a real peer')
+  await eventually('a real peer', () => a.handler.messages.length === 1)
   timers.advance(50)
   await Promise.all([closed(silent), closed(dribbling)])
   // It came first, but its handshake has ended.
   link.write(MESSAGE)
-  await until(() => a.handler.messages.length === 2, 'that peer again')
+  await eventually('that peer again', () => a.handler.messages.length === 2)
   expect(link.destroyed).toBe(false)
   link.destroy()
 })
@@ -188,7 +182,7 @@ test('idle connections beyond the bound make room for a peer, oldest first (X3)'
   await Promise.all(idle.slice(0, 8).map((socket) => closed(socket)))
   const link = await rawLink(a)
   link.write(MESSAGE)
-  await until(() => a.handler.messages.length === 1, 'a real peer')
+  await eventually('a real peer', () => a.handler.messages.length === 1)
   expect(link.destroyed).toBe(false)
   link.destroy()
   for (const socket of idle) socket.destroy()
@@ -211,7 +205,7 @@ test('a peer that floods with pings and reads no pong costs a bounded amount', a
   )
   socket.write(pings)
   socket.write(MESSAGE)
-  await until(() => a.handler.messages.length === 1, 'the message behind them')
+  await eventually('the message behind them', () => a.handler.messages.length === 1)
   // A few for each piece that was read, not one for each ping.
   expect(a.sentFrames()).toBeLessThan(2000)
   expect(a.log.warnings).toEqual([])

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { diffInitialClusters } from '../../../member/src/transport/other-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import {
   addressOf,
   introduce,
@@ -10,7 +11,6 @@ import {
   startCluster,
   startMember,
   type TestMember,
-  until,
 } from './harness.ts'
 import { closed, identityOf, rawHello, startAcceptor, welcome } from './raw-peer.ts'
 
@@ -24,7 +24,7 @@ function lineOf(member: TestMember, message: string): LogLine | undefined {
 /** Several rounds of dialling, as seen by the one who is dialled. */
 async function rounds(member: TestMember, count: number): Promise<void> {
   const before = member.refusals.length
-  await until(() => member.refusals.length >= before + count, `${count} refusals`)
+  await eventually(`${count} refusals`, () => member.refusals.length >= before + count)
 }
 
 test('two clusters do not mix, and both sides say once which entry differs', async () => {
@@ -155,7 +155,7 @@ test('the same id with another incarnation is refused', async () => {
   const next = identityOf(2, { incarnation: 2 })
   const acceptor = await startAcceptor({ answer: welcome(next), reads: true })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
-  await until(() => lineOf(a, 'peer connection refused') !== undefined, 'the line')
+  await eventually('the line', () => lineOf(a, 'peer connection refused') !== undefined)
   expect(lineOf(a, 'peer connection refused')!.fields['reason']).toBe('incarnation')
   expect(a.handler.events).toEqual([])
   await acceptor.close()
@@ -174,7 +174,7 @@ test.each([
   const a = await startMember({ number: 1 })
   const acceptor = await startAcceptor({ answer: welcome(identityOf(2, identity)), reads: true })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
-  await until(() => acceptor.sockets.length >= 3, 'three dials')
+  await eventually('three dials', () => acceptor.sockets.length >= 3)
   await closed(acceptor.sockets[0]!)
   expect(a.log.warnings.length).toBe(1)
   expect(a.log.warnings[0]!.fields).toMatchObject({ code, url: acceptor.url, peerName: 'n2' })
@@ -186,7 +186,7 @@ test('a refusal that never ends is not read to its end', async () => {
   const answer = `HTTP/1.1 403 Forbidden\r\n\r\n${'x'.repeat(100_000)}`
   const acceptor = await startAcceptor({ answer, reads: true })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
-  await until(() => lineOf(a, 'peer cannot be reached') !== undefined, 'the line')
+  await eventually('the line', () => lineOf(a, 'peer cannot be reached') !== undefined)
   expect(lineOf(a, 'peer cannot be reached')!.fields['reason']).toBe('answerTooLarge')
   await closed(acceptor.sockets[0]!)
   await acceptor.close()
@@ -197,7 +197,7 @@ test('a member that a peer refuses as removed is told so', async () => {
   const a = await startMember({ number: 1, onRemoved: () => told++ })
   const b = await startMember({ number: 2, isRemoved: (id) => id === a.id })
   a.transport.setPeers([addressOf(b)])
-  await until(() => told > 0, 'the word')
+  await eventually('the word', () => told > 0)
   expect(a.handler.events).toEqual([])
   await a.transport.stop(0)
   const before = told
@@ -209,7 +209,7 @@ test('a member that dials itself says so', async () => {
   const a = await startMember({ number: 1 })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [a.url] }])
   await rounds(a, 2)
-  await until(() => a.log.warnings.length > 0, 'the line')
+  await eventually('the line', () => a.log.warnings.length > 0)
   expect(a.log.warnings.map((line) => [line.message, line.fields['reason']])).toEqual([
     ['peer connection refused', 'self'],
   ])
@@ -221,17 +221,17 @@ test('a member without the other in its set refuses it until it learns of it', a
   const b = await startMember({ number: 2 })
   a.transport.setPeers([addressOf(b)])
   await rounds(b, 1)
-  await until(() => lineOf(a, 'peer connection refused') !== undefined, 'the line')
+  await eventually('the line', () => lineOf(a, 'peer connection refused') !== undefined)
   expect(lineOf(a, 'peer connection refused')!.fields['reason']).toBe('notKnownHere')
   introduce([a, b])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   expect([a.handler.events, told]).toEqual([['up 2'], 0])
 })
 
 test('a peer that is taken out of the set is cut off in both directions', async () => {
   const [a, b] = await startCluster(2)
   a!.transport.setPeers([])
-  await until(() => b!.handler.events.length === 2, 'b notices')
+  await eventually('b notices', () => b!.handler.events.length === 2)
   expect(b!.handler.events).toEqual(['up 1', 'down 1'])
   expect(a!.handler.events).toEqual(['up 2'])
   await rounds(a!, 1)

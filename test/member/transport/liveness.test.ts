@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, expect, test } from 'vitest'
 import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { type PeerNetwork, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import {
   addressOf,
@@ -15,7 +16,6 @@ import {
   startCluster,
   startMember,
   type TestMember,
-  until,
 } from './harness.ts'
 import {
   closed,
@@ -65,7 +65,7 @@ async function startBehindProxies(
   proxies.push(toA, toB)
   a.transport.setPeers([addressOf(b, toB.url)])
   b.transport.setPeers([addressOf(a, toA.url)])
-  await until(() => a.handler.events.length === 1 && b.handler.events.length === 1, 'both up')
+  await eventually('both up', () => a.handler.events.length === 1 && b.handler.events.length === 1)
   return { a, b, toA, toB }
 }
 
@@ -74,11 +74,11 @@ test('a killed process is lost within milliseconds, once (F1)', async () => {
   const a = await startMember({ number: 1, limits: { peerLostMs: 4000 } })
   const { child, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   const exited = once(child, 'exit')
   const killedMs = performance.now()
   child.kill('SIGKILL')
-  await until(() => a.handler.events.length === 2, 'down')
+  await eventually('down', () => a.handler.events.length === 2)
   await exited
   expect(a.handler.events).toEqual(['up 2', 'down 2'])
   expect(a.handler.eventTimesMs[1]! - killedMs).toBeLessThan(1000)
@@ -92,13 +92,13 @@ test('a stopped process keeps its sockets and is found by keep-alive; continued,
   const a = await startMember({ number: 1, limits })
   const { child, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   child.kill('SIGSTOP')
-  await until(() => a.handler.events.length === 2, 'down')
+  await eventually('down', () => a.handler.events.length === 2)
   const lost = a.log.warnings.find((line) => line.message === 'peer lost')
   expect(lost?.fields['reason']).toBe('silent')
   child.kill('SIGCONT')
-  await until(() => a.handler.events.length === 3, 'up again')
+  await eventually('up again', () => a.handler.events.length === 3)
   expect(a.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
 })
 
@@ -107,14 +107,17 @@ test('a peer that vanished without closing is found silent and reached again at 
   const { a, b, toA, toB } = await startBehindProxies(limits)
   toA.freeze()
   toB.freeze()
-  await until(() => a.handler.events.length === 2 && b.handler.events.length === 2, 'both down')
+  await eventually(
+    'both down',
+    () => a.handler.events.length === 2 && b.handler.events.length === 2,
+  )
   toA.thaw()
   toB.thaw()
-  await until(() => a.handler.events.length === 3 && b.handler.events.length === 3, 'both up')
+  await eventually('both up', () => a.handler.events.length === 3 && b.handler.events.length === 3)
   expect(a.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
   expect(b.handler.events).toEqual(['up 1', 'down 1', 'up 1'])
   a.transport.send([heartbeat({ from: a.id, to: b.id }, 1)])
-  await until(() => b.handler.messages.length === 1, 'a message')
+  await eventually('a message', () => b.handler.messages.length === 1)
 })
 
 test('connections that are reset while the peer lives open again, and nobody is lost (F23)', async () => {
@@ -125,12 +128,12 @@ test('connections that are reset while the peer lives open again, and nobody is 
   toA.reset()
   toB.reset()
   const before = b.handler.messages.length
-  await until(() => {
+  await eventually('messages in both directions', () => {
     timers.advance(1)
     a.transport.send([heartbeat({ from: a.id, to: b.id }, 1)])
     b.transport.send([heartbeat({ from: b.id, to: a.id }, 1)])
     return b.handler.messages.length > before && a.handler.messages.length > 0
-  }, 'messages in both directions')
+  })
   timers.advance(peerLostMs)
   expect(a.handler.events).toEqual(['up 2'])
   expect(b.handler.events).toEqual(['up 1'])
@@ -154,10 +157,10 @@ test('a peer that is away for long is dialled again and again, at the longest de
   const limits = { redialMinMs: 10, redialMaxMs: 100, keepAliveMs: 1e9, keepAliveTimeoutMs: 2e9 }
   const a = await startMember({ number: 1, network, timers, limits })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: ['http://127.0.0.1:1'] }])
-  await until(() => {
+  await eventually('twenty dials', () => {
     if (!isDialling) timers.advance(10)
     return dialsMs.length === 20
-  }, 'twenty dials')
+  })
   const delays = dialsMs.slice(10).map((ms, i) => ms - dialsMs[i + 9]!)
   expect(Math.max(...delays)).toBeLessThanOrEqual(120)
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(50)
@@ -169,10 +172,10 @@ test('a peer that calls is dialled at once, however long the next attempt was to
   await gone.transport.stop(0)
   const a = await startMember({ number: 1, limits })
   a.transport.setPeers([addressOf(gone)])
-  await until(() => a.log.lines.length > 0, 'nobody is there')
+  await eventually('nobody is there', () => a.log.lines.length > 0)
   const b = await startMember({ number: 2, port: gone.port })
   b.transport.setPeers([addressOf(a)])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   expect(a.handler.events).toEqual(['up 2'])
 })
 
@@ -182,13 +185,13 @@ test('a new URL is dialled at once, whatever became of the one before', async ()
   b.transport.setPeers([addressOf(a)])
   const deaf = await startAcceptor({ answer: '', reads: true })
   a.transport.setPeers([addressOf(b, deaf.url)])
-  await until(() => deaf.sockets.length === 1, 'a dial that hangs')
+  await eventually('a dial that hangs', () => deaf.sockets.length === 1)
   a.transport.setPeers([addressOf(b)])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   await closed(deaf.sockets[0]!)
   // Nor does a dial outlive its peer.
   a.transport.setPeers([addressOf(b), { id: memberId(3), name: 'n3', peerUrls: [deaf.url] }])
-  await until(() => deaf.sockets.length === 2, 'another one')
+  await eventually('another one', () => deaf.sockets.length === 2)
   a.transport.setPeers([addressOf(b)])
   await closed(deaf.sockets[1]!)
   expect(a.handler.events).toEqual(['up 2'])
@@ -203,7 +206,10 @@ test('a peer whose connection does not come back within peerLostMs is lost', asy
   toB.freeze()
   toA.reset()
   toB.reset()
-  await until(() => a.handler.events.length === 2 && b.handler.events.length === 2, 'both down')
+  await eventually(
+    'both down',
+    () => a.handler.events.length === 2 && b.handler.events.length === 2,
+  )
   expect(a.handler.eventTimesMs[1]! - startMs).toBeGreaterThanOrEqual(45)
   const lost = a.log.warnings.find((line) => line.message === 'peer lost')
   expect(lost?.fields['reason']).toBe('closed')
@@ -214,7 +220,10 @@ test('an idle pair stays up on keep-alive alone', async () => {
   const [a, b] = await startCluster(2, { limits })
   const startMs = performance.now()
   // Seven times as long as silence is tolerated.
-  await until(() => heardMs(a!, b!) > startMs + 420 && heardMs(b!, a!) > startMs + 420, 'pings')
+  await eventually(
+    'pings',
+    () => heardMs(a!, b!) > startMs + 420 && heardMs(b!, a!) > startMs + 420,
+  )
   expect(a!.handler.events).toEqual(['up 2'])
   expect(b!.handler.events).toEqual(['up 1'])
 })
@@ -236,10 +245,10 @@ test('the newest connection of a member replaces the one before', async () => {
 test('a peer that moves is dialled at its new address', async () => {
   const [a, b] = await startCluster(2)
   await b!.transport.stop(100)
-  await until(() => a!.handler.events.length === 2, 'down')
+  await eventually('down', () => a!.handler.events.length === 2)
   const moved = await startMember({ number: 2 })
   introduce([a!, moved])
-  await until(() => a!.handler.events.length === 3 && moved.handler.events.length === 1, 'up')
+  await eventually('up', () => a!.handler.events.length === 3 && moved.handler.events.length === 1)
   expect(a!.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
 })
 
@@ -250,7 +259,7 @@ test('a peer with several URLs is reached at whichever answers', async () => {
   await gone.transport.stop(0)
   b.transport.setPeers([addressOf(a)])
   a.transport.setPeers([{ ...addressOf(b), peerUrls: [gone.url, b.url] }])
-  await until(() => a.handler.events.length === 1 && b.handler.events.length === 1, 'both up')
+  await eventually('both up', () => a.handler.events.length === 1 && b.handler.events.length === 1)
   expect(b.handler.events).toEqual(['up 1'])
 })
 
@@ -269,8 +278,8 @@ test('a peer URL that cannot be dialled is said once and tried again later', asy
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls }])
   const said = (): unknown[] =>
     a.log.lines.filter((l) => l.message === 'peer cannot be reached').map((l) => l.fields['url'])
-  await until(() => said().length === 2, 'both lines')
-  await until(() => dials > 8, 'more rounds')
+  await eventually('both lines', () => said().length === 2)
+  await eventually('more rounds', () => dials > 8)
   expect(said()).toEqual(peerUrls)
 })
 
@@ -279,7 +288,7 @@ test('a peer that accepts and closes at once is dialled with growing delays, not
   const acceptor = await startAcceptor({ answer: welcome(identityOf(2)), reads: true, ends: true })
   const startMs = performance.now()
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
-  await until(() => acceptor.sockets.length >= 6, 'six dials')
+  await eventually('six dials', () => acceptor.sockets.length >= 6)
   // The second at once, then at least half of 20, 40, 80 and 160 ms.
   expect(performance.now() - startMs).toBeGreaterThan(140)
   await acceptor.close()
@@ -288,7 +297,7 @@ test('a peer that accepts and closes at once is dialled with growing delays, not
 test('a clean stop of a peer is news, not a warning', async () => {
   const [a, b] = await startCluster(2)
   await b!.transport.stop(500)
-  await until(() => a!.handler.events.length === 2, 'down')
+  await eventually('down', () => a!.handler.events.length === 2)
   expect(a!.handler.events).toEqual(['up 2', 'down 2'])
   expect(a!.log.warnings).toEqual([])
   expect(a!.log.lines.map((line) => line.message)).toContain('peer stopped')

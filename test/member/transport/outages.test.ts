@@ -14,15 +14,9 @@ import {
   type PeerTransportOptions,
   tcpNetwork,
 } from '../../../member/src/transport/peer-transport.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import {
-  heartbeat,
-  memberId,
-  RecordingHandler,
-  RecordingLog,
-  type TestMember,
-  until,
-} from './harness.ts'
+import { heartbeat, memberId, RecordingHandler, RecordingLog, type TestMember } from './harness.ts'
 import { closed, identityOf, rawFrame, rawHello } from './raw-peer.ts'
 
 const NEVER_MS = 1e9
@@ -37,7 +31,7 @@ const [ONE, TWO] = [memberId(1), memberId(2)]
 const ROUNDS = [1, 2, 3]
 const SIGNAL = new AbortController().signal
 
-const wait = (condition: () => boolean, what: string) => until(condition, what, 20_000)
+const wait = (condition: () => boolean, what: string) => eventually(what, condition)
 
 /** A member with a clock of its own. `dials` has the URL of each connection that it began; `open` counts those not closed. */
 async function start(number: number, options: Partial<PeerTransportOptions> = {}) {

@@ -1,13 +1,13 @@
 // A peer is lost in time also when its connections have closed and come back before (F23).
 
 import { expect, onTestFinished, test } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { addressOf, startMember, until } from './harness.ts'
+import { addressOf, startMember } from './harness.ts'
 import { startProxy } from './raw-peer.ts'
 
 const PEER_LOST_MS = 30_000
 const NEVER_MS = 1e9
-const DEADLINE_MS = 20_000
 
 test('a peer whose connections came back twice is lost when they do not come back', async () => {
   const timers = new ManualTimers()
@@ -24,14 +24,14 @@ test('a peer whose connections came back twice is lost when they do not come bac
   onTestFinished(() => toB.close())
   a.transport.setPeers([addressOf(b, toB.url)])
   b.transport.setPeers([addressOf(a)])
-  await until(() => a.handler.events.length + b.handler.events.length === 2, 'both up', DEADLINE_MS)
+  await eventually('both up', () => a.handler.events.length + b.handler.events.length === 2)
   for (let round = 1; round <= 2; round++) {
     toB.reset()
     const isBack = (): boolean => {
       timers.advance(1)
       return a.handler.reconnected.length === round
     }
-    await until(isBack, 'a new connection', DEADLINE_MS)
+    await eventually('a new connection', isBack)
     timers.advance(PEER_LOST_MS)
     expect(a.handler.events).toEqual(['up 2'])
   }
@@ -41,6 +41,6 @@ test('a peer whose connections came back twice is lost when they do not come bac
     timers.advance(PEER_LOST_MS)
     return a.handler.events.length > 1
   }
-  await until(isLost, 'the loss', DEADLINE_MS)
+  await eventually('the loss', isLost)
   expect(a.handler.events).toEqual(['up 2', 'down 2'])
 })

@@ -5,16 +5,9 @@ import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { SNAPSHOT_PATH, helloFields } from '../../../member/src/transport/handshake.ts'
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../member/src/transport/options.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import {
-  addressOf,
-  heartbeat,
-  introduce,
-  memberId,
-  startCluster,
-  startMember,
-  until,
-} from './harness.ts'
+import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'
 import { closed, identityOf, rawConnect, startAcceptor, startProxy, welcome } from './raw-peer.ts'
 
 const CHUNK_BYTES = 256 * 1024
@@ -86,10 +79,10 @@ test('a receiver that is slow holds the sender back, and messages pass meanwhile
     pieces(400, (index) => (produced = index)),
     NEVER,
   )
-  await until(() => produced > 0, 'the first pieces')
+  await eventually('the first pieces', () => produced > 0)
   for (let i = 1; i <= 20; i++) {
     a!.transport.send([heartbeat({ from: a!.id, to: b!.id }, i)])
-    await until(() => b!.handler.messages.length === i, 'a heartbeat')
+    await eventually('a heartbeat', () => b!.handler.messages.length === i)
   }
   // Buffers of two sockets, not 100 MB.
   expect(produced).toBeLessThan(200)
@@ -108,7 +101,7 @@ test('a second snapshot is refused while one arrives, and taken afterwards', asy
     await drain(chunks)
   }
   const first = a!.transport.sendSnapshot(c!.id, pieces(2), NEVER)
-  await until(() => arriving === 1, 'the first')
+  await eventually('the first', () => arriving === 1)
   const refused = await failure(b!.transport.sendSnapshot(c!.id, pieces(2), NEVER))
   expect(refused.code).toBe('SNAPSHOT_REFUSED')
   expect(refused.details).toMatchObject({ status: 409, reason: 'busy' })
@@ -168,11 +161,11 @@ test('an aborted snapshot ends on both sides, and the source is closed', async (
   const abort = new AbortController()
   const sending = a!.transport.sendSnapshot(b!.id, source(), abort.signal)
   const ended = sending.catch((error: unknown) => error)
-  await until(() => received > 1_000_000, 'a megabyte')
+  await eventually('a megabyte', () => received > 1_000_000)
   const reason = new Error('leadership lost')
   abort.abort(reason)
   expect(await ended).toBe(reason)
-  await until(() => broken !== undefined && sourceClosed, 'both ends')
+  await eventually('both ends', () => broken !== undefined && sourceClosed)
   expect(broken).toMatchObject({ code: 'PEER_UNREACHABLE' })
   b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
   await a!.transport.sendSnapshot(b!.id, pieces(1), NEVER)
@@ -192,7 +185,7 @@ test('a source that fails half-way leaves no snapshot behind', async () => {
   }
   const error = await failure(a!.transport.sendSnapshot(b!.id, corrupt(), NEVER))
   expect(error.code).toBe('SNAPSHOT_CORRUPT')
-  await until(() => outcome !== 'none', 'the receiver')
+  await eventually('the receiver', () => outcome !== 'none')
   expect(outcome).toBe('broken')
 })
 
@@ -218,7 +211,7 @@ test('a transfer that stops moving is given up on both sides at their idle limit
   }
   const error = await failure(a.transport.sendSnapshot(b.id, pieces(4000), NEVER))
   expect([error.code, error.details['reason']]).toEqual(['PEER_UNREACHABLE', 'timeout'])
-  await until(() => broken !== undefined, 'the receiver')
+  await eventually('the receiver', () => broken !== undefined)
   // The frozen proxy does not pass on that the sender has gone.
   expect(broken).toMatchObject({ code: 'PEER_UNREACHABLE', details: { reason: 'timeout' } })
   await proxy.close()
@@ -233,7 +226,7 @@ test('each wait of a snapshot has its own limit: who is at work is waited for (F
   const a = await startMember({ number: 1, limits, timers: sender })
   const b = await startMember({ number: 2, limits, timers: receiver })
   introduce([a, b])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   async function* slowSource(): AsyncGenerator<Uint8Array> {
     for (let i = 0; i < 2; i++) {
       await Promise.resolve()
@@ -314,7 +307,7 @@ test.each([
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
   socket.write(`POST ${SNAPSHOT_PATH} HTTP/1.1\r\n${lines.join('')}\r\n3\r\nabc\r\n`)
   if (ends) socket.end()
-  await until(() => outcome !== undefined, 'an outcome')
+  await eventually('an outcome', () => outcome !== undefined)
   expect(outcome).toMatchObject({ code: 'PEER_UNREACHABLE', details: { reason } })
   await closed(socket)
 })
@@ -335,8 +328,8 @@ test.each([
     }
   }
   const sending = failure(a!.transport.sendSnapshot(b!.id, pieces(100_000), NEVER))
-  await until(() => received > 0, 'the first bytes')
+  await eventually('the first bytes', () => received > 0)
   await (side === 'sends' ? a! : b!).transport.stop(600_000)
   expect((await sending).code).toBe(code)
-  await until(() => broken, 'the receiver')
+  await eventually('the receiver', () => broken)
 })

@@ -4,16 +4,9 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { askPeer, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import {
-  addressOf,
-  heartbeat,
-  introduce,
-  memberId,
-  startCluster,
-  startMember,
-  until,
-} from './harness.ts'
+import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'
 import { closed, identityOf, rawConnect, rawHello, startAcceptor, welcome } from './raw-peer.ts'
 
 const QUESTION = { network: tcpNetwork(), timeoutMs: 1000 }
@@ -24,7 +17,7 @@ test('frames accepted before stop are sent, and stop waits for every socket', as
   a!.transport.send(messages)
   await a!.transport.stop(2000)
   expect(a!.transport.addresses()).toEqual([])
-  await until(() => b!.handler.messages.length === 500, 'all of them')
+  await eventually('all of them', () => b!.handler.messages.length === 500)
 })
 
 test('after stop nothing is delivered, sent or dialled', async () => {
@@ -48,7 +41,7 @@ test('connections that do not close by themselves are cut when the grace ends', 
   const idle = await rawConnect(a.port)
   const link = await rawHello(a, identityOf(2))
   link.socket.pause()
-  await until(() => deaf.sockets.length === 1, 'the dial')
+  await eventually('the dial', () => deaf.sockets.length === 1)
   await a.transport.stop(100)
   expect(a.transport.addresses()).toEqual([])
   await closed(idle)
@@ -77,7 +70,7 @@ test('a connection that has closed leaves no timer behind, whatever it was for',
   const before = timers.count
   const b = await startMember({ number: 4 })
   introduce([a, b])
-  await until(() => a.handler.events.length === 1, 'up')
+  await eventually('up', () => a.handler.events.length === 1)
   a.transport.setPeers([addressOf(b), { id: memberId(2), name: 'n2', peerUrls: [] }])
   const asked = askPeer({ ...QUESTION, url: a.url, about: memberId(2), timers })
   const idle = await rawConnect(a.port)
@@ -88,7 +81,7 @@ test('a connection that has closed leaves no timer behind, whatever it was for',
   expect([(await asked)?.takenPart, refused.status, link.status]).toEqual([true, 403, 101])
   const body = { method: 'POST', body: 'no snapshot' }
   await (await fetch(`${a.url}/raftbase/snapshot`, body)).arrayBuffer()
-  await until(() => timers.count === before, 'as many timers as before')
+  await eventually('as many timers as before', () => timers.count === before)
 })
 
 test('a stopped transport leaves no handle behind', async () => {
@@ -97,7 +90,7 @@ test('a stopped transport leaves no handle behind', async () => {
   const lonely = await startMember({ number: 4 })
   lonely.transport.setPeers([{ id: memberId(5), name: 'n5', peerUrls: ['http://127.0.0.1:1'] }])
   await Promise.all([a!, b!, c!, lonely].map((member) => member.transport.stop(500)))
-  await until(() => handles() <= before, 'as many handles as before')
+  await eventually('as many handles as before', () => handles() <= before)
   expect(handles()).toBeLessThanOrEqual(before)
 })
 
@@ -115,10 +108,10 @@ test('a taken address is refused at start with its code, and nothing stays open'
 test('a stopped member can be followed by another on the same port', async () => {
   const [a, b] = await startCluster(2)
   await b!.transport.stop(500)
-  await until(() => a!.handler.events.length === 2, 'down')
+  await eventually('down', () => a!.handler.events.length === 2)
   const again = await startMember({ number: 2, port: b!.port })
   introduce([a!, again])
-  await until(() => again.handler.events.length === 1 && a!.handler.events.length === 3, 'up')
+  await eventually('up', () => again.handler.events.length === 1 && a!.handler.events.length === 3)
   expect(a!.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
 })
 

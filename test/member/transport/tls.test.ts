@@ -13,6 +13,7 @@ import type { TlsMaterial } from '../../../lib/tls/material.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { peerSecurity, type PeerTlsOptions } from '../../../member/src/transport/tls.ts'
 import { authority, leaf, readRevocations, revocationList } from '../../support/certificates.ts'
+import { eventually } from '../../support/eventually.ts'
 import { hasOpenssl, makeChain } from '../../support/openssl.ts'
 import {
   addressOf,
@@ -24,7 +25,6 @@ import {
   RecordingLog,
   startMember,
   type TestMember,
-  until,
 } from './harness.ts'
 
 const CA = authority()
@@ -108,7 +108,7 @@ async function secureMember(
 /** Resolves once the two are connected. */
 async function introduce(a: TestMember, b: TestMember): Promise<void> {
   introduceAll([a, b])
-  await until(() => isUp(a, b) && isUp(b, a), 'the connection of both')
+  await eventually('the connection of both', () => isUp(a, b) && isUp(b, a))
 }
 
 function isUp(from: TestMember, to: TestMember): boolean {
@@ -155,7 +155,7 @@ test('members with certificates of one authority meet, and what they send is enc
   await introduce(a, b)
   expect(a.url.startsWith('https:')).toBe(true)
   a.transport.send([heartbeat({ from: a.id, to: b.id }, 1)])
-  await until(() => b.handler.messages.length > 0, 'a message')
+  await eventually('a message', () => b.handler.messages.length > 0)
   expect([...a.log.warnings, ...b.log.warnings]).toEqual([])
 })
 
@@ -176,9 +176,9 @@ test.each([
     const a = await secureMember({ number: 1 })
     const b = await secureMember({ number: 2 }, { pair })
     b.transport.setPeers([addressOf(a)])
-    await until(() => a.refusals.length >= 3, 'three attempts')
+    await eventually('three attempts', () => a.refusals.length >= 3)
     expect(rejections(a).map(({ fields }) => fields['reason'])).toEqual([reason])
-    await until(() => b.log.warnings.length > 0, 'the other log')
+    await eventually('the other log', () => b.log.warnings.length > 0)
     expect(
       b.log.warnings.map(({ message, fields }) => [message, fields['code'], fields['reason']]),
     ).toEqual([['peer connection refused', 'CERTIFICATE_REFUSED', reason]])
@@ -192,9 +192,9 @@ test('X2: a revoked certificate is refused, and a connection that has it is cut 
   const b = await secureMember({ number: 2 }, { pair })
   await introduce(a, b)
   a.tls.change({ revocations: revokedBy(CA, pair) })
-  await until(() => a.handler.events.includes('down 2'), 'the end of the connection')
+  await eventually('the end of the connection', () => a.handler.events.includes('down 2'))
   expect(a.tlsLog.warnings[0]?.message).toBe('cut a peer connection whose certificate was revoked')
-  await until(() => rejections(a).length > 0, 'the refusal')
+  await eventually('the refusal', () => rejections(a).length > 0)
   expect(rejections(a)[0]?.fields['reason']).toBe('revoked')
   // The revoked one is not dialled either.
   const dialled = a.log.warnings.find(({ message }) => message === 'peer connection refused')
@@ -234,9 +234,9 @@ test.runIf(HAS_OPENSSL)(
     const b = await secureMember({ number: 2 }, { trusts, pair: below })
     await introduce(a, b)
     a.tls.change({ revocations: revokedBy(root, { certificate: chain.middle, key: '' }) })
-    await until(() => a.handler.events.includes('down 2'), 'the end of the connection')
-    await until(() => reasonsOf(a, 'peer connection refused').length > 0, 'the dial')
-    await until(() => rejections(a).length > 0, 'the refusal')
+    await eventually('the end of the connection', () => a.handler.events.includes('down 2'))
+    await eventually('the dial', () => reasonsOf(a, 'peer connection refused').length > 0)
+    await eventually('the refusal', () => rejections(a).length > 0)
     expect(reasonsOf(a, 'peer connection refused')).toEqual(['revoked'])
     expect(rejections(a).map(({ fields }) => fields)).toEqual([
       expect.objectContaining({ reason: 'revoked', got: expect.stringContaining('CN=middle') }),
@@ -250,8 +250,8 @@ test('X2: a certificate for other hosts is refused by both sides', async () => {
   const b = await secureMember({ number: 2 }, { pair })
   a.transport.setPeers([addressOf(b)])
   b.transport.setPeers([addressOf(a)])
-  await until(() => reasonsOf(a, 'refused a peer connection').length > 0, 'the acceptor')
-  await until(() => reasonsOf(a, 'peer connection refused').length > 0, 'the dialler')
+  await eventually('the acceptor', () => reasonsOf(a, 'refused a peer connection').length > 0)
+  await eventually('the dialler', () => reasonsOf(a, 'peer connection refused').length > 0)
   expect(reasonsOf(a, 'refused a peer connection')).toEqual(['hostName'])
   expect(reasonsOf(a, 'peer connection refused')).toEqual(['hostName'])
   const line = a.log.warnings.find(({ message }) => message === 'refused a peer connection')
@@ -269,7 +269,7 @@ test('X2: a member cannot take the name of another with a certificate of its own
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: ['https://n2.example:2380'] }])
   const impostor = await secureMember({ number: 2 })
   impostor.transport.setPeers([addressOf(a)])
-  await until(() => a.refusals.length > 0, 'the refusal')
+  await eventually('the refusal', () => a.refusals.length > 0)
   expect(a.log.warnings.map(({ fields }) => fields['reason'])).toContain('hostName')
   expect(impostor.transport.peerStatus(a.id).connected).toBe(false)
 })
@@ -302,7 +302,7 @@ test('the check of the host can be switched off', async () => {
   a.transport.setPeers([addressOf(b)])
   b.transport.setPeers([addressOf(a)])
   // It may come; it still is not found at an address that its certificate does not have.
-  await until(() => b.transport.peerStatus(a.id).lastHeardMs !== undefined, 'the connection')
+  await eventually('the connection', () => b.transport.peerStatus(a.id).lastHeardMs !== undefined)
   expect(a.log.warnings.map(({ fields }) => fields['reason'])).toEqual(['hostName'])
 })
 
@@ -313,7 +313,7 @@ test.each([
   const a = await secureMember({ number: 1 }, { allowed })
   const b = await secureMember({ number: 2 })
   b.transport.setPeers([addressOf(a)])
-  await until(() => rejections(a).length > 0, 'the refusal')
+  await eventually('the refusal', () => rejections(a).length > 0)
   expect(rejections(a)[0]?.fields['reason']).toBe(reason)
 })
 
@@ -346,8 +346,8 @@ test('a member that speaks no TLS is not reached at an https URL, nor the revers
   plain.transport.setPeers([
     { ...addressOf(secure), peerUrls: [`http://127.0.0.1:${secure.port}`] },
   ])
-  await until(() => rejections(secure).length > 0, 'the refusal')
-  await until(() => plain.refusals.length > 0, 'the other refusal')
+  await eventually('the refusal', () => rejections(secure).length > 0)
+  await eventually('the other refusal', () => plain.refusals.length > 0)
   expect(secure.handler.events).toEqual([])
   expect(plain.handler.events).toEqual([])
 })
@@ -380,11 +380,11 @@ test('authority and certificates change under an open connection, which stays, a
   const c = await secureMember({ number: 3 }, { pair: leaf(next), trusts: [next] })
   a.transport.setPeers([addressOf(b), addressOf(c)])
   c.transport.setPeers([addressOf(a)])
-  await until(() => c.handler.events.includes('up 1'), 'the new member')
+  await eventually('the new member', () => c.handler.events.includes('up 1'))
   expect(a.handler.events).toEqual(['up 2', 'up 3'])
   const old = await secureMember({ number: 4 })
   old.transport.setPeers([addressOf(a)])
-  await until(() => old.log.warnings.length > 0, 'the refusal of the old authority')
+  await eventually('the refusal of the old authority', () => old.log.warnings.length > 0)
   expect(old.log.warnings[0]?.fields['reason']).toBe('authority')
 })
 

@@ -5,7 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { troubleText } from '../../../member/src/transport/trouble.ts'
-import { addressOf, introduce, startMember, until } from './harness.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, introduce, startMember } from './harness.ts'
 
 const URL_OF_PEER = 'http://demo-1.demo-peer.prod.svc.cluster.local:2380'
 
@@ -36,7 +37,7 @@ test.each([
   const a = await startMember({ number: 1 })
   const b = await startMember({ number: 2 })
   a.transport.setPeers([{ ...addressOf(b), peerUrls: [url] }])
-  await until(() => a.log.warnings.length > 0, 'the line')
+  await eventually('the line', () => a.log.warnings.length > 0)
   expect(a.log.warnings[0]).toMatchObject({
     message: 'peer connection refused',
     fields: {
@@ -54,9 +55,9 @@ test('it is told as long as there is no connection, and no longer', async () => 
   await nobody.transport.stop(0)
   const problem = () => a.transport.peerStatus(b.id).problem
   a.transport.setPeers([{ ...addressOf(b), peerUrls: [nobody.url] }])
-  await until(() => problem() !== undefined, 'a failed attempt')
+  await eventually('a failed attempt', () => problem() !== undefined)
   expect(problem()).toBe(`nothing listens at ${new URL(nobody.url).host} (ECONNREFUSED)`)
   introduce([a, b])
-  await until(() => a.transport.peerStatus(b.id).connected, 'the connection')
+  await eventually('the connection', () => a.transport.peerStatus(b.id).connected)
   expect(problem()).toBeUndefined()
 })

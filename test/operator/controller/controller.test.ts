@@ -12,8 +12,9 @@ import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import { OperatorMetrics } from '../../../operator/src/metrics.ts'
 import { INDEXED_LABELS, WATCHES } from '../../../operator/src/watches.ts'
+import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
-import { clientOf, plainAccess, silentLog, until } from '../support.ts'
+import { clientOf, plainAccess, silentLog } from '../support.ts'
 
 const CLUSTERS = 'raftbase.io/v1alpha1/raftclusters'
 
@@ -61,8 +62,8 @@ async function work(
   answer: (name: string, signal: AbortSignal) => Promise<ReconcileResult>,
 ): Promise<string[]> {
   const passes: string[] = []
-  await until('the caches have synced', () => controller.hasSynced)
-  await until('all is watched', () => server.watchCount === WATCHES.length)
+  await eventually('the caches have synced', () => controller.hasSynced)
+  await eventually('all is watched', () => server.watchCount === WATCHES.length)
   const reconciler: Reconciler = {
     reconcile: ({ namespace, name }, { signal }) => {
       passes.push(`${namespace}/${name}`)
@@ -91,9 +92,9 @@ test('what is there when the workers start is reconciled once each, and so is wh
   create(CLUSTERS, 'a')
   create(CLUSTERS, 'b')
   const passes = await work(newController(), done)
-  await until('both are done', () => passes.length === 2)
+  await eventually('both are done', () => passes.length === 2)
   create(CLUSTERS, 'c', {}, 'other')
-  await until('the third is done', () => passes.length === 3)
+  await eventually('the third is done', () => passes.length === 3)
   expect(passes.toSorted()).toEqual(['default/a', 'default/b', 'other/c'])
 })
 
@@ -112,13 +113,13 @@ test.each([
     const target = { collection, namespace: 'default', name: 'child' }
     create(collection, 'foreign')
     create(collection, 'child', { 'raftbase.io/cluster': 'demo' })
-    await until('made', () => passes.length === 1)
+    await eventually('made', () => passes.length === 1)
     server.store.patch(target, { spec: { x: 1 } })
-    await until('changed', () => passes.length === 2)
+    await eventually('changed', () => passes.length === 2)
     server.store.patch(target, { metadata: { labels: { 'raftbase.io/cluster': 'moved' } } })
-    await until('moved', () => passes.length === 4)
+    await eventually('moved', () => passes.length === 4)
     server.store.delete(target)
-    await until('deleted', () => passes.length === 5)
+    await eventually('deleted', () => passes.length === 5)
     expect(passes.slice(0, 2)).toEqual(['default/demo', 'default/demo'])
     expect(passes.slice(2, 4).toSorted()).toEqual(['default/demo', 'default/moved'])
     expect(passes[4]).toBe('default/moved')
@@ -135,10 +136,10 @@ function putPod(name: string): void {
 test('of a pod only what is read is held in memory, whether it was listed or watched', async () => {
   putPod('listed')
   const controller = newController()
-  await until('all is watched', () => server.watchCount === WATCHES.length)
+  await eventually('all is watched', () => server.watchCount === WATCHES.length)
   putPod('watched')
   const cached = (name: string) => controller.caches.of(PODS).get({ namespace: 'default', name })
-  await until('the other one is seen', () => cached('watched') !== undefined)
+  await eventually('the other one is seen', () => cached('watched') !== undefined)
   for (const name of ['listed', 'watched']) {
     expect(cached(name)?.['spec']).toEqual({ nodeName: 'node-1', containers: [] })
   }
@@ -147,7 +148,7 @@ test('of a pod only what is read is held in memory, whether it was listed or wat
 test('the status of a RaftCluster wakes nobody; its spec, labels, annotations, finalizers and deletion do', async () => {
   create(CLUSTERS, 'demo')
   const passes = await work(newController(), done)
-  await until('the first pass', () => passes.length === 1)
+  await eventually('the first pass', () => passes.length === 1)
   const target = { collection: CLUSTERS, namespace: 'default', name: 'demo' }
   server.store.patch(target, { status: { phase: 'Healthy' } }, 'status')
   const changes = [
@@ -158,10 +159,10 @@ test('the status of a RaftCluster wakes nobody; its spec, labels, annotations, f
   ]
   for (const [i, change] of changes.entries()) {
     server.store.patch(target, change)
-    await until('a pass for it', () => passes.length === i + 2)
+    await eventually('a pass for it', () => passes.length === i + 2)
   }
   server.store.delete(target)
-  await until('a pass for its deletion', () => passes.length === 6)
+  await eventually('a pass for its deletion', () => passes.length === 6)
   expect(passes.length).toBe(6)
 })
 
@@ -176,12 +177,12 @@ test('a cluster is never reconciled twice at the same time; changes meanwhile ma
     running--
     return { kind: 'done' }
   })
-  await until('the pass runs', () => passes.length === 1)
+  await eventually('the pass runs', () => passes.length === 1)
   for (let i = 0; i < 5; i++) create('v1/pods', `pod-${i}`, { 'raftbase.io/cluster': 'demo' })
-  await until('the pods are seen', () => server.store.list('v1/pods').length === 5)
+  await eventually('the pods are seen', () => server.store.list('v1/pods').length === 5)
   await new Promise((resolve) => setTimeout(resolve, 100))
   gate.resolve()
-  await until('one more pass', () => passes.length === 2)
+  await eventually('one more pass', () => passes.length === 2)
   expect([most, passes.length]).toEqual([1, 2])
 })
 
@@ -200,7 +201,7 @@ test('wait looks again after its time, retry and errors after growing ones, done
     }
   })
   const count = (name: string) => passes.filter((key) => key === `default/${name}`).length
-  await until('passes', () => count('wait') >= 3 && count('retry') >= 3 && count('throw') >= 3)
+  await eventually('passes', () => count('wait') >= 3 && count('retry') >= 3 && count('throw') >= 3)
   expect(count('done')).toBe(1)
 })
 
@@ -216,7 +217,7 @@ test('clusters that wait for the same time do not come back together', async () 
     addAfter(key, delayMs)
   }
   const passes = await work(controller, () => Promise.resolve({ kind: 'wait', afterMs: 1000 }))
-  await until('each came twice', () => passes.length >= 2 * names.length)
+  await eventually('each came twice', () => passes.length >= 2 * names.length)
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(1000)
   expect(Math.max(...delays)).toBeLessThanOrEqual(1100)
   expect(Math.max(...delays) - Math.min(...delays)).toBeGreaterThan(20)
@@ -229,7 +230,7 @@ test('a server that asks for patience is given it', async () => {
     times.push(performance.now())
     return Promise.reject(new KubeError('throttled', 'slow down', { retryAfterMs: 400 }))
   })
-  await until('a second pass', () => times.length === 2)
+  await eventually('a second pass', () => times.length === 2)
   expect(times[1]! - times[0]!).toBeGreaterThanOrEqual(395)
 })
 
@@ -240,7 +241,7 @@ test('a pass that takes too long is ended through its signal', async () => {
       signal.addEventListener('abort', () => reject(new Error('ended')), { once: true })
     })
   })
-  await until('it is tried again', () => passes.length >= 2)
+  await eventually('it is tried again', () => passes.length >= 2)
   expect(passes.length).toBeGreaterThanOrEqual(2)
 })
 
@@ -251,7 +252,7 @@ test('stopping waits for the passes under way and begins no other', async () => 
     await gate.promise
     return { kind: 'done' }
   })
-  await until('four workers are busy', () => passes.length === 4)
+  await eventually('four workers are busy', () => passes.length === 4)
   workers.abort()
   let isStopped = false
   const stopped = Promise.all(ending.slice(1)).then(() => (isStopped = true))
@@ -267,7 +268,7 @@ test('only the named namespaces are watched, each by itself', async () => {
   create(CLUSTERS, 'b', {}, 'two')
   create(CLUSTERS, 'c', {}, 'three')
   const controller = newController({ namespaces: ['one', 'two'] })
-  await until('the caches have synced', () => controller.hasSynced)
+  await eventually('the caches have synced', () => controller.hasSynced)
   const names = controller.caches.of(RAFT_CLUSTERS).list()
   expect(names.map(({ metadata }) => metadata.name)).toEqual(['a', 'b'])
   expect(server.requests.every(({ url }) => /namespaces\/(one|two)\//.test(url))).toBe(true)
@@ -277,7 +278,7 @@ test('only the named namespaces are watched, each by itself', async () => {
 test('workers do not start on caches that are not complete', async () => {
   server.fail(/pods/, { kind: 'refuse', status: 403 })
   const controller = newController()
-  await until('the others have synced', () => server.watchCount === WATCHES.length - 1)
+  await eventually('the others have synced', () => server.watchCount === WATCHES.length - 1)
   expect(controller.hasSynced).toBe(false)
   await expect(
     controller.runWorkers({ reconcile: done }, new AbortController().signal),
@@ -288,11 +289,14 @@ test('a namespace that is gone took its rights along, and keeps nobody waiting',
   create(CLUSTERS, 'a', {}, 'one')
   server.fail(/namespaces\/gone\//, { kind: 'refuse', status: 403 })
   const controller = newController({ namespaces: ['one', 'gone'] })
-  await until('the caches have synced', () => controller.hasSynced)
+  await eventually('the caches have synced', () => controller.hasSynced)
   expect(controller.obstacles).toEqual([])
   server.heal()
   create(CLUSTERS, 'b', {}, 'gone')
-  await until('it has come back', () => controller.caches.of(RAFT_CLUSTERS).list().length === 2)
+  await eventually(
+    'it has come back',
+    () => controller.caches.of(RAFT_CLUSTERS).list().length === 2,
+  )
 })
 
 test('clusters whose namespace cannot be read wait until it can; others do not', async () => {
@@ -301,7 +305,7 @@ test('clusters whose namespace cannot be read wait until it can; others do not',
   create(CLUSTERS, 'b', {}, 'closed')
   server.fail(/namespaces\/closed\/pods/, { kind: 'refuse', status: 403 })
   const controller = newController({ namespaces: ['one', 'closed'] })
-  await until('all others can be worked on', () => controller.isUsable)
+  await eventually('all others can be worked on', () => controller.isUsable)
   expect([controller.hasSynced, controller.obstacles]).toEqual([
     false,
     [expect.stringMatching(/^Pod in closed: forbidden, /)],
@@ -312,9 +316,9 @@ test('clusters whose namespace cannot be read wait until it can; others do not',
     return done()
   }
   ending.push(controller.runWorkers({ reconcile }, workers.signal))
-  await until('the one is reconciled', () => passes.length === 1)
+  await eventually('the one is reconciled', () => passes.length === 1)
   server.heal()
-  await until('the other one is reconciled', () => passes.includes('b'))
+  await eventually('the other one is reconciled', () => passes.includes('b'))
   expect(passes).toEqual(['a', 'b'])
 })
 
@@ -323,8 +327,8 @@ test('a kind that is not installed is waited for, and named', async () => {
   const controller = newController({ namespaces: ['one'] })
   const missing =
     'RaftCluster in one: the API server does not know this kind: install its CustomResourceDefinition'
-  await until('it is named', () => controller.obstacles.join() === missing)
+  await eventually('it is named', () => controller.obstacles.join() === missing)
   expect(controller.isUsable).toBe(false)
   server.heal()
-  await until('the caches have synced', () => controller.hasSynced)
+  await eventually('the caches have synced', () => controller.hasSynced)
 })

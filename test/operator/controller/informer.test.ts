@@ -14,9 +14,10 @@ import {
 } from '../../../operator/src/controller/informer.ts'
 import { type Delta, ObjectStore } from '../../../operator/src/controller/object-store.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
+import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { clientOf, configMap, plainAccess, silentLog, until } from '../support.ts'
+import { clientOf, configMap, plainAccess, silentLog } from '../support.ts'
 
 interface Running {
   readonly informer: Informer
@@ -115,8 +116,8 @@ function remove(name: string): void {
 }
 
 async function synced(runningNow: Running): Promise<void> {
-  await until('it has synced', () => runningNow.informer.hasSynced)
-  await until('it watches', () => server.watchCount > 0)
+  await eventually('it has synced', () => runningNow.informer.hasSynced)
+  await eventually('it watches', () => server.watchCount > 0)
 }
 
 describe('what the client of Kubernetes does wrong', () => {
@@ -134,9 +135,9 @@ describe('what the client of Kubernetes does wrong', () => {
     await synced(informer)
     breakIt()
     put('b')
-    await until('b is seen', () => informer.deltas.includes('added b'))
+    await eventually('b is seen', () => informer.deltas.includes('added b'))
     remove('a')
-    await until('a is gone', () => informer.deltas.includes('deleted a'))
+    await eventually('a is gone', () => informer.deltas.includes('deleted a'))
     expect(informer.deltas).toEqual(['added a', 'added b', 'deleted a'])
     expect(server.requests.filter(({ isWatch }) => !isWatch).length).toBe(1)
   })
@@ -149,7 +150,7 @@ describe('what the client of Kubernetes does wrong', () => {
       server.fail((request) => request.isWatch, { kind: 'refuse', status }, 4)
       server.cutWatches('reset')
       put('a')
-      await until('a is seen', () => informer.deltas.length > 0)
+      await eventually('a is seen', () => informer.deltas.length > 0)
       expect(informer.deltas).toEqual(['added a'])
     },
   )
@@ -158,9 +159,9 @@ describe('what the client of Kubernetes does wrong', () => {
     put('a')
     server.fail(/GET/, { kind: 'refuse', status: 500 }, 3)
     const informer = start()
-    await until('three attempts failed', () => informer.restarts.length === 3)
+    await eventually('three attempts failed', () => informer.restarts.length === 3)
     expect(informer.restarts).toEqual(['broken', 'broken', 'broken'])
-    await until('it has synced', () => informer.informer.hasSynced)
+    await eventually('it has synced', () => informer.informer.hasSynced)
     expect(informer.deltas).toEqual(['added a'])
   })
 
@@ -168,10 +169,10 @@ describe('what the client of Kubernetes does wrong', () => {
     const { port } = server
     await server.stop()
     const informer = start()
-    await until('an attempt failed', () => informer.restarts.length > 0)
+    await eventually('an attempt failed', () => informer.restarts.length > 0)
     expect(informer.informer.hasSynced).toBe(false)
     server = await FakeApiServer.start(server.store, port)
-    await until('it has synced', () => informer.informer.hasSynced)
+    await eventually('it has synced', () => informer.informer.hasSynced)
   })
 
   test('3: stopped while it waits to try again, it opens no watch and tells nothing', async () => {
@@ -179,7 +180,7 @@ describe('what the client of Kubernetes does wrong', () => {
     await synced(informer)
     server.fail((request) => request.isWatch, { kind: 'refuse', status: 500 })
     server.cutWatches('reset')
-    await until('it waits', () => informer.restarts.length >= 2)
+    await eventually('it waits', () => informer.restarts.length >= 2)
     await informer.stop()
     server.heal()
     const requestCount = server.requests.length
@@ -193,7 +194,7 @@ describe('what the client of Kubernetes does wrong', () => {
     put('a')
     server.fail(/GET/, { kind: 'delay', delayMs: 100 })
     const informer = start()
-    await until('the list has been asked for', () => server.requests.length === 1)
+    await eventually('the list has been asked for', () => server.requests.length === 1)
     await informer.stop()
     await new Promise((resolve) => setTimeout(resolve, 200))
     expect([informer.deltas, server.watchCount]).toEqual([[], 0])
@@ -216,7 +217,7 @@ describe('what the client of Kubernetes does wrong', () => {
     put('a')
     put('b')
     put('b', { x: '1' })
-    await until('all are seen', () => informer.deltas.length === 3)
+    await eventually('all are seen', () => informer.deltas.length === 3)
     expect(informer.store.list().map(({ metadata }) => metadata.name)).toEqual(['a', 'b'])
     expect(informer.restarts).toEqual([])
   })
@@ -238,7 +239,7 @@ describe('what the client of Kubernetes does wrong', () => {
         remove('a')
         put('a', { x: '2' })
       }
-      await until('it is seen', () => informer.deltas.length === 3)
+      await eventually('it is seen', () => informer.deltas.length === 3)
       expect(informer.deltas).toEqual(['added a', 'deleted a', 'added a'])
     },
   )
@@ -249,7 +250,7 @@ describe('what the client of Kubernetes does wrong', () => {
     await synced(informer)
     const listed = informer.store.get({ namespace: 'default', name: 'a' })
     put('a', { x: '1' })
-    await until('it is seen', () => informer.deltas.length === 2)
+    await eventually('it is seen', () => informer.deltas.length === 2)
     const watched = informer.store.get({ namespace: 'default', name: 'a' })
     const types = [listed, watched].map((object) => typeof object?.metadata.creationTimestamp)
     expect(types).toEqual(['string', 'string'])
@@ -276,7 +277,7 @@ describe('what the client of Kubernetes does wrong', () => {
     const seen: boolean[] = []
     const informer = start({ onDelta: () => seen.push(informer.informer.hasSynced) })
     expect(informer.store.hasSynced).toBe(false)
-    await until('it has synced', () => informer.store.hasSynced)
+    await eventually('it has synced', () => informer.store.hasSynced)
     expect(seen).toEqual([false, false, false])
     expect(informer.store.count).toBe(3)
   })
@@ -286,9 +287,9 @@ describe('what the client of Kubernetes does wrong', () => {
     await synced(informer)
     server.holdWatches()
     put('a')
-    await until('the watch was given up', () => informer.restarts.includes('silent'))
+    await eventually('the watch was given up', () => informer.restarts.includes('silent'))
     server.releaseWatches()
-    await until('a is seen', () => informer.deltas.includes('added a'))
+    await eventually('a is seen', () => informer.deltas.includes('added a'))
     expect(informer.deltas).toEqual(['added a'])
   })
 
@@ -298,10 +299,10 @@ describe('what the client of Kubernetes does wrong', () => {
     const informer = start({ overrides: { api: patient, clock: time, timers: time } })
     await synced(informer)
     put('first')
-    await until('it hears what happens', () => informer.deltas.length === 1)
+    await eventually('it hears what happens', () => informer.deltas.length === 1)
     time.advance(INFORMER_TIMES.watchSecondsMin * 1000 - 1)
     put('a')
-    await until('a is seen', () => informer.deltas.length === 2)
+    await eventually('a is seen', () => informer.deltas.length === 2)
     expect(informer.restarts).toEqual([])
     patient.close()
   })
@@ -312,11 +313,11 @@ describe('what the client of Kubernetes does wrong', () => {
     const informer = start({ overrides: { api: patient, clock: time, timers: time } })
     await synced(informer)
     put('first')
-    await until('it hears what happens', () => informer.deltas.length === 1)
+    await eventually('it hears what happens', () => informer.deltas.length === 1)
     const before = informer.heard
     time.advance(INFORMER_TIMES.watchSecondsMin * 1000 - 1)
     server.cutWatches('end')
-    await until('it counts as heard', () => informer.heard > before)
+    await eventually('it counts as heard', () => informer.heard > before)
     expect(informer.restarts).toEqual(['ended'])
     patient.close()
   })
@@ -327,14 +328,14 @@ describe('what the client of Kubernetes does wrong', () => {
     const informer = start({ overrides: { api: patient, clock: time, timers: time } })
     await synced(informer)
     put('first')
-    await until('it hears what happens', () => informer.deltas.length === 1)
+    await eventually('it hears what happens', () => informer.deltas.length === 1)
     server.holdWatches()
     put('a')
     time.advance(INFORMER_TIMES.watchSecondsMax * 1000 + 30_000)
-    await until('the watch was given up', () => informer.restarts.includes('silent'))
+    await eventually('the watch was given up', () => informer.restarts.includes('silent'))
     server.releaseWatches()
     time.advance(1000)
-    await until('a is seen', () => informer.deltas.includes('added a'))
+    await eventually('a is seen', () => informer.deltas.includes('added a'))
     expect(informer.deltas).toEqual(['added first', 'added a'])
     patient.close()
   })
@@ -348,9 +349,9 @@ describe('what the client of Kubernetes does wrong', () => {
     await synced(informer)
     put('lost')
     put('seen')
-    await until('seen is seen', () => informer.deltas.includes('added seen'))
+    await eventually('seen is seen', () => informer.deltas.includes('added seen'))
     expect(informer.deltas).not.toContain('added lost')
-    await until('lost is found', () => informer.deltas.includes('added lost'))
+    await eventually('lost is found', () => informer.deltas.includes('added lost'))
     expect(informer.missed).toBe(1)
     expect(informer.restarts).toContain('relist')
   })
@@ -386,7 +387,7 @@ describe('positions', () => {
     server.store.compact()
     server.cutWatches('reset')
     server.releaseWatches()
-    await until('c is seen', () => informer.deltas.includes('added c'))
+    await eventually('c is seen', () => informer.deltas.includes('added c'))
     expect(informer.deltas).toEqual(['added a', 'added b', 'deleted a', 'added c'])
     expect(informer.restarts).toContain('expired')
     expect(informer.missed).toBe(0)
@@ -402,10 +403,10 @@ describe('positions', () => {
     server.store.compact()
     const before = informer.heard
     server.sendBookmarks()
-    await until('the bookmark is read', () => informer.heard > before)
+    await eventually('the bookmark is read', () => informer.heard > before)
     server.cutWatches('reset')
     put('a')
-    await until('a is seen', () => informer.deltas.length > 0)
+    await eventually('a is seen', () => informer.deltas.length > 0)
     expect(informer.restarts).not.toContain('expired')
   })
 
@@ -413,7 +414,7 @@ describe('positions', () => {
     for (let i = 0; i < 1200; i++) put(`map-${String(i).padStart(4, '0')}`)
     server.fail(/continue=/, { kind: 'refuse', status: 410, reason: 'Expired' }, 1)
     const informer = start()
-    await until('it has synced', () => informer.informer.hasSynced)
+    await eventually('it has synced', () => informer.informer.hasSynced)
     expect(informer.store.count).toBe(1200)
     const lists = server.requests.filter(({ isWatch }) => !isWatch)
     expect(lists.map(({ query }) => query.get('continue') !== null)).toEqual([
@@ -432,7 +433,7 @@ describe('positions', () => {
     server.fail((request) => request.isWatch, { kind: 'garbage', body: '' })
     server.cutWatches('end')
     const startMs = performance.now()
-    await until('some watches ended', () => informer.restarts.length >= 5)
+    await eventually('some watches ended', () => informer.restarts.length >= 5)
     const before = server.requests.length
     const perSecond = before / ((performance.now() - startMs) / 1000)
     expect(perSecond).toBeLessThan(50)

@@ -7,8 +7,9 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { ELECTION_TIMES, LeaderElection } from '../../../operator/src/controller/leader-election.ts'
 import { microTime } from '../../../operator/src/kube/micro-time.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
+import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
-import { clientOf, plainAccess, silentLog, until } from '../support.ts'
+import { clientOf, plainAccess, silentLog } from '../support.ts'
 import { ProcessTime } from './process-time.ts'
 
 const LEASE = { namespace: 'operators', name: 'raftbase-operator' }
@@ -445,7 +446,7 @@ test('with real timers: acquire, renew, hand over', async () => {
   expect(await one.acquire(stopOne.signal)).toBe(true)
   const holding = one.hold(stopOne.signal)
   const acquired = two.acquire(stopTwo.signal)
-  await until(
+  await eventually(
     'it was renewed',
     () => server.requests.filter(({ method }) => method === 'PUT').length > 3,
   )

@@ -7,8 +7,9 @@ import type { Credentials } from '../../../operator/src/kube/cluster-access.ts'
 import type { AnsweredRequest, KubeClient } from '../../../operator/src/kube/client.ts'
 import { isKubeError, type KubeError } from '../../../operator/src/kube/errors.ts'
 import { FencedApi } from '../../../operator/src/kube/fenced-api.ts'
+import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
-import { clientOf, configMap, plainAccess, until } from '../support.ts'
+import { clientOf, configMap, plainAccess } from '../support.ts'
 import { iterate, KUBE_API_PROMISES } from './kube-api-promises.ts'
 
 const KEY = { namespace: 'default', name: 'a' }
@@ -121,7 +122,7 @@ describe('failures', () => {
     server.fail(/GET/, { kind: 'hang' })
     const aborter = new AbortController()
     const waiting = failureOf(client.get(CONFIG_MAPS, KEY, { signal: aborter.signal }))
-    await until('the request has arrived', () => server.requests.length === 1)
+    await eventually('the request has arrived', () => server.requests.length === 1)
     aborter.abort()
     expect((await waiting).code).toBe('aborted')
     const late = failureOf(client.get(CONFIG_MAPS, KEY, { signal: aborter.signal }))
@@ -193,7 +194,7 @@ describe('watching', () => {
     expect((await failureOf(watchFrom('1').events.next())).code).toBe('expired')
     const { events } = watchFrom(String(server.store.revision))
     const next = failureOf(events.next())
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     const status = { kind: 'Status', code: 410, reason: 'Expired', message: 'too old' }
     server.sendRaw(`${JSON.stringify({ type: 'ERROR', object: status })}\n`)
     expect((await next).code).toBe('expired')
@@ -202,7 +203,7 @@ describe('watching', () => {
   test('an event that is cut into pieces is one event', async () => {
     const { events, aborter } = watchFrom(String(server.store.revision))
     const next = events.next()
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     const line = JSON.stringify({ type: 'ADDED', object: { ...configMap('ä') } })
     const bytes = Buffer.from(`${line}\n`)
     for (let at = 0; at < bytes.length; at += 7) {
@@ -216,7 +217,7 @@ describe('watching', () => {
   test('garbage in the stream is malformed', async () => {
     const { events } = watchFrom(String(server.store.revision))
     const next = failureOf(events.next())
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     server.sendRaw('{"type":"ADDED"}\n')
     expect((await next).code).toBe('malformed')
   })
@@ -224,7 +225,7 @@ describe('watching', () => {
   test('bookmarks tell how far the watch has come', async () => {
     const { events, aborter } = watchFrom(String(server.store.revision))
     const next = events.next()
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     server.sendBookmarks()
     expect((await next).value).toEqual({
       type: 'bookmark',
@@ -236,18 +237,18 @@ describe('watching', () => {
   test('a connection that says nothing for too long counts as dead', async () => {
     const { events } = watchFrom(String(server.store.revision), { inactivityMs: 50 })
     expect((await failureOf(events.next())).code).toBe('timeout')
-    await until('the connection is closed', () => server.watchCount === 0)
+    await eventually('the connection is closed', () => server.watchCount === 0)
   })
 
   test('the end of a watch ends the iteration; a reset is unavailable', async () => {
     const ending = watchFrom(String(server.store.revision))
     const ended = ending.events.next()
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     server.cutWatches('end')
     expect(await ended).toEqual({ done: true, value: undefined })
     const resetting = watchFrom(String(server.store.revision))
     const reset = failureOf(resetting.events.next())
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     server.cutWatches('reset')
     expect((await reset).code).toBe('unavailable')
   })
@@ -255,11 +256,11 @@ describe('watching', () => {
   test('leaving the iteration closes the connection', async () => {
     const { events } = watchFrom(String(server.store.revision))
     const next = events.next()
-    await until('it watches', () => server.watchCount === 1)
+    await eventually('it watches', () => server.watchCount === 1)
     server.sendBookmarks()
     await next
     await events.return?.()
-    await until('the connection is closed', () => server.watchCount === 0)
+    await eventually('the connection is closed', () => server.watchCount === 0)
     expect(server.watchCount).toBe(0)
   })
 })

@@ -13,7 +13,8 @@ import { isKubeError, isNamespaceTerminating } from '../../../operator/src/kube/
 import { EventWriter } from '../../../operator/src/kube/events.ts'
 import { openKubeconfigAccess } from '../../../operator/src/kube/kubeconfig.ts'
 import { ApiServer, missingApiServer } from '../../support/api-server.ts'
-import { clientOf, configMap, silentLog, until } from '../support.ts'
+import { eventually } from '../../support/eventually.ts'
+import { clientOf, configMap, silentLog } from '../support.ts'
 import { KUBE_API_PROMISES } from './kube-api-promises.ts'
 
 const SKIPPED = missingApiServer('the client of the operator on a real API server')
@@ -155,20 +156,25 @@ describe.skipIf(SKIPPED !== undefined)('a real API server', () => {
       })
       const aborter = new AbortController()
       const running = informer.run(aborter.signal)
-      await until('it has synced', () => informer.hasSynced)
+      await eventually('it has synced', () => informer.hasSynced)
       await client.create(CONFIG_MAPS, configMap('before', {}, { namespace }))
-      await until('the first is seen', () => store.get({ namespace, name: 'before' }) !== undefined)
+      await eventually(
+        'the first is seen',
+        () => store.get({ namespace, name: 'before' }) !== undefined,
+      )
       await server.stopApi()
-      await until('the watch has broken', () => restarts.length > 0)
+      await eventually('the watch has broken', () => restarts.length > 0)
       await server.startApi()
       await client.create(CONFIG_MAPS, configMap('after', {}, { namespace }))
       await client.delete(CONFIG_MAPS, { namespace, name: 'before' })
-      await until(
+      await eventually(
         'the second is seen',
         () => store.get({ namespace, name: 'after' }) !== undefined,
-        45_000,
       )
-      await until('the first is gone', () => store.get({ namespace, name: 'before' }) === undefined)
+      await eventually(
+        'the first is gone',
+        () => store.get({ namespace, name: 'before' }) === undefined,
+      )
       aborter.abort()
       await running
       expect(restarts).toContain('broken')

@@ -10,7 +10,8 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { EventParser } from '../../../operator/src/member-client/event-stream.ts'
 import { StatusClient } from '../../../operator/src/member-client/status-client.ts'
 import { StatusStreams } from '../../../operator/src/member-client/status-streams.ts'
-import { silentLog, until } from '../support.ts'
+import { eventually } from '../../support/eventually.ts'
+import { silentLog } from '../support.ts'
 
 /** As a member answers, the parts somebody decides by. */
 const STATUS = {
@@ -120,7 +121,7 @@ describe('the status of a member', () => {
     }
     const answer = await newClient().status(baseUrl(), { signal })
     expect(answer).toMatchObject({ reason: 'malformed', detail: 'its answer is too large' })
-    await until('the connection is closed', () => sockets.size === 0)
+    await eventually('the connection is closed', () => sockets.size === 0)
   })
 
   test.each<[string, Handler]>([
@@ -155,7 +156,7 @@ describe('the status of a member', () => {
     handler = () => undefined
     const aborter = new AbortController()
     const asked = newClient().status(baseUrl(), { signal: aborter.signal })
-    await until('it was asked', () => requestCount === 1)
+    await eventually('it was asked', () => requestCount === 1)
     aborter.abort()
     await expect(asked).rejects.toThrow('aborted')
   })
@@ -195,10 +196,10 @@ describe('status streams', () => {
     const open = serveStreams()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it follows', () => streams.openCount === 1)
+    await eventually('it follows', () => streams.openCount === 1)
     open[0]!.write(': alive\n\nevent: other\ndata: {}\n\n')
     open[0]!.write(EVENT)
-    await until('it is woken', () => woken.length > 0)
+    await eventually('it is woken', () => woken.length > 0)
     expect(woken).toEqual(['demo'])
   })
 
@@ -206,9 +207,9 @@ describe('status streams', () => {
     const open = serveStreams()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it follows', () => open.length === 1 && streams.openCount === 1)
+    await eventually('it follows', () => open.length === 1 && streams.openCount === 1)
     open[0]!.destroy()
-    await until('it follows again', () => open.length === 2)
+    await eventually('it follows again', () => open.length === 2)
     expect(woken).toEqual(['demo'])
   })
 
@@ -216,7 +217,7 @@ describe('status streams', () => {
     const open = serveStreams()
     const { streams, woken } = newStreams({ inactivityMs: 100 })
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it follows again', () => open.length === 2)
+    await eventually('it follows again', () => open.length === 2)
     expect(woken[0]).toBe('demo')
   })
 
@@ -225,7 +226,7 @@ describe('status streams', () => {
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
     await new Promise((resolve) => setTimeout(resolve, 1000))
-    await until('it is tried again', () => requestCount >= 2)
+    await eventually('it is tried again', () => requestCount >= 2)
     expect(requestCount).toBeLessThanOrEqual(6)
     expect([woken, streams.openCount]).toEqual([[], 0])
   })
@@ -236,13 +237,13 @@ describe('status streams', () => {
     const members = ['demo-0', 'demo-1', 'demo-2'].map((name) => ({ name, baseUrl: baseUrl() }))
     streams.follow(CLUSTER, members)
     streams.follow(CLUSTER, members)
-    await until('all are followed', () => streams.openCount === 3)
+    await eventually('all are followed', () => streams.openCount === 3)
     expect(open.length).toBe(3)
     streams.follow(CLUSTER, members.slice(0, 1))
-    await until('one is left', () => streams.openCount === 1)
+    await eventually('one is left', () => streams.openCount === 1)
     streams.follow(CLUSTER, [])
-    await until('none is left', () => streams.openCount === 0)
-    await until('the connections are closed', () => sockets.size === 0)
+    await eventually('none is left', () => streams.openCount === 0)
+    await eventually('the connections are closed', () => sockets.size === 0)
     expect(requestCount).toBe(3)
   })
 
@@ -251,8 +252,8 @@ describe('status streams', () => {
     const { streams } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: 'http://127.0.0.1:1' }])
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it follows', () => open.length === 1)
-    await until('it has been answered', () => streams.openCount === 1)
+    await eventually('it follows', () => open.length === 1)
+    await eventually('it has been answered', () => streams.openCount === 1)
     expect(open.length).toBe(1)
   })
 
@@ -260,10 +261,10 @@ describe('status streams', () => {
     handler = () => undefined
     const { streams } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it connects', () => requestCount === 1)
+    await eventually('it connects', () => requestCount === 1)
     await streams.stop()
     streams.follow(CLUSTER, [{ name: 'demo-1', baseUrl: baseUrl() }])
-    await until('the connections are closed', () => sockets.size === 0)
+    await eventually('the connections are closed', () => sockets.size === 0)
     expect(requestCount).toBe(1)
   })
 
@@ -271,9 +272,9 @@ describe('status streams', () => {
     const open = serveStreams()
     const { streams } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await until('it follows', () => open.length === 1)
+    await eventually('it follows', () => open.length === 1)
     open[0]!.write('x'.repeat(70_000))
-    await until('it gives up and connects anew', () => open.length === 2)
+    await eventually('it gives up and connects anew', () => open.length === 2)
     expect(open.length).toBe(2)
   })
 })

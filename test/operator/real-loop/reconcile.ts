@@ -18,7 +18,7 @@ import {
 import { readRaftCluster } from '../../../operator/src/api/validate.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import type { ApiServer } from '../../support/api-server.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { adminClientOf } from '../support.ts'
 import { DEFINITION, PROMETHEUS } from '../support/installed-kinds.ts'
 import { podSpec, RealScene } from '../support/real-scene.ts'

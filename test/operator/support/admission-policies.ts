@@ -4,7 +4,7 @@
 import { NAMESPACES } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { type ApiAnswer, type ApiServer, apiServerMinorVersion } from '../../support/api-server.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -146,6 +146,6 @@ export class AdmissionPolicies {
       const answer = await this.#server.request('POST', path, { body: STATEFUL_SET })
       return isSeen(answer) ? true : undefined
     }
-    await eventually(`the policy ${name} is in force`, isInForce, { timeoutMs: 60_000 })
+    await eventually(`the policy ${name} is in force`, isInForce)
   }
 }

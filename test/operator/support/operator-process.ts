@@ -5,8 +5,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { eventually } from '../../support/eventually.ts'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
-import { until } from '../support.ts'
 import { bundledOperator } from './bundled-operator.ts'
 
 const NODE = process.execPath
@@ -76,11 +76,9 @@ export class OperatorProcess {
   }
 
   async hasStarted(): Promise<void> {
-    await until(
-      `${this.name} has started`,
-      () => this.find('caches synced') !== undefined,
-      START_MS,
-    )
+    await eventually(`${this.name} has started`, () => this.find('caches synced') !== undefined, {
+      timeoutMs: START_MS,
+    })
   }
 
   /** A path of its health port. */

@@ -8,8 +8,8 @@ import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { VERSION } from '../../../operator/src/version.ts'
 import { runCommand } from '../../support/command.ts'
+import { eventually } from '../../support/eventually.ts'
 import { freePorts } from '../../support/free-ports.ts'
-import { eventually } from '../../support/process-cluster.ts'
 import { type Scene, WAIT } from '../support/scene.ts'
 
 export function conventionCases(scene: Scene): void {

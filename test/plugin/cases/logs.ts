@@ -3,7 +3,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import { selectorLabels } from '../../../operator/src/api/labels.ts'
 import { VERSION } from '../../../operator/src/version.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { type Scene, WAIT } from '../support/scene.ts'
 
 function line(time: string, msg: string, level = 'info'): string {

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { VERSION } from '../../../operator/src/version.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { pathOf, type Scene, WAIT } from '../support/scene.ts'
 import { succeeds } from './status.ts'
 

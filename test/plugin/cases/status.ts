@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { Picture } from '../../../operator/plugin/status/picture.ts'
 import { VERSION } from '../../../operator/src/version.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { type Scene, WAIT } from '../support/scene.ts'
 
 export const READS_CLUSTERS = {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { buildPlugin } from '../../../operator/plugin/build.ts'
 import { type CommandResult, runCommand } from '../../support/command.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
 
 const TIMEOUT_MS = 180_000

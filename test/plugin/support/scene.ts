@@ -12,7 +12,7 @@ import { following } from '../../operator/support/followed-object.ts'
 import { OperatorProcess } from '../../operator/support/operator-process.ts'
 import { RealPods } from '../../operator/support/real-pods.ts'
 import { ApiServer } from '../../support/api-server.ts'
-import { eventually } from '../../support/process-cluster.ts'
+import { eventually } from '../../support/eventually.ts'
 import { Kubelet } from './kubelet.ts'
 import { Plugin } from './plugin.ts'
 
