@@ -2,7 +2,7 @@
 // cache, which would hide the store. Needs KUBEBUILDER_ASSETS.
 
 import { EtcdCluster } from '../etcd-api/support/etcd-cluster.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { ApiServer, hasApiServer } from '../support/api-server.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 
 const PODS = 5000
@@ -109,7 +109,7 @@ async function compare(planes: readonly ControlPlane[]): Promise<void> {
   }
 }
 
-if (missingApiServer('Kubernetes on members and on etcd') === undefined) {
+if (hasApiServer('Kubernetes on members and on etcd') === undefined) {
   const clusters = [await ProcessCluster.create(3), await EtcdCluster.create(3)]
   const servers: ApiServer[] = []
   try {

@@ -10,7 +10,7 @@ import { RAFT_CLUSTERS } from '../../operator/src/api/resource-types.ts'
 import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
 import { clientOf } from '../operator/support.ts'
 import { OperatorProcess } from '../operator/support/operator-process.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { ApiServer, hasApiServer } from '../support/api-server.ts'
 import { OperatorScene } from './operator-scene.ts'
 
 const COUNT = Number(process.env['RAFTBASE_BENCH_CLUSTERS'] ?? 200)
@@ -21,7 +21,7 @@ const GOAL = '<= 300 MB'
 /** Changes in quick succession afterwards, to see whether memory grows with them. */
 const CHURN = Number(process.env['RAFTBASE_BENCH_CHURN'] ?? 2000)
 
-if (missingApiServer('the benchmark of the operator') !== undefined) process.exit(0)
+if (hasApiServer('the benchmark of the operator') !== undefined) process.exit(0)
 
 const OPERATOR = new URL('../../operator/', import.meta.url)
 const COMPILED = fileURLToPath(new URL('../../dist/operator/src/entry.js', import.meta.url))

@@ -8,9 +8,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
 import { CHART } from '../support/helm.ts'
-
-const IS_MISSING = spawnSync('promtool', ['--version']).error !== undefined
-if (IS_MISSING) console.warn('!!! SKIPPED: the alerts on backups: no promtool on the PATH')
+import { hasPrograms } from '../support/tools.ts'
 
 const CLUSTER = 'namespace="prod",name="demo"'
 const MINUTES = 30
@@ -33,7 +31,7 @@ const CASES = [
   { series: NEXT_RUN, value: 60, firing: ['RaftbaseBackupLate'] },
 ]
 
-describe.skipIf(IS_MISSING)('after half an hour', () => {
+describe.runIf(hasPrograms('the alerts on backups', 'promtool'))('after half an hour', () => {
   test.each(CASES)('$series at $value fires $firing', ({ series, value, firing }) => {
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-alerts-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))

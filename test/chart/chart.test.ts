@@ -7,11 +7,12 @@ import { describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { loadOperatorConfig } from '../../operator/src/config.ts'
 import * as resourceTypes from '../../operator/src/api/resource-types.ts'
-import { CHART, helm, missingHelm } from '../support/helm.ts'
+import { CHART, helm } from '../support/helm.ts'
+import { hasPrograms } from '../support/tools.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const TESTDATA = join(import.meta.dirname, 'testdata')
-const SKIPPED = missingHelm('the tests of the rendered chart')
+const CAN_RUN = hasPrograms('the rendered chart', 'helm')
 
 /** Kinds that belong to no namespace and are only read. */
 const OUTSIDE: ReadonlySet<string> = new Set(['nodes', 'persistentvolumes'])
@@ -100,7 +101,7 @@ function definitions(): readonly unknown[] {
   return DEFINITIONS.flatMap((file) => documentsIn(text('crds', file)))
 }
 
-describe.skipIf(SKIPPED !== undefined)('the chart', () => {
+describe.runIf(CAN_RUN)('the chart', () => {
   test('passes helm lint without a warning', async () => {
     expect(await helm('lint', '--strict', '--quiet', CHART)).toMatchObject({ code: 0, stdout: '' })
   })

@@ -3,14 +3,15 @@
 // namespaces.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
+import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import type { CommandResult } from '../support/command.ts'
 import { waitFor } from '../e2e/support/wait.ts'
 import { type Applied, NamespaceObjects } from '../operator/support/namespace-objects.ts'
-import { CHART, helm, type HelmResult, missingHelm, SERVER_VALIDATES } from '../support/helm.ts'
+import { CHART, helm, type HelmResult, SERVER_VALIDATES } from '../support/helm.ts'
+import { hasPrograms } from '../support/tools.ts'
 
 const WHAT = 'the tests of the installed chart'
-const SKIPPED = missingApiServer(WHAT) ?? missingHelm(WHAT)
+const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')
 const OPERATOR = '--as=system:serviceaccount:raftbase-system:raftbase-operator'
 const COLLECTOR = '--as=system:serviceaccount:kube-system:namespace-controller'
 const LABELS = { 'raftbase.io/cluster': 'demo', 'app.kubernetes.io/name': 'raftbase' }
@@ -20,7 +21,7 @@ let server: ApiServer
 let installCount = 0
 
 beforeAll(async () => {
-  if (SKIPPED !== undefined) return
+  if (!CAN_RUN) return
   server = await ApiServer.start(NO_WATCH_CACHE)
   for (const name of [SERVED, 'other', 'third'])
     await server.must('POST', '/api/v1/namespaces', { body: { metadata: { name } } })
@@ -41,7 +42,7 @@ afterAll(async () => {
   await server?.stop()
 }, 30_000)
 
-describe.skipIf(SKIPPED !== undefined)('the admission policies', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('the admission policies', { timeout: 60_000 }, () => {
   test('a protected RaftCluster is not deleted, alone or with all others, until it is not protected', async () => {
     await create(SERVED, cluster('protected', { deletionProtection: true }))
     const refusal =
@@ -126,7 +127,7 @@ describe.skipIf(SKIPPED !== undefined)('the admission policies', { timeout: 60_0
   })
 })
 
-describe.skipIf(SKIPPED !== undefined)('a release', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('a release', { timeout: 60_000 }, () => {
   test('that would serve a namespace another one serves is refused, one for other namespaces is not', async () => {
     const taken = 'an operator of release raftbase-system/raftbase already serves namespace prod'
     expectRefused(await install('second', 'third', SERVED, 'crds.enabled=false'), taken)

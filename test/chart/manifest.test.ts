@@ -7,18 +7,19 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
-import { CHART, HELM, helm, missingHelm } from '../support/helm.ts'
+import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
+import { CHART, HELM, helm } from '../support/helm.ts'
+import { hasPrograms } from '../support/tools.ts'
 
 const WHAT = 'the tests of install.yaml'
-const SKIPPED = missingApiServer(WHAT) ?? missingHelm(WHAT)
+const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')
 const OPERATOR = '--as=system:serviceaccount:raftbase-system:raftbase-operator'
 
 let server: ApiServer
 let manifest = ''
 
 beforeAll(async () => {
-  if (SKIPPED !== undefined) return
+  if (!CAN_RUN) return
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-manifest-'))
   const PATH = `${dirname(HELM!)}${delimiter}${process.env['PATH']}`
   const made = spawnSync('make', ['-s', 'install-manifest', `DIST=${directory}`], {
@@ -36,7 +37,7 @@ afterAll(async () => {
   await server?.stop()
 }, 30_000)
 
-describe.skipIf(SKIPPED !== undefined)('install.yaml', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('install.yaml', { timeout: 60_000 }, () => {
   test('has everything, and nothing that only Helm understands', () => {
     const objects = parseAllDocuments(manifest)
       .map((document) => document.toJS() as { kind: string; metadata: object } | null)

@@ -2,10 +2,10 @@
 
 import { Etcd3 } from 'etcd3'
 import { expect, test } from 'vitest'
-import { onEachServer } from '../etcd-api/support/servers.ts'
+import { onServer } from '../etcd-api/support/servers.ts'
 import { eventually } from '../support/eventually.ts'
 
-onEachServer((served) => {
+onServer((served) => {
   const connect = (): Etcd3 => new Etcd3({ hosts: [...served.urls] })
 
   test('reads, writes, lists and deletes', async () => {

@@ -4,9 +4,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { EtcdCluster } from '../etcd-api/support/etcd-cluster.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
-import { Anonymizer, ETCDCTL, Session } from './support/etcdctl.ts'
+import { hasPrograms } from '../support/tools.ts'
+import { Anonymizer, Session } from './support/etcdctl.ts'
 
-if (ETCDCTL === undefined) console.log('skipped, etcdctl: there is none beside an etcd')
+const CAN_RUN = hasPrograms('conversations with etcdctl', 'etcd', 'etcdctl')
 
 /** A busy machine is no reason for another leader. */
 const CALM = ['--election-timeout=2000']
@@ -53,7 +54,7 @@ const endpointsOf = (members: readonly { readonly clientPort: number }[]): strin
   members.map(({ clientPort }) => `127.0.0.1:${clientPort}`)
 
 beforeAll(async () => {
-  if (ETCDCTL === undefined) return
+  if (!CAN_RUN) return
   const flags = [...CALM, '--bcrypt-cost=4']
   const [ours, etcds] = [await ProcessCluster.create(3, flags), await EtcdCluster.create(3, flags)]
   Object.assign(clusters, { ours, etcds })
@@ -121,7 +122,7 @@ const KEYS: readonly Step[] = [
   'get greeting --rev=3',
 ]
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'puts, gets, deletes and compactions',
   async () => {
     await expectSame(async (terminal) => {
@@ -144,7 +145,7 @@ const TRANSACTIONS: readonly Step[] = [
   ['txn', '\nput t/a 1\nput t/a 2\n\n\n'],
 ]
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'transactions, interactive ones too',
   async () => {
     await expectSame(async (terminal) => {
@@ -154,7 +155,7 @@ test.skipIf(ETCDCTL === undefined)(
   120_000,
 )
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'watches',
   async () => {
     await expectSame(async (terminal) => {
@@ -189,7 +190,7 @@ test.skipIf(ETCDCTL === undefined)(
   120_000,
 )
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'leases',
   async () => {
     await expectSame(async (terminal) => {
@@ -220,7 +221,7 @@ test.skipIf(ETCDCTL === undefined)(
   120_000,
 )
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'locks and elections',
   async () => {
     await expectSame(async (terminal) => {
@@ -278,7 +279,7 @@ const USERS: readonly Step[] = [
   'auth status',
 ]
 
-test.skipIf(ETCDCTL === undefined)(
+test.runIf(CAN_RUN)(
   'users, roles and authentication',
   async () => {
     await expectSame(async (terminal) => {

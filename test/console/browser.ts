@@ -1,27 +1,19 @@
 // Chromium for the console's tests: that of RAFTBASE_CHROMIUM, or one on the PATH. With RAFTBASE_SCREENSHOTS set to a directory,
 // the tests leave pictures of what they saw there.
 
-import { existsSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
 import { expect, onTestFinished, vi } from 'vitest'
+import { findProgram, unavailable } from '../support/tools.ts'
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
 /** Of every wait. */
 export const PATIENCE_MS = 30_000
 
 export const CHROMIUM =
-  process.env['RAFTBASE_CHROMIUM'] ??
-  (process.env['PATH'] ?? '')
-    .split(delimiter)
-    .flatMap((directory) => NAMES.map((name) => join(directory, name)))
-    .find((path) => existsSync(path))
+  process.env['RAFTBASE_CHROMIUM'] ?? NAMES.map(findProgram).find((path) => path !== undefined)
 
-if (CHROMIUM === undefined) {
-  process.stderr.write(
-    'SKIPPED: the console in a browser; install chromium, or set RAFTBASE_CHROMIUM\n',
-  )
-}
+if (CHROMIUM === undefined) unavailable('the console', 'install chromium, or set RAFTBASE_CHROMIUM')
 
 /** Chromium heeds only the last such list, so this one has to repeat what matters of Playwright's. */
 const DISABLED_FEATURES = [

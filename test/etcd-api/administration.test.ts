@@ -11,7 +11,7 @@ import {
   memberStatus,
   moveLeader,
 } from './support/administration-client.ts'
-import { onEachCluster, type ServerProcess } from './support/clusters.ts'
+import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { type EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { get } from './support/operations.ts'
@@ -25,7 +25,7 @@ async function idOf(client: EtcdClient): Promise<bigint> {
   return (await memberStatus(client)).header!.memberId
 }
 
-onEachCluster({ raftbase: CALM, etcd: CALM }, (running) => {
+onCluster({ raftbase: CALM, etcd: CALM }, (running) => {
   test('every member lists all of them, with names and addresses, in the order of their ids', async () => {
     const { members } = running.cluster
     const expected = members.map(urlOf).toSorted()

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
 import { alarms, defragment, memberStatus } from './support/administration-client.ts'
-import { onEachCluster } from './support/clusters.ts'
+import { onCluster } from './support/clusters.ts'
 import { type EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { get, nested, put, remove } from './support/operations.ts'
@@ -20,7 +20,7 @@ async function disarm(client: EtcdClient): Promise<void> {
   for (const one of await alarms(client)) await alarms(client, { action: DEACTIVATE, ...one })
 }
 
-onEachCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) => {
+onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) => {
   const clients = async (): Promise<[EtcdClient, EtcdClient]> => {
     const { leader, followers } = await running.settled()
     await disarm(running.client(leader))

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { ACCEPTED, base64, DENIED, type Grant, Login, type Stream } from './support/auth-client.ts'
-import { onEachServer, type Served } from './support/servers.ts'
+import { onServer, type Served } from './support/servers.ts'
 
 const NOT_PERMITTED = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
 
@@ -25,7 +25,7 @@ function create(stream: Stream, key: string, end = ''): ReturnType<Stream['next'
   return stream.next()
 }
 
-onEachServer(
+onServer(
   (served) => {
     keys(served)
     watches(served)

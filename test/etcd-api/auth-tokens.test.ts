@@ -8,7 +8,7 @@ import { authority, leaf } from '../support/certificates.ts'
 import { ACCEPTED, BAD_TOKEN, DENIED, Login, NOBODY, OLD_REVISION } from './support/auth-client.ts'
 import { GrpcClient } from './support/grpc-client.ts'
 import { ask } from './support/http-client.ts'
-import { onEachLoneServer } from './support/lone-servers.ts'
+import { onLoneServer } from './support/lone-servers.ts'
 
 const TTL_SECONDS = 3
 const READ = ['KV/Range', { key: 'a' }] as const
@@ -27,7 +27,7 @@ function part(fields: object): string {
   return Buffer.from(JSON.stringify(fields)).toString('base64url')
 }
 
-onEachLoneServer(
+onLoneServer(
   async ({ ports }) => [
     ...listening(`http://127.0.0.1:${ports[0]}`),
     `--auth-token-ttl=${TTL_SECONDS}`,
@@ -75,7 +75,7 @@ const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' })
 const PUBLIC_KEY = pair.publicKey.export({ type: 'spki', format: 'pem' })
 const ca = authority()
 
-onEachLoneServer(
+onLoneServer(
   async ({ ports, directory }) => {
     const own = leaf(ca)
     const files = {

@@ -14,7 +14,7 @@ import {
   WRONG_PASSWORD,
 } from './support/auth-client.ts'
 import { ask } from './support/http-client.ts'
-import { onEachServer, type Served } from './support/servers.ts'
+import { onServer, type Served } from './support/servers.ts'
 
 const NO_USER = '9 etcdserver: user name not found'
 const NO_ROLE = '9 etcdserver: role name not found'
@@ -60,7 +60,7 @@ test('each method says what it needs of its caller', () => {
   expect([...METHOD_NEEDS.keys()].toSorted()).toEqual([...METHODS.keys()].toSorted())
 })
 
-onEachServer(
+onServer(
   (served) => {
     whileOff(served)
     whileOn(served)

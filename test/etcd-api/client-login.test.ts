@@ -10,7 +10,7 @@ import { withLogin } from '../../member/src/client/login.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/client/methods.ts'
 import { connect, type ConnectedCluster } from '../../member/src/embed/index.ts'
 import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
-import { onEachLoneServer } from './support/lone-servers.ts'
+import { onLoneServer } from './support/lone-servers.ts'
 
 vi.setConfig({ testTimeout: 90_000 })
 
@@ -30,7 +30,7 @@ async function tokenFlag(kind: string, directory: string): Promise<string> {
 }
 
 describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
-  onEachLoneServer(
+  onLoneServer(
     async ({ directory, ports }) => [
       `--listen-client-urls=http://127.0.0.1:${ports[0]}`,
       `--advertise-client-urls=http://127.0.0.1:${ports[0]}`,

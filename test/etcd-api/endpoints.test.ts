@@ -5,12 +5,12 @@ import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/mainte
 import { alarms, memberStatus } from './support/administration-client.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
-import { onEachServer } from './support/servers.ts'
+import { onServer } from './support/servers.ts'
 
 const PAGE = 'http://page.example:8080'
 const HEALTHY = '{"health":"true","reason":""}'
 
-onEachServer(
+onServer(
   (served) => {
     const get = (path: string, headers = {}, method = 'GET') =>
       ask(served.urls[0] + path, { headers, method })

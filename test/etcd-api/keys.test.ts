@@ -9,9 +9,9 @@ import { rangesCases } from './cases/ranges.ts'
 import { revisionsCases } from './cases/revisions.ts'
 import { txnCases } from './cases/txn.ts'
 import { txnRefusalsCases } from './cases/txn-refusals.ts'
-import { inTurnOnEachServer } from './support/servers.ts'
+import { onSharedServer } from './support/servers.ts'
 
-inTurnOnEachServer({
+onSharedServer({
   revisions: revisionsCases,
   intervals: intervalsCases,
   puts: putsCases,

@@ -4,7 +4,8 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { onEachCluster, type ServerProcess } from './support/clusters.ts'
+import { expectAtMostNightly } from '../support/nightly.ts'
+import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
 import { watching } from './support/watching.ts'
 
@@ -34,7 +35,7 @@ const FLAGS = {
   etcd: ['--snapshot-count=20', '--snapshot-catchup-entries=5', NOTICES],
 }
 
-onEachCluster(FLAGS, (running) => {
+onCluster(FLAGS, (running) => {
   test('watchers hear from time to time how far the store is, if they ask to and it concerns them', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
@@ -135,7 +136,7 @@ onEachCluster(FLAGS, (running) => {
         : { code: 14, message: 'etcdserver: server stopped' },
     )
     await stopped
-    expect(performance.now() - startedMs).toBeLessThan(limitMs)
+    expectAtMostNightly('time to stop', performance.now() - startedMs, limitMs)
     await eventually('a write that is accepted', async () =>
       (await refusalOf(client.put({ key: 'stop/b' }))) === 'accepted' ? true : undefined,
     )

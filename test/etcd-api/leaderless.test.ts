@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { memberList, memberStatus } from './support/administration-client.ts'
-import { ETCD } from './support/etcd-cluster.ts'
+import { IS_ETCD, SYSTEM } from './support/etcd-cluster.ts'
 import { refusalOf, type WatchStream } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { type Minority, startMinority } from './support/minority.ts'
@@ -13,10 +13,7 @@ const NEEDS_LEADER = { hasleader: 'true' }
 /** Or the stream is reset, which a client takes for the same. */
 const ENDED_IN_TIME = /^(4 context deadline exceeded|-1 reset 8)$/
 
-const SYSTEMS = ETCD === undefined ? ['raftbase'] : ['raftbase', 'etcd']
-
-// They wait most of the time: one beside the other.
-describe.each(SYSTEMS)('%s', { concurrent: true }, (system) => {
+describe(SYSTEM, { concurrent: true }, () => {
   let left: Minority | undefined
   let needy: WatchStream
   let patient: WatchStream
@@ -26,7 +23,7 @@ describe.each(SYSTEMS)('%s', { concurrent: true }, (system) => {
   let write: Promise<string>
 
   beforeAll(async () => {
-    left = await startMinority(system === 'etcd')
+    left = await startMinority(IS_ETCD)
     const { client, url } = left
     ;[needy, patient] = [client.watch(NEEDS_LEADER), client.watch()]
     for (const watch of [needy, patient]) {

@@ -6,7 +6,7 @@ import { pollReady } from '../support/poll.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { memberList, memberStatus } from './support/administration-client.ts'
 import { campaign, leaderOf, lockKey, observe } from './support/coordination-client.ts'
-import { ETCD, EtcdCluster } from './support/etcd-cluster.ts'
+import { EtcdCluster, IS_ETCD, SYSTEM } from './support/etcd-cluster.ts'
 import { EtcdClient, refusalOf, text } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { get } from './support/operations.ts'
@@ -63,71 +63,63 @@ async function post(url: string, body: object): Promise<void> {
   expect([response.status, response.ok ? '' : await response.text()]).toEqual([200, ''])
 }
 
-describe.each([
-  { system: 'raftbase', start: startOurs, isThere: true },
-  { system: 'etcd', start: startEtcd, isThere: ETCD !== undefined },
-])('$system', ({ start, isThere }) => {
+describe(SYSTEM, () => {
   let server: Server | undefined
   let client: EtcdClient | undefined
   beforeAll(async () => {
-    if (!isThere) return
-    server = await start()
+    server = await (IS_ETCD ? startEtcd() : startOurs())
   }, 60_000)
   afterAll(async () => {
     client?.close()
     for (const cluster of clusters.splice(0)) await cluster.destroy()
   })
 
-  test.skipIf(!isThere)(
-    'a learner tells how it is, and serves no watches, leases, locks and elections',
-    async () => {
-      const asked = await eventually(
-        'a learner that answers',
-        async () => {
-          const next = new EtcdClient(`http://127.0.0.1:${server!.clientPort}`)
-          if ((await refusalOf(next.grant({ TTL: 60n }))) === REFUSED) return next
-          next.close()
-          return undefined
-        },
-        { everyMs: 100 },
-      )
-      client = asked
-      expect((await memberStatus(asked)).isLearner).toBe(true)
-      const name = 'name'
-      const calls = {
-        put: asked.put({ key: 'a' }),
-        range: asked.range({ key: 'a' }),
-        txn: asked.txn({ success: [get({ key: 'a', serializable: true })] }),
-        revoke: asked.revoke(1n),
-        timeToLive: asked.timeToLive(1n),
-        leases: asked.leases(),
-        lock: lockKey(asked, name, 1n),
-        campaign: campaign(asked, { name, lease: 1n, value: '' }),
-        leader: leaderOf(asked, name),
-        members: memberList(asked),
-        membersAsKnownHere: memberList(asked, { linearizable: false }),
-      }
-      const refusals = Object.entries(calls).map(async ([method, call]) => [
-        method,
-        await refusalOf(call),
-      ])
-      expect(await Promise.all(refusals)).toEqual(
-        Object.keys(calls).map((method) => [method, REFUSED]),
-      )
-      const streams = {
-        watch: asked.watch().call,
-        keepAlive: asked.keepAlive().call,
-        observe: observe(asked, name),
-      }
-      for (const [method, call] of Object.entries(streams)) {
-        const { code, message } = await call.ended()
-        expect([method, `${code} ${message}`]).toEqual([method, REFUSED])
-      }
-    },
-    60_000,
-  )
+  test('a learner tells how it is, and serves no watches, leases, locks and elections', async () => {
+    const asked = await eventually(
+      'a learner that answers',
+      async () => {
+        const next = new EtcdClient(`http://127.0.0.1:${server!.clientPort}`)
+        if ((await refusalOf(next.grant({ TTL: 60n }))) === REFUSED) return next
+        next.close()
+        return undefined
+      },
+      { everyMs: 100 },
+    )
+    client = asked
+    expect((await memberStatus(asked)).isLearner).toBe(true)
+    const name = 'name'
+    const calls = {
+      put: asked.put({ key: 'a' }),
+      range: asked.range({ key: 'a' }),
+      txn: asked.txn({ success: [get({ key: 'a', serializable: true })] }),
+      revoke: asked.revoke(1n),
+      timeToLive: asked.timeToLive(1n),
+      leases: asked.leases(),
+      lock: lockKey(asked, name, 1n),
+      campaign: campaign(asked, { name, lease: 1n, value: '' }),
+      leader: leaderOf(asked, name),
+      members: memberList(asked),
+      membersAsKnownHere: memberList(asked, { linearizable: false }),
+    }
+    const refusals = Object.entries(calls).map(async ([method, call]) => [
+      method,
+      await refusalOf(call),
+    ])
+    expect(await Promise.all(refusals)).toEqual(
+      Object.keys(calls).map((method) => [method, REFUSED]),
+    )
+    const streams = {
+      watch: asked.watch().call,
+      keepAlive: asked.keepAlive().call,
+      observe: observe(asked, name),
+    }
+    for (const [method, call] of Object.entries(streams)) {
+      const { code, message } = await call.ended()
+      expect([method, `${code} ${message}`]).toEqual([method, REFUSED])
+    }
+  }, 60_000)
 
-  test.skipIf(!isThere)('it answers what may be old, and says that it is not ready', async () => {
+  test('it answers what may be old, and says that it is not ready', async () => {
     const voter = new EtcdClient(`http://127.0.0.1:${server!.voterPort}`)
     await voter.put({ key: 'a', value: 'known' })
     voter.close()

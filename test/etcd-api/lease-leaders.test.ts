@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { onEachCluster } from './support/clusters.ts'
+import { onCluster } from './support/clusters.ts'
 import { type EtcdClient, refusalOf, Refused, text } from './support/etcd-client.ts'
 import { putOp, watching } from './support/watching.ts'
 
@@ -60,7 +60,7 @@ async function untilGone(client: EtcdClient): Promise<void> {
 const ELECTION_MS = 1400
 const FLAGS = ['--quota-backend-bytes=2097152', `--election-timeout=${ELECTION_MS}`]
 
-onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
+onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
   test('the shortest time of a lease is one and a half election timeouts, in whole seconds', async () => {
     const { leader } = await running.settled()
     const { ID, TTL } = await running.client(leader).grant({ TTL: 1n })

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { type EtcdClient, refusalOf, text } from './support/etcd-client.ts'
-import { onEachServerAtOnce } from './support/servers.ts'
+import { onServer } from './support/servers.ts'
 import { eventsOf, putOp, watching } from './support/watching.ts'
 
 const NOT_FOUND = '5 etcdserver: requested lease not found'
@@ -20,7 +20,7 @@ async function becomes(expected: readonly unknown[], ask: () => Promise<unknown>
   await eventually(`${expected.join()} from a member`, isThere)
 }
 
-onEachServerAtOnce((served) => {
+onServer((served) => {
   /** As many as there are, in turn: a lease is the same through each of them. */
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { onEachCluster } from './support/clusters.ts'
+import { onCluster } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { get, guard, put, remove, ZERO } from './support/operations.ts'
 
@@ -17,7 +17,7 @@ const flags = [
   `--auto-compaction-retention=${RETENTION_MS}ms`,
 ]
 
-onEachCluster({ raftbase: flags, etcd: flags }, (running) => {
+onCluster({ raftbase: flags, etcd: flags }, (running) => {
   test('history goes by itself once it is older than it is kept', async () => {
     const client = running.client((await running.settled()).leader)
     const writtenAt = new Map<number, number>()

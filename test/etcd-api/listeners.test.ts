@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { GrpcClient } from './support/grpc-client.ts'
 import { ask } from './support/http-client.ts'
-import { onEachLoneServer } from './support/lone-servers.ts'
+import { onLoneServer } from './support/lone-servers.ts'
 import { put } from './support/operations.ts'
 import { REVOKED, STRANGER, TRUSTED, writeCertificates } from './support/secure-servers.ts'
 
@@ -38,7 +38,7 @@ function twins(port: number): string {
   return `http://${HOST}:${port},https://${HOST}:${port}`
 }
 
-onEachLoneServer(
+onLoneServer(
   async ({ directory, ports }) => [
     `--listen-client-urls=http://${HOST}:${ports[0]},unix://${directory}/plain,unixs://${directory}/secure,http://${HOST}:0`,
     `--listen-client-http-urls=http://${HOST}:${ports[1]}`,
@@ -82,7 +82,7 @@ function puts(length: number) {
   return { success: Array.from({ length }, (_, i) => put({ key: `k${i}` })) }
 }
 
-onEachLoneServer(
+onLoneServer(
   async ({ directory, ports }) => [
     `--listen-client-urls=${twins(ports[0]!)},https://${HOST}:${ports[2]}`,
     ...(await writeCertificates(directory)).flags,

@@ -13,9 +13,10 @@ import { ETCDCTL } from '../clients/support/etcdctl.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
+import { hasPrograms } from '../support/tools.ts'
 import { EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
-import { onEachServer } from './support/servers.ts'
+import { onServer } from './support/servers.ts'
 
 /** As etcdctl checks a file. */
 function isWhole(blobs: readonly Uint8Array[]): boolean {
@@ -27,7 +28,7 @@ async function mustRun(program: string, args: readonly string[]): Promise<void> 
   expect(await runCommand(program, args, { timeoutMs: 30_000 })).toMatchObject({ code: 0 })
 }
 
-onEachServer((served) => {
+onServer((served) => {
   const downgrade = async (action: number, version: string): Promise<string> => {
     const request = encodeDowngradeRequest({ action, version })
     const answer = await served.client.ask('etcdserverpb.Maintenance/Downgrade', request)
@@ -81,7 +82,7 @@ onEachServer((served) => {
     expect(isWhole(pieces.map(({ result }) => Buffer.from(result.blob, 'base64')))).toBe(true)
   })
 
-  test.skipIf(served.isEtcd || ETCDCTL === undefined)(
+  test.skipIf(served.isEtcd || !hasPrograms("etcdctl's maintenance commands", 'etcdctl'))(
     'what etcdctl saves becomes a cluster with the same keys, revisions and leases',
     async () => {
       const key = served.prefix()

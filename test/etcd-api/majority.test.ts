@@ -5,7 +5,7 @@ import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
 import type { RangeResponse } from '../../member/src/wire/kv.gen.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { onEachCluster, type ServerProcess } from './support/clusters.ts'
+import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf, text } from './support/etcd-client.ts'
 import { below, fill, get, nested, revisionOf, ZERO } from './support/operations.ts'
 
@@ -35,7 +35,7 @@ async function whileFrozen(
   }
 }
 
-onEachCluster(SHORT_LOG, (running) => {
+onCluster(SHORT_LOG, (running) => {
   /** Entries of the log, as the member's metrics count them. */
   const committedBy = async (member: ServerProcess): Promise<number> => {
     const ours = (member as MemberProcess).api

@@ -4,9 +4,10 @@ import { rm } from 'node:fs/promises'
 import { describe, expect, test, type TestContext } from 'vitest'
 import type { Membership } from '../../member/src/rest/contract.ts'
 import type { Member } from '../../member/src/wire/cluster.gen.ts'
-import { ETCDCTL, Session } from '../clients/support/etcdctl.ts'
+import { Session } from '../clients/support/etcdctl.ts'
 import { eventually } from '../support/eventually.ts'
 import { Operated } from '../support/operated-cluster.ts'
+import { hasPrograms } from '../support/tools.ts'
 import { memberStatus } from './support/administration-client.ts'
 import {
   ChangingCluster,
@@ -16,7 +17,7 @@ import {
   unlessRefused,
 } from './support/changing-cluster.ts'
 import { refusalOf, text } from './support/etcd-client.ts'
-import { ETCD, ETCD_RETRIES } from './support/etcd-cluster.ts'
+import { IS_ETCD, RETRIES, SYSTEM } from './support/etcd-cluster.ts'
 import { ask } from './support/http-client.ts'
 
 const BAD_URLS = '3 etcdserver: given member URLs are invalid'
@@ -65,15 +66,11 @@ async function post(url: string, body: object): Promise<readonly [number, unknow
   return [answer.status, JSON.parse(answer.body)]
 }
 
-describe.each([
-  { system: 'raftbase', isEtcd: false },
-  { system: 'etcd', isEtcd: true },
-] as const)('$system', { concurrent: true }, ({ system, isEtcd }) => {
-  const skip = isEtcd && ETCD === undefined
-  const options = { skip, timeout: STORY_MS, retry: isEtcd ? ETCD_RETRIES : 0 }
+describe(SYSTEM, { concurrent: true }, () => {
+  const options = { timeout: STORY_MS, retry: RETRIES }
 
   test('kubeadm grows one member to three, and takes two away', options, async (context) => {
-    const { cluster, machines } = await create(isEtcd ? 'etcd' : 'raftbase etcd', context)
+    const { cluster, machines } = await create(IS_ETCD ? 'etcd' : 'raftbase etcd', context)
     const [m1, m2, m3, m4] = machines
     await cluster.found([m1])
     await m1.ask((client) => client.put({ key: 'a', value: 'before' }))
@@ -120,7 +117,7 @@ describe.each([
     cluster.join(m3, listOf([m1, m2, m3]))
     const code = await m3.ended
     // A removed etcd that is started again ends with 0 or 1, from run to run.
-    expect(system === 'etcd' ? [0, 1] : [0]).toContain(code)
+    expect(IS_ETCD ? [0, 1] : [0]).toContain(code)
     expect(code === 1 ? REMOVED : m3.output).toContain(REMOVED)
 
     // `kubeadm reset` on the leader. etcd may stop before it has answered.
@@ -128,7 +125,7 @@ describe.each([
     const other = leader === m1 ? m2 : m1
     const leaderId = await leader.id()
     const last = cluster.despite([UNHEALTHY], () => leader.remove(leaderId))
-    const answer = await (isEtcd ? last.catch(unlessRefused) : last)
+    const answer = await (IS_ETCD ? last.catch(unlessRefused) : last)
     expect(answer === undefined ? [other.name] : namesOf(answer.members)).toEqual([other.name])
     expect(await leader.ended).toBe(0)
     await cluster.started(other, other)
@@ -136,7 +133,7 @@ describe.each([
   })
 
   test('what cannot be done is refused in the same words', options, async (context) => {
-    const { cluster, machines } = await create(system, context)
+    const { cluster, machines } = await create(SYSTEM, context)
     const [m1, m2, m3, m4, m5] = machines
     await cluster.found([m1], { 'max-learners': '2' })
     const own = await m1.id()
@@ -190,9 +187,9 @@ describe.each([
     expect(namesOf(await m1.list())).toEqual(['m1', 'm2 learns'])
   })
 
-  const withEtcdctl = { ...options, skip: skip || ETCDCTL === undefined }
+  const withEtcdctl = { ...options, skip: !hasPrograms('etcdctl member', 'etcdctl') }
   test('a member joins with what etcdctl prints', withEtcdctl, async (context) => {
-    const { cluster, machines } = await create(system, context)
+    const { cluster, machines } = await create(SYSTEM, context)
     const [m1, m2, m3, m4, m5] = machines
     const add = async (machine: Machine, more: string): Promise<string> => {
       const printed = await etcdctl(m1, `member add ${machine.name} ${more}`)

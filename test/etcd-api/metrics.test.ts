@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { memberStatus } from './support/administration-client.ts'
-import { onEachCluster, type ServerProcess } from './support/clusters.ts'
+import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 
@@ -52,7 +52,7 @@ function reaches(member: ServerProcess, series: string, least: number): Promise<
   return eventually(`${series} reaches ${least}`, read, { everyMs: 100 })
 }
 
-onEachCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (running) => {
+onCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (running) => {
   const idOf = async (member: ServerProcess): Promise<string> =>
     (await memberStatus(running.client(member))).header!.memberId.toString(16)
 

@@ -7,7 +7,7 @@ import { connect as connectSecurely, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { PREFACE } from '../support/http2-frames.ts'
-import { ETCD } from './support/etcd-cluster.ts'
+import { ETCD, IS_ETCD, SYSTEM } from './support/etcd-cluster.ts'
 import { ask } from './support/http-client.ts'
 import {
   ourSecureServer,
@@ -23,13 +23,10 @@ const PUT = { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' }
 /** Of the key a, behind its length. */
 const RANGE = Uint8Array.of(0, 0, 0, 0, 3, 10, 1, 0x61)
 
-describe.each([
-  { name: 'raftbase', start: ourSecureServer },
-  ...(ETCD === undefined ? [] : [{ name: 'etcd', start: () => secureEtcd(ETCD!) }]),
-])('$name', ({ start }) => {
+describe(SYSTEM, () => {
   let server: SecureServer | undefined
   beforeAll(async () => {
-    server = await start()
+    server = await (IS_ETCD ? secureEtcd(ETCD!) : ourSecureServer())
   }, 60_000)
   afterAll(() => server?.stop())
 

@@ -10,9 +10,9 @@ import { refusalsCases } from './cases/refusals.ts'
 import { transportCases } from './cases/transport.ts'
 import { watchCases } from './cases/watch.ts'
 import { watchersCases } from './cases/watchers.ts'
-import { inTurnOnEachServer } from './support/servers.ts'
+import { onSharedServer } from './support/servers.ts'
 
-inTurnOnEachServer({
+onSharedServer({
   compaction: compactionCases,
   watch: watchCases,
   watchers: watchersCases,

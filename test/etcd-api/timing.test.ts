@@ -1,8 +1,8 @@
-// What takes minutes to show, or needs the processors for itself: `make test-faults` runs it.
+// What takes minutes to show, or needs the processors for itself.
 
 import { describe, expect, test, vi } from 'vitest'
-import { IS_LONG, sleep } from '../faults/support/duration.ts'
-import { onEachCluster } from './support/clusters.ts'
+import { sleep } from '../faults/support/duration.ts'
+import { onCluster } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { below, put } from './support/operations.ts'
 import { watching } from './support/watching.ts'
@@ -27,8 +27,8 @@ async function usualMs(round: () => Promise<unknown>): Promise<number> {
   return times.toSorted((a, b) => a - b)[26]!
 }
 
-describe.runIf(IS_LONG)('given time', () => {
-  onEachCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
+describe('given time', () => {
+  onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     test('events and notices of progress keep their pace beside clients that read everything', async () => {
       const { leader } = await running.settled()
       const [client, reader] = [running.client(leader), running.newClient(leader)]

@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { findFlag } from '../../member/src/etcd-command/flags.ts'
 import { ETCD } from '../etcd-api/support/etcd-cluster.ts'
-import { freeUrls, LAUNCHER, Machine, onEachProgram, TEST_MS, urlFlags } from './support.ts'
+import { hasPrograms } from '../support/tools.ts'
+import { freeUrls, LAUNCHER, Machine, onProgram, TEST_MS, urlFlags } from './support.ts'
 
 /** Flags behind those of a sound member named a; CLIENT, PEER and OTHER stand for free URLs. */
 const REFUSED: readonly (readonly [flags: string, code: number, text: string])[] = [
@@ -68,7 +69,7 @@ const REFUSED: readonly (readonly [flags: string, code: number, text: string])[]
   ],
 ]
 
-onEachProgram((kind) => {
+onProgram((kind) => {
   test.each(REFUSED)('%s ends with %i', async (flags, code, text) => {
     const urls = await freeUrls()
     const filled = (template: string): string =>
@@ -124,7 +125,7 @@ onEachProgram((kind) => {
   })
 })
 
-test.skipIf(ETCD === undefined)(
+test.runIf(hasPrograms("etcd's flags", 'etcd'))(
   'each flag of etcd --help is served, ignored or refused',
   async () => {
     const run = new Machine('etcd').start(['--help'])

@@ -16,7 +16,7 @@ import {
   freeUrls,
   LAUNCHER,
   Machine,
-  onEachProgram,
+  onProgram,
   parseLines,
   TEST_MS,
   type Urls,
@@ -60,7 +60,7 @@ function writeCertificates({ directory }: Machine, commonName = 'kube-apiserver'
   return { ca: signer.certificate, cert: client.certificate, key: client.key }
 }
 
-onEachProgram((kind) => {
+onProgram((kind) => {
   test('the tests of Kubernetes start it on a socket, read its log, and stop it', async () => {
     const machine = new Machine(kind)
     const socketPath = join(machine.directory, 'etcd.sock')

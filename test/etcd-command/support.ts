@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, onTestFinished } from 'vitest'
-import { ETCD, ETCD_RETRIES } from '../etcd-api/support/etcd-cluster.ts'
+import { ETCD, RETRIES, SYSTEM } from '../etcd-api/support/etcd-cluster.ts'
 import { ask } from '../etcd-api/support/http-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/process-cluster.ts'
@@ -18,13 +18,8 @@ export type Kind = 'raftbase' | 'etcd'
 export type Environment = Readonly<Record<string, string>>
 export type LogLine = Readonly<Record<string, unknown>>
 
-export function onEachProgram(define: (kind: Kind) => void): void {
-  describe('raftbase', { timeout: TEST_MS }, () => {
-    define('raftbase')
-  })
-  describe.skipIf(ETCD === undefined)('etcd', { timeout: TEST_MS, retry: ETCD_RETRIES }, () => {
-    define('etcd')
-  })
+export function onProgram(define: (kind: Kind) => void): void {
+  describe(SYSTEM, { retry: RETRIES }, () => define(SYSTEM))
 }
 
 export class Process {

@@ -8,7 +8,6 @@ import { expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { inParallel, LocalCluster } from '../support/local-cluster.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { IS_LONG } from './support/duration.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
@@ -17,8 +16,7 @@ const MB = 1_000_000
 
 test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor clients (F39)', async () => {
   const load = { workers: 3, keys: 2, valueBytes: 60_000, probeEveryMs: 50 }
-  // The short form runs beside the heaviest tests, with no member to spare. Its timeout is still far below the transfer's time.
-  const flags = ['-snapshot-log-bytes=1048576', `-election-timeout=${IS_LONG ? ELECTION_MS : 3000}`]
+  const flags = ['-snapshot-log-bytes=1048576']
   await FaultRun.scenario('F39', { members: 3, flags, load, rate: 10 }, async (run) => {
     const leader = await run.leader(run.members)
     const [follower, other] = run.others(leader) as [MemberProcess, MemberProcess]
@@ -54,14 +52,13 @@ test('a snapshot at 1 MB/s that breaks half-way disturbs neither heartbeats nor 
       'sent to the follower',
       `${(bytes / MB).toFixed(1)} MB in ${Math.round((performance.now() - fromMs) / 1000)} s`,
     )
-    run.note('ELEC', run.watch.changesAfter(term))
-    expect(run.meets('GAP', 2 * ELECTION_MS + 200, run.load.gap(fromMs))).toBe(true)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitTime('GAP', 2 * ELECTION_MS + 200, run.load.gap(fromMs))
+    run.limitElections(term, 0)
     expect(bytes).toBeGreaterThan(4 * MB)
   })
 })
 
-const ENTRIES = IS_LONG ? 1_000_000 : 60_000
+const ENTRIES = 1_000_000
 const IN_FLIGHT = 2048
 const VALUE_BYTES = 256
 const SNAPSHOT_LOG_BYTES = 4 * 1024 * 1024

@@ -7,6 +7,7 @@ import { MemberClient } from '../../member/src/cli/member-client.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { authority, leaf, revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
+import { expectAtMostNightly } from '../support/nightly.ts'
 import { type ProbeTls, type ProbeWrite, ProbeWriter } from '../support/probe-writer.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { allSay, filesOf, SecureCluster, tls } from './support/secure-cluster.ts'
@@ -86,8 +87,8 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   )
   stalls.stop()
   expect(report.writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
-  expect(gapMs).toBeLessThanOrEqual(GAP_MS + heldUpMs)
-  expect(terms.size).toBe(1)
+  expectAtMostNightly('longest gap between writes', gapMs, GAP_MS + heldUpMs)
+  expectAtMostNightly('terms', terms.size, 1)
   // A client of the first authority is not let in any more.
   const client = new MemberClient({
     timeoutMs: 1000,

@@ -1,13 +1,13 @@
 // A disk that is full or read-only under real members: each data directory is a file system of its own, small, in memory
-// (docs/testing.md, F27). Needs the right to mount; without it the tests say so and are skipped.
+// (docs/testing.md, F27).
 
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { canMount } from '../support/tools.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 
@@ -19,21 +19,10 @@ function mount(...args: readonly string[]): string | undefined {
   return status === 0 ? undefined : (error?.message ?? stderr.trim())
 }
 
-/** Why no file system can be mounted here; undefined when one can. */
-function whyNoMount(): string | undefined {
-  const directory = mkdtempSync(join(tmpdir(), 'raftbase-mount-'))
-  const reason = mount('-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', directory)
-  if (reason === undefined) spawnSync('umount', [directory])
-  rmSync(directory, { recursive: true })
-  return reason
-}
-
-const reason = whyNoMount()
-if (reason !== undefined) console.log(`skipped, nothing can be mounted here: ${reason}`)
+const CAN_RUN = canMount('full disks')
 
 let cluster: ProcessCluster
 beforeEach(async () => {
-  if (reason !== undefined) return
   cluster = await ProcessCluster.create(3)
   for (const { dataDir } of cluster.members) {
     mkdirSync(dataDir)
@@ -41,7 +30,6 @@ beforeEach(async () => {
   }
 })
 afterEach(async () => {
-  if (reason !== undefined) return
   for (const member of cluster.running) {
     member.child?.kill('SIGCONT')
     await cluster.kill(member)
@@ -98,7 +86,7 @@ async function putUntilFull(member: MemberProcess): Promise<readonly string[]> {
   throw new Error('every write found space')
 }
 
-test.skipIf(reason !== undefined)(
+test.runIf(CAN_RUN)(
   'three full disks refuse writes, answer reads, lose nothing over kill -9, and take writes when there is space (F27)',
   async () => {
     cluster.startAll()
@@ -138,7 +126,7 @@ test.skipIf(reason !== undefined)(
   },
 )
 
-test.skipIf(reason !== undefined)(
+test.runIf(CAN_RUN)(
   'a full disk of the leader moves the leadership, and no client is refused (F27)',
   async () => {
     cluster.startAll()

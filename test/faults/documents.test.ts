@@ -1,6 +1,6 @@
 // The documents' commands, run as they stand: the three-terminal example of the README with its ports, then every curl of the
 // README and of docs/rest.md, whose answers must look as printed there. In a network namespace of its own, so that the ports
-// are free and nobody else is met; where none can be made the test says so and is skipped.
+// are free and nobody else is met.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -13,12 +13,9 @@ import {
   MARK,
   ROOT,
   runInNamespace,
-  whyNoNamespace,
+  canRunDocument,
   withoutIds,
 } from '../support/documents.ts'
-
-const reason = whyNoNamespace()
-if (reason !== undefined) console.log(`skipped, no network namespace with curl and jq: ${reason}`)
 
 const STREAM_START = 'retry: 500\n\nevent: status\n'
 
@@ -32,7 +29,7 @@ function ending(command: string): string {
   return isEndless ? command.replace('curl', 'timeout 1 curl') : command
 }
 
-test.skipIf(reason !== undefined)(
+test.runIf(canRunDocument('the commands of the README'))(
   'the three-terminal example works as it stands, and so does every curl of README and docs/rest.md',
   async () => {
     const readme = await readFile(join(ROOT, 'README.md'), 'utf8')

@@ -2,26 +2,22 @@
 // at each step of its very first start.
 
 import { once } from 'node:events'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { FAILPOINTS, type FailpointName } from '../../lib/failpoints.ts'
 import { eventually } from '../support/eventually.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { pollReady } from '../support/poll.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
-import { type Figure, FaultRun, PATIENCE_MS } from './support/fault-run.ts'
+import { BUSY, dies, type Role, ROLES, visit } from './support/failpoint-visits.ts'
+import { FaultRun } from './support/fault-run.ts'
 import { statusOf } from './support/status-watch.ts'
 
-/** With `make test-faults`, how often each place is visited in each role: by a cluster of its own in each round. */
-const ROUNDS = IS_LONG ? Number(process.env['RAFTBASE_FAULT_ROUNDS'] ?? 1) : 1
+/** At night, how often each place is visited in each role: by a cluster of its own in each round. */
+const ROUNDS = IS_NIGHTLY ? Number(process.env['RAFTBASE_FAULT_ROUNDS'] ?? 1) : 1
 
-vi.setConfig({ testTimeout: IS_LONG ? 1_500_000 + 300_000 * ROUNDS : 400_000 })
+vi.setConfig({ testTimeout: IS_NIGHTLY ? 1_500_000 + 300_000 * ROUNDS : 400_000 })
 
 const READY_MS = 5000
-/** To find a member in the role that a visit wants. */
-const ATTEMPTS = 3
-const ROLES = ['leader', 'follower'] as const
-type Role = (typeof ROLES)[number]
 
 /** What needs requests that do not exist yet, or happens in a first start only. */
 const NOT_UNDER_LOAD: readonly FailpointName[] = [
@@ -36,8 +32,6 @@ const NOT_UNDER_LOAD: readonly FailpointName[] = [
   'identityWritten',
   'logRecovered',
 ]
-/** What a log does that has become idle: beside steady writes seldom, or never. */
-const WHEN_IDLE: readonly FailpointName[] = ['walMarked']
 /** What a member does only when it has fallen behind. */
 const BEHIND: readonly FailpointName[] = [
   'snapshotReceiving',
@@ -64,64 +58,13 @@ function rolesAt(name: FailpointName): readonly Role[] {
   return ROLES
 }
 
-/** The quick run takes every fourth place, another fourth each day or the one it is told; the long one all, unless it is told. */
+/** CI visits every fourth failpoint, always the same ones. The nightly run visits all. */
 function chosen(places: readonly FailpointName[]): readonly FailpointName[] {
-  const told = process.env['RAFTBASE_FAULT_SLICE']
-  if (IS_LONG && told === undefined) return places
-  const slice = Number(told ?? Math.floor(Date.now() / 86_400_000))
-  return places.filter((_, i) => (i + slice) % 4 === 0)
+  return IS_NIGHTLY ? places : places.filter((_, i) => i % 4 === 0)
 }
 
-/**
- * Every place is reached within a second or two, and a member that starts again has little to read: snapshots are due all the
- * time because the state stays small, which it does because history goes.
- */
-const BUSY = {
-  members: 3,
-  flags: ['-snapshot-log-bytes=65536', '-auto-compaction-retention=1s'],
-  environment: { RAFTBASE_FAILPOINTS: '' },
-  load: {
-    workers: 4,
-    keys: 4,
-    valueBytes: 4000,
-    probeEveryMs: 0,
-    roundMs: 5,
-    timeoutMs: 3000,
-  },
-} as const
 /** Acknowledged operations a second at each visit. */
 const VISIT_RATE = 20
-
-/**
- * Sets the failpoint and resolves once the process has died of it, with all that this process said; undefined: it did not get
- * there.
- */
-async function dies(member: MemberProcess, name: FailpointName): Promise<string | undefined> {
-  const { child } = member
-  const said = member.output.length
-  // Closed, not only gone: then nothing that it said is still on its way.
-  const closed = once(child!, 'close') as Promise<[number | null, NodeJS.Signals | null]>
-  child!.send({ failpoints: `${name}=exit` })
-  const patience = new AbortController()
-  const late = sleep(PATIENCE_MS, undefined, { signal: patience.signal }).catch(() => undefined)
-  const ended = await Promise.race([closed, late])
-  patience.abort()
-  if (ended === undefined) return undefined
-  expect(ended[1], `${member.name} at ${name}`).toBe('SIGKILL')
-  expect(member.output.slice(said)).toContain(`failpoint ${name}: exit`)
-  return lifeIn(member.output)
-}
-
-/** What the last process said of all that a member's processes said: the first is always how it is configured. */
-function lifeIn(output: string): string {
-  return output.slice(Math.max(0, output.lastIndexOf('"msg":"configuration"')))
-}
-
-/** The role that a process had at its end: it says each change before anything follows from it. */
-function lastRole(life: string): string {
-  const line = life.split('\n').findLast((text) => text.includes('"role changed"'))
-  return line === undefined ? 'follower' : (JSON.parse(line) as { to: string }).to
-}
 
 test('a leader or a follower that ends at any failpoint comes back (F5)', async () => {
   for (let round = 1; round <= ROUNDS; round++) {
@@ -133,7 +76,6 @@ test('a leader or a follower that ends at any failpoint comes back (F5)', async 
 async function visitAll(run: FaultRun): Promise<void> {
   const visited: string[] = []
   const unreached: string[] = []
-  let isMet = true
   const fromMs = performance.now()
   for (const name of chosen(UNDER_LOAD)) {
     for (const role of rolesAt(name)) {
@@ -141,7 +83,7 @@ async function visitAll(run: FaultRun): Promise<void> {
       if (figure === undefined) unreached.push(`${name} (${role})`)
       else {
         visited.push(`${name} (${role})`)
-        isMet = run.meets(`ready after ${name} (${role})`, READY_MS, figure) && isMet
+        run.limitTime(`ready after ${name} (${role})`, READY_MS, figure)
       }
     }
   }
@@ -149,45 +91,6 @@ async function visitAll(run: FaultRun): Promise<void> {
   run.note('a visit', `${Math.round((performance.now() - fromMs) / visited.length)} ms on average`)
   run.note('not reached', unreached.join(' ') || 'none')
   expect(unreached).toEqual([])
-  expect(isMet, 'ready within the limit').toBe(true)
-}
-
-interface Visit {
-  readonly name: FailpointName
-  readonly role: Role
-  /** Acknowledged operations a second before it. */
-  readonly rate: number
-}
-
-/** How long a member took to be ready again after it had ended there; undefined: it did not get there in that role. */
-async function visit(
-  run: FaultRun,
-  { name, role, rate }: Visit,
-  restart: (member: MemberProcess) => Promise<Figure> = (member) => startAgain(run, member),
-): Promise<Figure | undefined> {
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    const leader = await run.leader(run.members)
-    const member = role === 'leader' ? leader : run.others(leader)[0]!
-    await run.loaded(rate)
-    const life = WHEN_IDLE.includes(name)
-      ? await run.paused(() => dies(member, name))
-      : await dies(member, name)
-    if (life === undefined) {
-      member.child!.send({ failpoints: '' })
-      return undefined
-    }
-    const back = await restart(member)
-    const died = lastRole(life)
-    if (died === role) return back
-    // The leadership had moved meanwhile, as it may where processors are few: this was a visit, and not the one wanted.
-    run.note('visited in another role', `${name} as ${died} instead of ${role}`)
-  }
-  return undefined
-}
-
-async function startAgain(run: FaultRun, member: MemberProcess): Promise<Figure> {
-  run.cluster.start(member)
-  return run.ready(member)
 }
 
 /** Until the leader has forgotten what the member lacks: then only a snapshot helps it. */
@@ -225,39 +128,6 @@ test('a member that ends while a snapshot is on its way catches up later (F5, F3
     }
   })
 })
-
-if (!IS_LONG) console.log(`skipped, F5 in segments: ${LEFT_TO_LONG}`)
-
-const SEGMENTS = [
-  'segmentCreated',
-  'segmentRenamed',
-  'segmentNamed',
-  'segmentSealed',
-  'segmentReleased',
-] as const
-
-test.runIf(IS_LONG)(
-  'a member that ends while a segment is made, named or freed comes back (F5, F31)',
-  async () => {
-    const load = { workers: 4, keys: 1, valueBytes: 500_000, probeEveryMs: 0, timeoutMs: 5000 }
-    for (const role of ROLES) {
-      await FaultRun.scenario(`F5 segments, ${role}`, { ...BUSY, load, rate: 10 }, async (run) => {
-        // Writes of this size without a pause keep a member that comes back behind for minutes, where processors are few.
-        const restart = async (member: MemberProcess): Promise<Figure> => {
-          run.load.valueBytes = 0
-          const back = await startAgain(run, member)
-          run.load.valueBytes = load.valueBytes
-          return back
-        }
-        for (const name of SEGMENTS) {
-          const back = await visit(run, { name, role, rate: 5 }, restart)
-          expect(back, `reached ${name} as ${role}`).toBeDefined()
-          run.note('ended at, and back', `${name} (${role})`)
-        }
-      })
-    }
-  },
-)
 
 /** In the order in which a first start reaches them. */
 const FIRST_START: readonly FailpointName[] = [
@@ -354,7 +224,7 @@ test('a member that hits its memory limit while it applies is back within 5 s (F
       expect(member.output).toContain('heap out of memory')
       run.cluster.start(member)
       const back = await run.ready(member)
-      expect(run.meets('ready again', READY_MS, back)).toBe(true)
+      run.limitTime('ready again', READY_MS, back)
     }
   })
 })

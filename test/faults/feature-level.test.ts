@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url'
 import { expect, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
@@ -17,7 +17,7 @@ const NEXT = { NODE_OPTIONS: `--import=${NEXT_VERSION}` }
 
 /** In the short form two of three have been exchanged already. */
 function environment({ name }: MemberProcess): Readonly<Record<string, string>> {
-  return IS_LONG || name === 'n3' ? THIS : NEXT
+  return IS_NIGHTLY || name === 'n3' ? THIS : NEXT
 }
 
 /** Ends the process and starts the other version with the data it leaves. */
@@ -60,11 +60,10 @@ async function finalize({ api }: MemberProcess, body: object): Promise<object> {
   return { status: response.status, ...((await response.json()) as object) }
 }
 
-if (!IS_LONG) console.log(`skipped, F55 from the version before, and back to it: ${LEFT_TO_LONG}`)
 test('the feature level is raised once all run the version that knows it; the version before refuses its data then (F55)', async () => {
   await FaultRun.scenario('F55', { members: 3, environment }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
-    if (IS_LONG) {
+    if (IS_NIGHTLY) {
       await exchange(run, n1, { version: NEXT, signal: 'SIGKILL' })
       await exchange(run, n2, { version: NEXT, signal: 'SIGTERM' })
     }
@@ -81,7 +80,7 @@ test('the feature level is raised once all run the version that knows it; the ve
       const refused = { status: 409, code: 'LEVEL_UNSUPPORTED', members: ['n3'] }
       expect(await finalize(via, { level: 2 })).toMatchObject(refused)
     }
-    if (IS_LONG) {
+    if (IS_NIGHTLY) {
       await exchange(run, n2, { version: THIS, signal: 'SIGKILL' })
       await agreed(run, { inForce: 1, known: [2, 1, 1] })
       await exchange(run, n2, { version: NEXT, signal: 'SIGKILL' })

@@ -4,7 +4,7 @@
 import { expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { IS_LONG, lasting, LEFT_TO_LONG, sleep } from './support/duration.ts'
+import { sleep } from './support/duration.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
@@ -71,7 +71,7 @@ test('a leader cut off from everyone steps down, and refuses what it cannot know
       )
       expect(outcome.type).not.toBe('done')
       const figure = { ms: endedMs! - startedMs, fromMs: startedMs, toMs: endedMs! }
-      expect(run.meets('an answer at the deadline', REQUEST_MS + 250, figure)).toBe(true)
+      run.limitTime('an answer at the deadline', REQUEST_MS + 250, figure)
     }
     // Never proposed to a leader: certainly not done, and says so.
     expect(ended[2]!.outcome.type).toBe('failed')
@@ -80,8 +80,8 @@ test('a leader cut off from everyone steps down, and refuses what it cannot know
       request: { type: 'get', key: 'key-1', serializable: true },
     })
     expect(old.outcome.type, 'a serializable read needs nobody').toBe('done')
-    expect(run.meets('stepped down', ELECTION_MS, down)).toBe(true)
-    expect(run.meets('GAP', UNAVAILABLE_MS, gap)).toBe(true)
+    run.limitTime('stepped down', ELECTION_MS, down)
+    run.limitTime('GAP', UNAVAILABLE_MS, gap)
     expect(heldFor(run, leader), 'bytes held by the cut').toBeGreaterThan(0)
   })
 })
@@ -94,7 +94,7 @@ test('a follower cut off and back disturbs nobody; reads through it fail instead
     run.avoided.add(follower)
     await run.loaded()
     run.links.between([follower.name], names(run.members), { cut: true })
-    const untilMs = performance.now() + lasting({ quick: 3, long: 60 })
+    const untilMs = performance.now() + 60_000
     while (performance.now() < untilMs) {
       const { outcome, startedMs, endedMs } = await run.load.run({
         client: 'cut off',
@@ -104,14 +104,13 @@ test('a follower cut off and back disturbs nobody; reads through it fail instead
       })
       expect(outcome.type).toBe('failed')
       const figure = { ms: endedMs! - startedMs, fromMs: startedMs, toMs: endedMs! }
-      expect(run.meets('an answer at the deadline', REQUEST_MS + 250, figure)).toBe(true)
+      run.limitTime('an answer at the deadline', REQUEST_MS + 250, figure)
     }
     run.links.heal()
     run.avoided.clear()
     await run.acknowledges(200)
     await run.leader(run.members)
-    run.note('ELEC', run.watch.changesAfter(term))
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
     expect(heldFor(run, follower), 'bytes held by the cut').toBeGreaterThan(0)
   })
 })
@@ -125,11 +124,10 @@ test('a follower that can send but not receive, for good, leaves the cluster wor
     await run.loaded()
     const fromMs = performance.now()
     cutInbound(run, follower, { cut: true })
-    await sleep(lasting({ quick: 5, long: 60 }))
+    await sleep(60_000)
     const gap = run.load.gap(fromMs)
-    run.note('ELEC', run.watch.changesAfter(term))
-    expect(run.meets('GAP', UNAVAILABLE_MS, gap)).toBe(true)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitTime('GAP', UNAVAILABLE_MS, gap)
+    run.limitElections(term, 0)
     expect(heldFor(run, follower), 'bytes held by the cut').toBeGreaterThan(0)
   })
 })
@@ -145,8 +143,8 @@ test('a leader that can send but not receive steps down, and the majority goes o
     const down = await stepsDown(run, leader, fromMs)
     await run.acknowledges(100)
     const gap = run.load.gap(fromMs - 100)
-    expect(run.meets('stepped down', 2 * ELECTION_MS, down)).toBe(true)
-    expect(run.meets('GAP', UNAVAILABLE_MS, gap)).toBe(true)
+    run.limitTime('stepped down', 2 * ELECTION_MS, down)
+    run.limitTime('GAP', UNAVAILABLE_MS, gap)
     expect(heldFor(run, leader), 'bytes held by the cut').toBeGreaterThan(0)
   })
 })
@@ -160,10 +158,10 @@ test('two of three that cannot talk to each other keep a stable leader, in every
       const { term, name } = await run.status(await run.leader())
       const fromMs = performance.now()
       run.links.between([pair[0]!], [pair[1]!], { cut: true })
-      await sleep(lasting({ quick: 2.5, long: 20 }))
+      await sleep(20_000)
       const changes = run.watch.changesAfter(term)
       run.note(`ELEC, ${pair.join(' and ')} apart under ${name}`, changes)
-      run.meets('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
+      run.limitTime('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
       expect(changes).toBeLessThanOrEqual(2)
       run.avoided.clear()
       await run.acknowledges(50)
@@ -195,7 +193,7 @@ test('leadership handed to a frozen or dead member is kept, within an election t
       run.note(`hand-over to a ${fault} member`, `${asked.status} ${await asked.text()}`)
       expect(asked.status).not.toBe(200)
       await run.acknowledges(100)
-      expect(run.meets(`GAP, ${fault}`, ELECTION_MS + 200, run.load.gap(fromMs))).toBe(true)
+      run.limitTime(`GAP, ${fault}`, ELECTION_MS + 200, run.load.gap(fromMs))
       if (fault === 'frozen') run.thaw(target)
       else run.cluster.start(target)
       await run.leader(run.members)
@@ -212,16 +210,15 @@ test('a link that is up for 300 ms and down for 300 ms is lived with (F21)', asy
     const { term } = await run.status(leader)
     await run.loaded()
     const fromMs = performance.now()
-    const untilMs = fromMs + lasting({ quick: 5, long: 60 })
+    const untilMs = fromMs + 60_000
     while (performance.now() < untilMs) {
       run.links.between([leader.name], [follower.name], { cut: true })
       await sleep(300)
       run.links.heal()
       await sleep(300)
     }
-    run.note('ELEC', run.watch.changesAfter(term))
-    run.meets('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
-    expect(run.watch.changesAfter(term)).toBeLessThanOrEqual(5)
+    run.limitTime('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
+    run.limitElections(term, 5)
     expect(heldFor(run, follower), 'bytes held by the cuts').toBeGreaterThan(0)
     await run.acknowledges(50)
   })
@@ -230,7 +227,7 @@ test('a link that is up for 300 ms and down for 300 ms is lived with (F21)', asy
 test('peer connections reset under a healthy leader start no election storm (F23)', async () => {
   await FaultRun.scenario('F23', { members: 3 }, async (run) => {
     let term = 0
-    await run.once(async () => {
+    await run.inMostRounds(async () => {
       await run.loaded()
       ;({ term } = await run.status(await run.leader(run.members)))
       const fromMs = performance.now()
@@ -246,10 +243,9 @@ test('peer connections reset under a healthy leader start no election storm (F23
         await sleep(300)
       }
       run.note('connections reset', count)
-      run.note('ELEC', run.watch.changesAfter(term))
-      run.meets('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
+      run.limitTime('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
       expect(count).toBeGreaterThan(20)
-      return run.watch.changesAfter(term) <= 1
+      run.limitElections(term, 1)
     })
   })
 })
@@ -257,11 +253,10 @@ test('peer connections reset under a healthy leader start no election storm (F23
 /** For round trips of 150 ms: ten of them make a timeout, as etcd's tuning guide has it, and half of the packets more. */
 const FAR_APART = ['-heartbeat-interval=400', '-election-timeout=4000']
 
-if (!IS_LONG) console.log(`skipped, F37 with default timeouts: ${LEFT_TO_LONG}`)
 const FAR: readonly [string, readonly string[], number] = ['timeouts for such links', FAR_APART, 20]
 const NEAR: readonly [string, readonly string[], number] = ['default timeouts', [], 1]
 
-test.each(IS_LONG ? [FAR, NEAR] : [FAR])(
+test.each([FAR, NEAR])(
   'with half of the packets lost and 75 ms +- 50 ms of delay there is progress: %s (F37)',
   async (_, flags, least) => {
     const load = { timeoutMs: 20_000 }
@@ -275,7 +270,7 @@ test.each(IS_LONG ? [FAR, NEAR] : [FAR])(
         jitterMs: 50,
         lossShare: 0.5,
       })
-      await sleep(lasting({ quick: 10, long: 60 }))
+      await sleep(60_000)
       run.note(`acknowledged under loss, ${_}`, run.load.acknowledged - before)
       run.note('longest GAP', `${Math.round(run.load.gap(fromMs).ms)} ms`)
       run.note('ELEC', run.watch.changesAfter(term))
@@ -304,7 +299,7 @@ test('a peer that vanishes without closing is noticed and found again, and no cl
     run.avoided.add(follower)
     const sees = async (): Promise<boolean | undefined> =>
       (await run.status(leader)).peers.find(({ name }) => name === follower.name)?.connected
-    await run.once(async () => {
+    await run.inMostRounds(async () => {
       await run.loaded()
       const fromMs = performance.now()
       // Its end is closed, the others' stay open and silent; the machine does not answer.
@@ -323,11 +318,10 @@ test('a peer that vanishes without closing is noticed and found again, and no cl
       )
       const toMs = performance.now()
       const back = { ms: toMs - healedMs, fromMs: healedMs, toMs }
-      expect(run.meets('connected again', 2 * ELECTION_MS, back)).toBe(true)
+      run.limitTime('connected again', 2 * ELECTION_MS, back)
       // As of any follower that is gone (F2).
-      return run.meets('GAP', 50, run.load.gap(fromMs))
+      run.limitTime('GAP', 50, run.load.gap(fromMs))
     })
-    run.note('ELEC', run.watch.changesAfter(term))
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
   })
 })

@@ -11,6 +11,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import { type StatusEvent, StatusSchema } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
+import { expectAtMostNightly } from '../support/nightly.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { EventReader } from '../support/sse.ts'
@@ -103,7 +104,7 @@ test('a lost disk waits for its replacement, whichever phase the file is in (pro
   // A parked member stops like any other.
   const startMs = Date.now()
   expect(await operated.cluster.kill(n3, 'SIGTERM')).toBe(0)
-  expect(Date.now() - startMs).toBeLessThan(5000)
+  expectAtMostNightly('time to stop', Date.now() - startMs, 5000)
   expect(await put(n1, 'k')).toBe(200)
 })
 
@@ -237,7 +238,7 @@ test('status and probes are answered within 50 ms while the disk hangs', async (
   }
   durations.sort((a, b) => a - b)
   console.info(`status while the disk hangs: median ${durations[25]!.toFixed(1)} ms`)
-  expect(durations[25]).toBeLessThan(50)
+  expectAtMostNightly('median time of a status', durations[25]!, 50)
   expect(await operated.probes(n1)).toEqual([503, 200, 503])
 })
 
@@ -275,7 +276,7 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
     await sleep(20)
     const originMs = Date.now() - performance.now()
     const heldUpMs = stalls.between(knownAtMs - originMs, told.atMs - originMs + 20)
-    expect(told.atMs - knownAtMs).toBeLessThan(100 + heldUpMs)
+    expectAtMostNightly('delay of the event', told.atMs - knownAtMs, 100 + heldUpMs)
     // It was not ready while there was no leader, and is again.
     const since = reader.events.slice(1).map(({ data }) => data.ready)
     expect(since).toContain(false)
@@ -290,6 +291,8 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
   expect(await c.kill(next, 'SIGTERM')).toBe(0)
   expect(reader.newest).toMatchObject({ state: 'stopping', ready: false })
   expect(reader.isEnded).toBe(true)
+  const stoppedMs = performance.now()
   const successor = await c.agreedLeader({ among: c.running })
+  expectAtMostNightly('time to a successor', performance.now() - stoppedMs, 2000)
   expect(successor.name).not.toBe(next.name)
 })

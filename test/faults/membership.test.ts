@@ -103,8 +103,8 @@ test('a learner is added under load, killed while it catches up, and promoted on
     await answeredWith(run, 200, () => call(leader, 'POST', `/${id}/promote`, {}))
     await run.ready(learner)
     await run.acknowledges(50)
-    expect(run.watch.changesAfter(term)).toBe(0)
-    expect(run.meets('GAP', 300, run.load.gap(fromMs))).toBe(true)
+    run.limitElections(term, 0)
+    run.limitTime('GAP', 300, run.load.gap(fromMs))
   })
 })
 
@@ -120,14 +120,14 @@ test('a leader that is removed steps down when it is committed, and disturbs nob
     expect(leader.output).toContain('MEMBER_REMOVED')
     const next = await run.leader(run.others(leader))
     const { term } = await run.status(next)
-    expect(run.meets('GAP', 2 * ELECTION_MS + 200, run.load.gap(fromMs))).toBe(true)
+    run.limitTime('GAP', 2 * ELECTION_MS + 200, run.load.gap(fromMs))
     // Its supervisor starts it again and again.
     for (let i = 0; i < 3; i++) {
       run.cluster.start(leader)
       await ended(run, leader)
     }
     await run.acknowledges(100)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
     return { except: [leader] }
   })
 })
@@ -150,8 +150,8 @@ test('a member that is removed while it is cut off asks for votes in vain, and l
     await ended(run, gone)
     expect(gone.output).toContain('MEMBER_REMOVED')
     await run.acknowledges(50)
-    expect(run.watch.changesAfter(term)).toBe(0)
-    expect(run.meets('GAP', 300, run.load.gap(fromMs))).toBe(true)
+    run.limitElections(term, 0)
+    run.limitTime('GAP', 300, run.load.gap(fromMs))
     return { except: [gone] }
   })
 })
@@ -249,9 +249,9 @@ test('a member that was away while the leader joined follows it when it is back 
     const { term } = await run.status(joining)
     // It has never heard of the one that leads now.
     run.cluster.start(away)
-    expect(run.meets('ready', 5000, await run.ready(away))).toBe(true)
+    run.limitTime('ready', 5000, await run.ready(away))
     expect(away.output).toContain('let in a member that this one has not heard of')
     await run.acknowledges(50)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
   })
 })

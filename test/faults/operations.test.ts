@@ -13,11 +13,8 @@ import {
   MARK,
   ROOT,
   runInNamespace,
-  whyNoNamespace,
+  canRunDocument,
 } from '../support/documents.ts'
-
-const reason = whyNoNamespace()
-if (reason !== undefined) console.log(`skipped, no network namespace with curl and jq: ${reason}`)
 
 interface Step {
   readonly script: string
@@ -64,7 +61,7 @@ function masked(text: string): string {
     .trim()
 }
 
-test.skipIf(reason !== undefined)(
+test.runIf(canRunDocument('the commands of docs/operations.md'))(
   'docs/operations.md works as it stands, from its first command to its last',
   async () => {
     const readme = await readFile(join(ROOT, 'README.md'), 'utf8')

@@ -7,7 +7,6 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { lasting } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
 import type { FloodCount, FloodOrder } from './support/flood.ts'
 
@@ -66,9 +65,9 @@ async function residentMiB(run: FaultRun): Promise<number> {
   return Math.max(...all.map(({ residentBytes }) => residentBytes)) / 2 ** 20
 }
 
-/** Figures of one flood at ten times the capacity; returns whether they are met. */
-async function overload(run: FaultRun, flood: FloodProgram): Promise<boolean> {
-  const seconds = lasting({ quick: 6, long: 60 }) / 1000
+/** Figures of one flood at ten times the capacity. */
+async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
+  const seconds = 60
   const busy = { seconds: 3, connections: BUSY_CONNECTIONS }
   const before = await flood.obey(busy)
   const { term } = await run.status(await run.leader(run.members))
@@ -89,19 +88,18 @@ async function overload(run: FaultRun, flood: FloodProgram): Promise<boolean> {
   const goodput = over.rate / capacity
   run.note('sustainable', `${Math.round(before.rate)} and ${Math.round(after.rate)} a second`)
   run.note('ten times that', rounded(over))
-  run.note('goodput', `${Math.round(100 * goodput)} % (limit ${100 * GOODPUT_MIN} %)`)
-  run.note('memory grew by', `${Math.round(grownMiB)} MiB`)
-  run.note('ELEC', changes)
-  // Far more was sent than can be done, and nothing was left in doubt.
-  const isOverload = over.sent > 5 * over.done.count
-  const isDefinite = Object.keys(over.other).length === 0
+  run.limit('goodput in %', 100 * goodput, { min: 100 * GOODPUT_MIN })
+  run.limit('growth of memory in MiB', grownMiB, { max: GROWTH_MIB_MAX })
+  run.limit('ELEC', changes, { max: 0 })
+  run.limit('requests sent for each one done', over.sent / over.done.count, { min: 5 })
+  run.limit('kinds of answers that leave a doubt', Object.keys(over.other).length, { max: 0 })
   const { fromMs, toMs } = over
-  const isEarly = run.meets('refused, p99', REFUSED_MS, { ms: over.refused.p99Ms, fromMs, toMs })
-  const recovery = { ms: recoveredMs - toMs, fromMs: toMs, toMs: recoveredMs }
-  const isQuick = run.meets('recovery', RECOVERY_MS, recovery)
-  const isBounded = grownMiB < GROWTH_MIB_MAX
-  const isKept = goodput >= GOODPUT_MIN && changes === 0
-  return isOverload && isDefinite && isEarly && isQuick && isBounded && isKept
+  run.limitTime('refused, p99', REFUSED_MS, { ms: over.refused.p99Ms, fromMs, toMs })
+  run.limitTime('recovery', RECOVERY_MS, {
+    ms: recoveredMs - toMs,
+    fromMs: toMs,
+    toMs: recoveredMs,
+  })
 }
 
 test('ten times the load is refused early, elects nobody and is over at once (F43)', async () => {
@@ -112,7 +110,7 @@ test('ten times the load is refused early, elects nobody and is over at once (F4
       for (const member of run.members) await run.failpoint(member, SLOW)
       // Connections are made once.
       await flood.obey({ seconds: 3, connections: FLOOD_CONNECTIONS })
-      await run.once(() => overload(run, flood))
+      await run.inMostRounds(() => overload(run, flood))
     } finally {
       flood.stop()
     }

@@ -8,13 +8,12 @@ import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
-import { IS_LONG, LEFT_TO_LONG } from './support/duration.ts'
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 30_000 })
 
 const LOOP_GAPS = new URL('../support/loop-gaps.ts', import.meta.url)
 /** Of 1,000 bytes each. */
-const ENTRIES = IS_LONG ? 300_000 : 12_000
+const ENTRIES = 300_000
 const CLIENTS = 64
 /** Of one turn of the event loop, in processor time: the rest of an answer is the network and what others do. */
 const TURN_MS = 50
@@ -121,8 +120,7 @@ test('a member that reads its log tells its status within 50 ms', async () => {
   expect(seen.at(-1)!.status.applied).toBeGreaterThan(ENTRIES)
 })
 
-if (!IS_LONG) console.log(`skipped, the status while a snapshot is read: ${LEFT_TO_LONG}`)
-test.runIf(IS_LONG)('a member that reads a snapshot tells its status within 50 ms', async () => {
+test('a member that reads a snapshot tells its status within 50 ms', async () => {
   const { member } = await startsWatched(
     [],
     `while a snapshot and a log of ${ENTRIES} entries were read`,

@@ -1,22 +1,23 @@
 // A snapshot is taken from a cluster under load and restored beside it, while all of its members live: real processes and
 // the real command line (docs/testing.md, F54, promise 6). Kills in the middle of a save and of a restore, and disks that are full.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
-import { IS_LONG } from './support/duration.ts'
+import { canMount } from '../support/tools.ts'
 
-vi.setConfig({ testTimeout: IS_LONG ? 600_000 : 120_000, hookTimeout: 30_000 })
+vi.setConfig({ testTimeout: IS_NIGHTLY ? 600_000 : 120_000, hookTimeout: 30_000 })
 
 /** Of kills in the middle. */
-const ROUNDS = IS_LONG ? 20 : 2
+const ROUNDS = IS_NIGHTLY ? 20 : 2
 
 const clusters: ProcessCluster[] = []
 afterEach(async () => {
@@ -212,7 +213,7 @@ test('kill -9 in the middle of a save leaves a whole file under its name or none
   }
   console.log(`a save that was killed left: ${seen.join(', ')}`)
   // Few rounds may all miss the moment.
-  expect(IS_LONG ? seen : ['a part']).toContain('a part')
+  if (IS_NIGHTLY) expect(seen).toContain('a part')
   await rm(directory, { recursive: true })
 })
 
@@ -257,7 +258,7 @@ test('kill -9 in the middle of a restore leaves nothing, all, or what the same c
     await rm(dataDir, { recursive: true })
   }
   console.log(`a restore that was killed left: ${seen.join(', ')}`)
-  expect(IS_LONG ? seen : ['unfinished']).toContain('unfinished')
+  if (IS_NIGHTLY) expect(seen).toContain('unfinished')
   await rm(directory, { recursive: true })
 })
 
@@ -300,43 +301,34 @@ async function namesIn(directory: string): Promise<readonly string[]> {
   return readdir(directory).catch(() => [])
 }
 
-function mountSmall(directory: string): string | undefined {
-  const args = ['-t', 'tmpfs', '-o', 'size=10m', 'tmpfs', directory]
-  const { status, stderr, error } = spawnSync('mount', args, { encoding: 'utf8' })
-  return status === 0 ? undefined : (error?.message ?? stderr.trim())
-}
-
-test('a disk without room refuses a save and a restore and keeps what it had (F54)', async (context) => {
-  const directory = await mkdtemp(join(tmpdir(), 'raftbase-full-'))
-  const disk = join(directory, 'disk')
-  await mkdir(disk)
-  const reason = mountSmall(disk)
-  if (reason !== undefined) {
-    await rm(directory, { recursive: true })
-    console.log(`skipped, nothing can be mounted here: ${reason}`)
-    return context.skip()
-  }
-  try {
-    const { file, member } = await largeSnapshot(directory)
-    const copy = join(disk, 'copy.snap')
-    await writeFile(copy, 'the one before')
-    const saving = ['snapshot', 'save', copy, '--endpoints', member.api, '--force']
-    const full = await raftbase(...saving)
-    expect(full.code).toBe(1)
-    expect(full.stderr).toContain('NO_SPACE')
-    expect(await readdir(disk)).toEqual(['copy.snap'])
-    const as = { ...member, dataDir: join(disk, 'n1') }
-    const refused = await raftbase(
-      ...restoreFlags(file, as, `n1=http://127.0.0.1:${as.advertisedPeerPort}`, 't'),
-    )
-    expect(refused.code).toBe(1)
-    expect(refused.stderr).toMatch(
-      /has \d+ bytes free, and twice the snapshot takes \d+ \(NO_SPACE\)/,
-    )
-    expect(await readdir(disk)).toEqual(['copy.snap'])
-    return undefined
-  } finally {
-    spawnSync('umount', ['-l', disk])
-    await rm(directory, { recursive: true })
-  }
-})
+test.runIf(canMount('a restore to a full disk'))(
+  'a disk without room refuses a save and a restore and keeps what it had (F54)',
+  async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'raftbase-full-'))
+    const disk = join(directory, 'disk')
+    await mkdir(disk)
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=10m', 'tmpfs', disk])
+    try {
+      const { file, member } = await largeSnapshot(directory)
+      const copy = join(disk, 'copy.snap')
+      await writeFile(copy, 'the one before')
+      const saving = ['snapshot', 'save', copy, '--endpoints', member.api, '--force']
+      const full = await raftbase(...saving)
+      expect(full.code).toBe(1)
+      expect(full.stderr).toContain('NO_SPACE')
+      expect(await readdir(disk)).toEqual(['copy.snap'])
+      const as = { ...member, dataDir: join(disk, 'n1') }
+      const refused = await raftbase(
+        ...restoreFlags(file, as, `n1=http://127.0.0.1:${as.advertisedPeerPort}`, 't'),
+      )
+      expect(refused.code).toBe(1)
+      expect(refused.stderr).toMatch(
+        /has \d+ bytes free, and twice the snapshot takes \d+ \(NO_SPACE\)/,
+      )
+      expect(await readdir(disk)).toEqual(['copy.snap'])
+    } finally {
+      spawnSync('umount', ['-l', disk])
+      await rm(directory, { recursive: true })
+    }
+  },
+)

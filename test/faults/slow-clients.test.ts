@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Operation } from '../sim/checkers/history.ts'
 import { eventually } from '../support/eventually.ts'
 import { ca, certificateFlags, client, get, startMember } from '../support/secure-member.ts'
-import { IS_LONG, LEFT_TO_LONG, sleep } from './support/duration.ts'
+import { sleep } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
 import type { SlowCounts, SlowKind, SlowOrder } from './support/slow-clients.ts'
 import { StallProbe } from './support/stalls.ts'
@@ -85,65 +85,59 @@ function p99Of(operations: readonly Operation[], fromMs: number, toMs: number): 
   )
 }
 
-if (!IS_LONG) console.log(`skipped, X3: ${LEFT_TO_LONG}`)
-test.runIf(IS_LONG)(
-  'thousands of connections that dribble keep nobody waiting and no peer out (X3)',
-  async () => {
-    await FaultRun.scenario('X3', { members: 3 }, async (run) => {
-      const leader = await run.leader(run.members)
-      const { term, residentBytes } = await run.status(leader)
-      const { apiPort, clientPort, peerPort } = leader
-      const beforeMs = performance.now()
-      await sleep(QUIET_MS)
-      const before = p99Of(run.load.history.operations, beforeMs, performance.now())
-      const slow = await SlowClients.start({
-        groups: [
-          on(apiPort, 'idle', 700),
-          on(apiPort, 'head', 700),
-          on(apiPort, 'body', 700),
-          on(clientPort, 'idle', 400),
-          on(clientPort, 'head', 400),
-          on(peerPort, 'idle', 500),
-          on(peerPort, 'head', 500),
-        ],
-      })
-      const fromMs = performance.now()
-      await sleep(ATTACK_MS)
-      const counts = await slow.counts()
-      run.note('connections', JSON.stringify(counts))
-      // More than are carried out at a time, and the time of each is not over. A machine that is slow may have refused others.
-      expect(counts[`body ${apiPort}`]!.connected).toBe(700)
-      expect(counts[`body ${apiPort}`]!.open).toBeGreaterThan(100)
-      const opened = Object.values(counts).reduce((sum, { connected }) => sum + connected, 0)
-      expect(opened).toBeGreaterThan(2000)
-      for (const other of run.others(leader)) {
-        expect(run.links.reset(leader.name, other.name)).toBeGreaterThan(0)
-      }
-      const figure = await connectedAgain(run, leader.name)
-      expect(run.meets('peers back', PEERS_MS, figure)).toBe(true)
-      const toMs = performance.now()
-      const p99 = p99Of(run.load.history.operations, fromMs, toMs)
-      const refused = run.load.withOutcome('failed', fromMs).length
-      const done = run.load.withOutcome('done', fromMs).length
-      run.note('done and refused meanwhile', `${done}, ${refused}`)
-      expect(refused / (done + refused)).toBeLessThan(REFUSED_SHARE_MAX)
-      const limitMs = 2 * Math.max(before, P99_MS_MIN)
-      const isMet = run.meets('p99', limitMs, { ms: p99, fromMs, toMs })
-      const isJudged = done >= P99_COUNT_MIN
-      if (!isJudged) run.note('p99 not judged', `${done} answers`)
-      expect(isMet || !isJudged).toBe(true)
-      const grownMiB = ((await run.status(leader)).residentBytes - residentBytes) / MIB
-      run.note('memory grew', `${Math.round(grownMiB)} MiB`)
-      expect(grownMiB).toBeLessThan(200)
-      // Peers: the handshake has 1.5 s.
-      await slow.closed([`idle ${peerPort}`, `head ${peerPort}`], 60_000)
-      await allClosed(run, slow, leader)
-      slow.stop()
-      // As for links that are reset while the leader is well (F23).
-      expect(run.watch.changesAfter(term), 'ELEC').toBeLessThanOrEqual(1)
+test('thousands of connections that dribble keep nobody waiting and no peer out (X3)', async () => {
+  await FaultRun.scenario('X3', { members: 3 }, async (run) => {
+    const leader = await run.leader(run.members)
+    const { term, residentBytes } = await run.status(leader)
+    const { apiPort, clientPort, peerPort } = leader
+    const beforeMs = performance.now()
+    await sleep(QUIET_MS)
+    const before = p99Of(run.load.history.operations, beforeMs, performance.now())
+    const slow = await SlowClients.start({
+      groups: [
+        on(apiPort, 'idle', 700),
+        on(apiPort, 'head', 700),
+        on(apiPort, 'body', 700),
+        on(clientPort, 'idle', 400),
+        on(clientPort, 'head', 400),
+        on(peerPort, 'idle', 500),
+        on(peerPort, 'head', 500),
+      ],
     })
-  },
-)
+    const fromMs = performance.now()
+    await sleep(ATTACK_MS)
+    const counts = await slow.counts()
+    run.note('connections', JSON.stringify(counts))
+    // More than are carried out at a time, and the time of each is not over. A machine that is slow may have refused others.
+    expect(counts[`body ${apiPort}`]!.connected).toBe(700)
+    expect(counts[`body ${apiPort}`]!.open).toBeGreaterThan(100)
+    const opened = Object.values(counts).reduce((sum, { connected }) => sum + connected, 0)
+    expect(opened).toBeGreaterThan(2000)
+    for (const other of run.others(leader)) {
+      expect(run.links.reset(leader.name, other.name)).toBeGreaterThan(0)
+    }
+    const figure = await connectedAgain(run, leader.name)
+    run.limitTime('peers back', PEERS_MS, figure)
+    const toMs = performance.now()
+    const p99 = p99Of(run.load.history.operations, fromMs, toMs)
+    const refused = run.load.withOutcome('failed', fromMs).length
+    const done = run.load.withOutcome('done', fromMs).length
+    run.note('done and refused meanwhile', `${done}, ${refused}`)
+    expect(refused / (done + refused)).toBeLessThan(REFUSED_SHARE_MAX)
+    const limitMs = 2 * Math.max(before, P99_MS_MIN)
+    if (done >= P99_COUNT_MIN) run.limitTime('p99', limitMs, { ms: p99, fromMs, toMs })
+    else run.note('p99 not judged', `${done} answers`)
+    const grownMiB = ((await run.status(leader)).residentBytes - residentBytes) / MIB
+    run.note('memory grew', `${Math.round(grownMiB)} MiB`)
+    expect(grownMiB).toBeLessThan(200)
+    // Peers: the handshake has 1.5 s.
+    await slow.closed([`idle ${peerPort}`, `head ${peerPort}`], 60_000)
+    await allClosed(run, slow, leader)
+    slow.stop()
+    // As for links that are reset while the leader is well (F23).
+    expect(run.watch.changesAfter(term), 'ELEC').toBeLessThanOrEqual(1)
+  })
+})
 
 /** Each within its time: the head of a request 10 s, its body 60 s. */
 async function allClosed(
@@ -163,7 +157,7 @@ async function allClosed(
   const toMs = performance.now()
   for (const [name, limitMs] of Object.entries(limits)) {
     const ms = counts[name]!.longestMs
-    expect(run.meets(`life of ${name}`, limitMs + 2 * CHECK_MS, { ms, fromMs, toMs })).toBe(true)
+    run.limitTime(`life of ${name}`, limitMs + 2 * CHECK_MS, { ms, fromMs, toMs })
   }
 }
 
@@ -184,7 +178,7 @@ async function connectedAgain(run: FaultRun, leader: string) {
   return { ms: toMs - fromMs, fromMs, toMs }
 }
 
-test.runIf(IS_LONG)('thousands of handshakes that do not go on keep nobody out (X3)', async () => {
+test('thousands of handshakes that do not go on keep nobody out (X3)', async () => {
   const { member, api, health, cluster } = await startMember(certificateFlags)
   const stalls = new StallProbe(() => cluster.running.map(({ child }) => child!.pid!))
   onTestFinished(() => stalls.stop())

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { lasting, sleep } from './support/duration.ts'
+import { sleep } from './support/duration.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
@@ -14,7 +14,7 @@ const EXIT_MS = 100
 test('a flush that fails ends the process at once, and nothing of its batch was acknowledged (F26)', async () => {
   await FaultRun.scenario('F26', CONTROLLED, async (run) => {
     for (const role of ['follower', 'leader'] as const) {
-      await run.once(async () => {
+      await run.inMostRounds(async () => {
         const leader = await run.leader(run.members)
         const member = role === 'leader' ? leader : run.others(leader)[0]!
         await run.loaded()
@@ -28,7 +28,7 @@ test('a flush that fails ends the process at once, and nothing of its batch was 
         run.cluster.start(member)
         await run.ready(member)
         const figure = { ms: Math.max(0, atMs - fromMs), fromMs, toMs: Math.max(fromMs, atMs) }
-        return run.meets(`${role} ends after the failed flush`, EXIT_MS, figure)
+        run.limitTime(`${role} ends after the failed flush`, EXIT_MS, figure)
       })
     }
   })
@@ -55,27 +55,26 @@ test('a follower that flushes a hundred times slower slows nobody down (F32)', a
     const { term } = await run.status(leader)
     const { residentBytes } = await run.status(slow)
     await run.loaded()
-    await run.once(async () => {
+    await run.inMostRounds(async () => {
       // In turn, because what else the machine does changes all the time.
       const normal: number[] = []
       const slowed: number[] = []
       for (let i = 0; i < 3; i++) {
         slow.child!.send({ failpoints: '' })
-        normal.push(await rateDuring(run, lasting({ quick: 1.5, long: 5 })))
+        normal.push(await rateDuring(run, 5000))
         await run.failpoint(slow, 'walBeforeWrite=sleep(60)')
-        slowed.push(await rateDuring(run, lasting({ quick: 1.5, long: 5 })))
+        slowed.push(await rateDuring(run, 5000))
       }
       const share = median(slowed) / median(normal)
       run.note('operations a second, normal', normal.map(Math.round).join(' '))
       run.note('operations a second, slow follower', slowed.map(Math.round).join(' '))
-      run.note('rate kept', `${Math.round(100 * share)} % (limit 90 %)`)
-      return share >= 0.9
+      run.limit('rate kept in %', 100 * share, { min: 90 })
     })
     slow.child!.send({ failpoints: '' })
     const grownMiB = ((await run.status(slow)).residentBytes - residentBytes) / 1024 / 1024
     run.note('memory of the slow follower grew by', `${Math.round(grownMiB)} MiB`)
     expect(grownMiB).toBeLessThan(100)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
   })
 })
 
@@ -95,11 +94,11 @@ test('a leader whose flushes take up to two seconds loses the lead, and writes g
     const { term } = await run.status(leader)
     await run.loaded()
     const beforeMs = performance.now()
-    await sleep(lasting({ quick: 2, long: 10 }))
+    await sleep(10_000)
     const normal = p99(run, beforeMs)
     const fromMs = performance.now()
     await run.failpoint(leader, 'walBeforeWrite=sleep(100..2000)')
-    await sleep(lasting({ quick: 6, long: 30 }))
+    await sleep(30_000)
     const toMs = performance.now()
     run.note(
       'p99',
@@ -107,9 +106,9 @@ test('a leader whose flushes take up to two seconds loses the lead, and writes g
     )
     run.note('ELEC', run.watch.changesAfter(term))
     const gap = run.load.gap(fromMs)
-    expect(run.meets('GAP', 2 * ELECTION_MS + 200, gap)).toBe(true)
+    run.limitTime('GAP', 2 * ELECTION_MS + 200, gap)
     const figure = { ms: p99(run, fromMs), fromMs, toMs }
-    expect(run.meets('p99 within three times', Math.max(3 * normal, 50), figure)).toBe(true)
+    run.limitTime('p99 within three times', Math.max(3 * normal, 50), figure)
     expect((await run.leader(run.others(leader))).name).not.toBe(leader.name)
     leader.child!.send({ failpoints: '' })
   })
@@ -121,13 +120,12 @@ test('flushes that jitter up to 200 ms everywhere elect nobody (F33)', async () 
     await run.loaded()
     for (const member of run.members) await run.failpoint(member, 'walBeforeWrite=sleep(0..200)')
     const fromMs = performance.now()
-    await sleep(lasting({ quick: 6, long: 30 }))
+    await sleep(30_000)
     const toMs = performance.now()
-    run.note('ELEC', run.watch.changesAfter(term))
     // A write waits for the flush that is under way and for its own, at most.
     const figure = { ms: p99(run, fromMs), fromMs, toMs }
-    expect(run.meets('p99 within three times the jitter', 600, figure)).toBe(true)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitTime('p99 within three times the jitter', 600, figure)
+    run.limitElections(term, 0)
     for (const member of run.members) member.child!.send({ failpoints: '' })
   })
 })

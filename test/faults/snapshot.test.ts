@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { raftbase } from '../member/cli/support.ts'
 import { eventually } from '../support/eventually.ts'
+import { expectAtMostNightly } from '../support/nightly.ts'
 import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
@@ -87,5 +88,5 @@ async function savesUnnoticed(c: ProcessCluster, follower: MemberProcess): Promi
   })
   console.log(`gaps between writes: ${JSON.stringify({ quiet, saving })}`)
   const limitMs = Math.max(GAP_MS, 2 * quiet.gapMs)
-  expect(saving.gapMs).toBeLessThan(limitMs + saving.heldUpMs)
+  expectAtMostNightly('longest gap between writes', saving.gapMs, limitMs + saving.heldUpMs)
 }

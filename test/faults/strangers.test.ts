@@ -1,11 +1,11 @@
 // What comes from outside the cluster: garbage on every port, more connections than there are descriptors, a wall clock that
 // jumps (docs/testing.md, F41, F45, F48).
 
-import { spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
 import { eventually } from '../support/eventually.ts'
+import { hasPrograms } from '../support/tools.ts'
 import { sleep } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
 
@@ -92,17 +92,13 @@ test('garbage on any port closes the connection and changes nothing (F41)', asyn
     }
     const grownMiB = ((await run.status(leader)).residentBytes - residentBytes) / MIB
     run.note('hostile connections', `${count}, memory grew by ${Math.round(grownMiB)} MiB`)
-    run.note('ELEC', run.watch.changesAfter(term))
     expect(open, 'connections that stayed open').toEqual([])
     expect(grownMiB).toBeLessThan(100)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitElections(term, 0)
   })
 })
 
-const probe = spawnSync('prlimit', ['--version'], { encoding: 'utf8' })
-if (probe.status !== 0) console.log('skipped, F45: prlimit of util-linux is not here')
-
-test.skipIf(probe.status !== 0)(
+test.runIf(hasPrograms('F45', 'prlimit'))(
   'clients that take every descriptor leave the peers working (F45)',
   async () => {
     const launcher = ['prlimit', `--nofile=${DESCRIPTORS}:${DESCRIPTORS}`]
@@ -137,8 +133,7 @@ test.skipIf(probe.status !== 0)(
       await run.acknowledges(100)
       expect(refused, 'connections refused').toBeGreaterThan(100)
       const gap = run.load.gap(fromMs)
-      run.note('ELEC', run.watch.changesAfter(term))
-      run.meets('GAP', 2200, gap)
+      run.limitTime('GAP', 2200, gap)
       for (const socket of sockets) socket.destroy()
       await eventually('the member answers again', async () =>
         (await fetch(`${leader.api}/healthz`).catch(() => undefined))?.ok === true
@@ -147,7 +142,7 @@ test.skipIf(probe.status !== 0)(
       )
       run.avoided.clear()
       await run.acknowledges(50)
-      expect(run.watch.changesAfter(term)).toBe(0)
+      run.limitElections(term, 0)
     })
   },
 )
@@ -171,9 +166,8 @@ test('a wall clock that jumps an hour on every member changes nothing (F48)', as
       }
     }
     const gap = run.load.gap(fromMs)
-    run.note('ELEC', run.watch.changesAfter(term))
-    expect(run.meets('GAP', 1000, gap)).toBe(true)
-    expect(run.watch.changesAfter(term)).toBe(0)
+    run.limitTime('GAP', 1000, gap)
+    run.limitElections(term, 0)
     expect(run.load.withOutcome('failed', fromMs)).toEqual([])
   })
 })

@@ -9,8 +9,9 @@ import { describe, expect, test } from 'vitest'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
 import { revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
-import { hasOpenssl, makeChain } from '../support/openssl.ts'
+import { makeChain } from '../support/openssl.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../support/secure-member.ts'
+import { hasPrograms } from '../support/tools.ts'
 
 describe('with certificates, and clients that need one', () => {
   const flags = certificateFlags
@@ -69,7 +70,7 @@ describe('with certificates, and clients that need one', () => {
   })
 })
 
-test.runIf(hasOpenssl('clients below a revoked authority'))(
+test.runIf(hasPrograms('clients below a revoked authority', 'openssl'))(
   'the client URL, the API and its metrics turn away who is below a revoked authority, and cut whose certificate is named later',
   async () => {
     const chain = makeChain(['localhost'])

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { listenError, listenHost } from '../../lib/listen.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { hasPrograms } from '../support/tools.ts'
 
 const NO_IPV6 = `
 #define _GNU_SOURCE
@@ -49,7 +50,7 @@ function preload(cluster: ProcessCluster, text: string): { LD_PRELOAD: string } 
   return { LD_PRELOAD: library! }
 }
 
-const hasCompiler = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0
+const hasCompiler = process.platform === 'linux' && hasPrograms('kernels that lack a feature', 'cc')
 
 test.skipIf(!hasCompiler)('without IPv6, :PORT and [::] mean every IPv4 address', async () => {
   const cluster = await ProcessCluster.create(1)

@@ -13,18 +13,18 @@ import { AuthClient } from '../../operator/src/member-client/auth-client.ts'
 import { type Credentials, MemberTrust } from '../../operator/src/member-client/trust.ts'
 import { connectWith } from '../../operator/src/pki/secrets.ts'
 import { VERSION } from '../../operator/src/version.ts'
-import { ApiServer, missingApiServer } from '../support/api-server.ts'
+import { ApiServer, hasApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { get } from '../support/secure-member.ts'
 import { adminClientOf } from './support.ts'
 import { following } from './support/followed-object.ts'
 import { installKinds } from './support/installed-kinds.ts'
-import { missingMemberPort } from './support/living-cluster.ts'
+import { hasMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 import { RealPods } from './support/real-pods.ts'
 
 const WHAT = 'users of real members'
-const SKIPPED = missingApiServer(WHAT) ?? (await missingMemberPort(WHAT))
+const CAN_RUN = hasApiServer(WHAT) && (await hasMemberPort(WHAT))
 
 const TOGETHER = { concurrent: true, timeout: 600_000 } as const
 const WAIT_MS = 120_000
@@ -139,7 +139,7 @@ function isWhole(size: number) {
     status.phase === 'Healthy' && status.votingMembers === size && status.replicas === size
 }
 
-describe.skipIf(SKIPPED !== undefined)('users of real members', () => {
+describe.runIf(CAN_RUN)('users of real members', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     client = adminClientOf(server)

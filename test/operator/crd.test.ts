@@ -8,7 +8,7 @@ import { SPEC_DEFAULTS } from '../../operator/src/api/defaults.ts'
 import { CONDITION_TYPES } from '../../operator/src/api/conditions.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 import { plan } from '../../operator/src/reconcile/plan.ts'
-import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
+import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { AUTH_ACCEPTED, AUTH_CHANGES, AUTH_REFUSED } from './support/auth-specs.ts'
 import {
   DAY_TWO_ACCEPTED,
@@ -92,9 +92,9 @@ function undescribed(schema: Json, path: string): string[] {
   ]
 }
 
-const SKIPPED = missingApiServer('the CustomResourceDefinition on a real API server')
+const CAN_RUN = hasApiServer('the CustomResourceDefinition on a real API server')
 
-describe.skipIf(SKIPPED !== undefined)('on a real API server, a RaftCluster', () => {
+describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
   let server: ApiServer
   let count = 0
 

@@ -6,12 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { SeededPrng } from '../../lib/prng.ts'
-import {
-  type ApiAnswer,
-  ApiServer,
-  missingApiServer,
-  NO_WATCH_CACHE,
-} from '../support/api-server.ts'
+import { type ApiAnswer, ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
 
@@ -29,7 +24,7 @@ const EARLIER = readdirSync(FOLDER)
   .filter((file) => file.endsWith('.yaml') && !file.endsWith('.objects.yaml'))
   .map((file) => file.replace(/\.yaml$/, ''))
 
-const SKIPPED = missingApiServer('upgrades of the definition on a real API server')
+const CAN_RUN = hasApiServer('upgrades of the definition on a real API server')
 
 function read(name: string): Json {
   return parse(readFileSync(new URL(name, FOLDER), 'utf8')) as Json
@@ -81,7 +76,7 @@ function sampleOf(schema: Json): unknown {
 let server: ApiServer
 
 beforeAll(async () => {
-  if (SKIPPED === undefined) server = await ApiServer.start(NO_WATCH_CACHE)
+  if (CAN_RUN) server = await ApiServer.start(NO_WATCH_CACHE)
 }, 120_000)
 
 afterAll(() => server?.stop())
@@ -123,7 +118,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   }
 
   beforeAll(async () => {
-    if (SKIPPED !== undefined) return
+    if (!CAN_RUN) return
     const made = await server.request('POST', DEFINITIONS, { body: read(`${earlier}.yaml`) })
     if (made.status !== 201) throw new Error(String(made.body['message']))
     await eventually('the resource to be served', async () =>
@@ -156,7 +151,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
 
   // Its objects go with it.
   afterAll(async () => {
-    if (SKIPPED !== undefined) return
+    if (!CAN_RUN) return
     await server.must('DELETE', `${DEFINITIONS}/${NAME}`)
     const isGone = async () =>
       (await server.request('GET', `${DEFINITIONS}/${NAME}`)).status === 404
@@ -169,7 +164,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     expect(Object.keys(properties).filter((name) => !used.has(name))).toEqual([])
   })
 
-  describe.skipIf(SKIPPED !== undefined)('to today’s', () => {
+  describe.runIf(CAN_RUN)('to today’s', () => {
     test('every version that objects are stored in is still served', async () => {
       const definition = (await server.request('GET', `${DEFINITIONS}/${NAME}`)).body
       const { storedVersions } = definition['status'] as { storedVersions: readonly string[] }

@@ -1,18 +1,18 @@
 // Two operator processes and a cluster in the middle of an operation: the one that acts is frozen, or reaches its members but
 // not the API server, and the other ends what was begun. What the first still has under way changes nothing (F56).
-// `make test` shows one of each kind, `make test-faults` every operation with each.
+// CI shows one of each kind, the nightly run every operation with each.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
 import type { ParsedRequest } from '../support/fake-api-request.ts'
-import { LivingCluster, missingMemberPort } from './support/living-cluster.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { LivingCluster, hasMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 import { tagsOf } from './crash/sim-kubernetes.ts'
 
 const WHAT = 'operators that are cut off in the middle of an operation'
-const SKIPPED = await missingMemberPort(WHAT)
-const isLong = process.env['RAFTBASE_FAULTS'] === 'long'
+const CAN_RUN = await hasMemberPort(WHAT)
 /** Between the deadline and the end of the Lease, a leader must have time to end on a busy machine. */
 const QUICK = ['-lease-duration', '6s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const TEST_MS = 180_000
@@ -52,7 +52,7 @@ const OPERATIONS: readonly Operation[] = [
 ]
 
 beforeEach(async () => {
-  if (SKIPPED !== undefined) return
+  if (!CAN_RUN) return
   server = await FakeApiServer.start()
   cluster = await LivingCluster.start(server.store)
   kubeconfig = plainKubeconfig(server.url)
@@ -60,7 +60,7 @@ beforeEach(async () => {
 })
 
 afterEach(async () => {
-  if (SKIPPED !== undefined) return
+  if (!CAN_RUN) return
   for (const operator of operators) await operator.end()
   kubeconfig.remove()
   await cluster.stop()
@@ -109,84 +109,81 @@ function cutOff({ identity }: OperatorProcess): void {
   server.cutWatches('reset')
 }
 
-describe.skipIf(SKIPPED !== undefined)(
-  'two operators, one of them away in the middle (F56)',
-  () => {
-    const cut = isLong ? OPERATIONS : OPERATIONS.slice(2)
-    test.each(cut)(
-      'cut off from the API server while $name: it ends before the other acts, which goes on',
-      async ({ begin, isHalfWay, isOver }) => {
-        const [one, two] = await startAll()
-        begin()
-        await eventually('it is half-way', isHalfWay)
-        cutOff(one)
-        await eventually('two leads', () => two.isLeading)
-        expect(one.exit).toBe(1)
-        expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
-          code: 'notLeading',
-        })
-        await eventually('it is over', isOver)
-        expectUnharmed()
-        expect(two.exit).toBeUndefined()
-      },
-      TEST_MS,
-    )
+describe.runIf(CAN_RUN)('two operators, one of them away in the middle (F56)', () => {
+  const cut = IS_NIGHTLY ? OPERATIONS : OPERATIONS.slice(2)
+  test.each(cut)(
+    'cut off from the API server while $name: it ends before the other acts, which goes on',
+    async ({ begin, isHalfWay, isOver }) => {
+      const [one, two] = await startAll()
+      begin()
+      await eventually('it is half-way', isHalfWay)
+      cutOff(one)
+      await eventually('two leads', () => two.isLeading)
+      expect(one.exit).toBe(1)
+      expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
+        code: 'notLeading',
+      })
+      await eventually('it is over', isOver)
+      expectUnharmed()
+      expect(two.exit).toBeUndefined()
+    },
+    TEST_MS,
+  )
 
-    // The last test freezes one, too.
-    const frozen = isLong ? OPERATIONS : []
-    test.each(frozen)(
-      'frozen while $name, and awake after the other has ended it: it changes nothing more and ends',
-      async ({ begin, isHalfWay, isOver }) => {
-        const [one, two] = await startAll()
-        begin()
-        await eventually('it is half-way', isHalfWay)
-        one.signal('SIGSTOP')
-        await eventually('two leads', () => two.isLeading)
-        await eventually('it is over', isOver)
-        const [requests, changes] = [server.requests.length, cluster.changes.length]
-        one.signal('SIGCONT')
-        expect(await one.exited).toBe(1)
-        expect(changesBy(one, requests)).toEqual([])
-        expect(cluster.changes.slice(changes)).toEqual([])
-        expectUnharmed()
-        expect(two.exit).toBeUndefined()
-      },
-      TEST_MS,
-    )
+  // The last test freezes one, too.
+  const frozen = IS_NIGHTLY ? OPERATIONS : []
+  test.each(frozen)(
+    'frozen while $name, and awake after the other has ended it: it changes nothing more and ends',
+    async ({ begin, isHalfWay, isOver }) => {
+      const [one, two] = await startAll()
+      begin()
+      await eventually('it is half-way', isHalfWay)
+      one.signal('SIGSTOP')
+      await eventually('two leads', () => two.isLeading)
+      await eventually('it is over', isOver)
+      const [requests, changes] = [server.requests.length, cluster.changes.length]
+      one.signal('SIGCONT')
+      expect(await one.exited).toBe(1)
+      expect(changesBy(one, requests)).toEqual([])
+      expect(cluster.changes.slice(changes)).toEqual([])
+      expectUnharmed()
+      expect(two.exit).toBeUndefined()
+    },
+    TEST_MS,
+  )
 
-    test(
-      'a change of the membership that was under way when its operator froze is refused by its epoch',
-      async () => {
-        const [one, two] = await startAll()
-        const held = cluster.holdNext('add')
-        cluster.change({ replicas: 5 })
-        await eventually('one asks for a learner', () => cluster.heldCount === 1)
-        one.signal('SIGSTOP')
-        await eventually('two leads', () => two.isLeading)
-        const isJoining = () => (cluster.members.raft?.configuration.members.size ?? 0) > 3
-        await eventually('two has added it', isJoining)
-        cluster.change({ replicas: 3 })
-        const isBack = () => cluster.isSettledAt(3) && cluster.members.raft?.removed.size !== 0
-        await eventually('two has taken it back', isBack)
+  test(
+    'a change of the membership that was under way when its operator froze is refused by its epoch',
+    async () => {
+      const [one, two] = await startAll()
+      const held = cluster.holdNext('add')
+      cluster.change({ replicas: 5 })
+      await eventually('one asks for a learner', () => cluster.heldCount === 1)
+      one.signal('SIGSTOP')
+      await eventually('two leads', () => two.isLeading)
+      const isJoining = () => (cluster.members.raft?.configuration.members.size ?? 0) > 3
+      await eventually('two has added it', isJoining)
+      cluster.change({ replicas: 3 })
+      const isBack = () => cluster.isSettledAt(3) && cluster.members.raft?.removed.size !== 0
+      await eventually('two has taken it back', isBack)
 
-        const before = structuredClone(cluster.members.raft!.configuration)
-        const count = cluster.changes.length
-        held.release()
-        await eventually('it arrives', () => cluster.changes.length > count)
-        expect(cluster.changes[count]).toMatchObject({
-          request: { type: 'add', name: 'demo-3', incarnation: 1 },
-          epoch: 0,
-          answer: { kind: 'refused', code: 'MEMBERSHIP_CONFLICT' },
-        })
-        // Not because this id has been used: it is not even looked at.
-        expect(cluster.changes[count]!.answer).not.toHaveProperty('reason')
-        expect(cluster.members.raft!.configuration).toEqual(before)
-        one.signal('SIGCONT')
-        expect(await one.exited).toBe(1)
-        expect(cluster.changes.length).toBe(count + 1)
-        expectUnharmed()
-      },
-      TEST_MS,
-    )
-  },
-)
+      const before = structuredClone(cluster.members.raft!.configuration)
+      const count = cluster.changes.length
+      held.release()
+      await eventually('it arrives', () => cluster.changes.length > count)
+      expect(cluster.changes[count]).toMatchObject({
+        request: { type: 'add', name: 'demo-3', incarnation: 1 },
+        epoch: 0,
+        answer: { kind: 'refused', code: 'MEMBERSHIP_CONFLICT' },
+      })
+      // Not because this id has been used: it is not even looked at.
+      expect(cluster.changes[count]!.answer).not.toHaveProperty('reason')
+      expect(cluster.members.raft!.configuration).toEqual(before)
+      one.signal('SIGCONT')
+      expect(await one.exited).toBe(1)
+      expect(cluster.changes.length).toBe(count + 1)
+      expectUnharmed()
+    },
+    TEST_MS,
+  )
+})

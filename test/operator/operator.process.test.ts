@@ -5,12 +5,13 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
 import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
+import { expectAtMostNightly } from '../support/nightly.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 
 /** With the durations of production. */
 const HANDOVER_MS = 15_000
-/** For a busy machine, and less than one retry period. leader-election.test.ts has the exact time. */
-const SLACK_MS = 1500
+/** The test sees the takeover a little late. leader-election.test.ts has the exact time. */
+const SLACK_MS = 500
 /** Tests in which the exact time does not matter do not wait for it. */
 const QUICK = ['-lease-duration', '5s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const SLOW: readonly string[] = []
@@ -107,7 +108,11 @@ describe('two operators (F56)', () => {
       const killedAtMs = performance.now()
       createCluster('demo')
       await eventually('two leads', () => two.isLeading)
-      expect(performance.now() - killedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
+      expectAtMostNightly(
+        'time to take over',
+        performance.now() - killedAtMs,
+        HANDOVER_MS + SLACK_MS,
+      )
       await eventually('two makes the cluster', () => hasStatefulSet('demo'))
       expect(two.isLeading).toBe(true)
     },
@@ -122,7 +127,7 @@ describe('two operators (F56)', () => {
       one.signal('SIGTERM')
       expect(await one.exited).toBe(0)
       await eventually('two leads', () => two.isLeading)
-      expect(performance.now() - toldAtMs).toBeLessThan(5000)
+      expectAtMostNightly('time to take over', performance.now() - toldAtMs, 5000)
       expect(one.log.filter(({ level }) => level !== 'info')).toEqual([])
       expect(one.find('leadership released')).toBeDefined()
     },
@@ -146,7 +151,11 @@ describe('two operators (F56)', () => {
       one.signal('SIGSTOP')
       const stoppedAtMs = performance.now()
       await eventually('two leads', () => two.isLeading)
-      expect(performance.now() - stoppedAtMs).toBeLessThan(HANDOVER_MS + SLACK_MS)
+      expectAtMostNightly(
+        'time to take over',
+        performance.now() - stoppedAtMs,
+        HANDOVER_MS + SLACK_MS,
+      )
       await eventually('two has finished the cluster', () => hasStatefulSet('demo'))
       const before = server.requests.length
       createCluster('second')

@@ -2,15 +2,15 @@
 // Each test has a namespace of its own.
 
 import { afterAll, beforeAll, describe } from 'vitest'
-import { ApiServer, missingApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
+import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { driftCases } from './real-loop/drift.ts'
 import { randomSpecCases } from './real-loop/random-specs.ts'
 import { reconcileCases } from './real-loop/reconcile.ts'
 import { policyFlags } from './support/admission-policies.ts'
 
-const SKIPPED = missingApiServer('the loop on a real API server')
+const CAN_RUN = hasApiServer('the loop on a real API server')
 
-describe.skipIf(SKIPPED !== undefined)('on a real API server', () => {
+describe.runIf(CAN_RUN)('on a real API server', () => {
   let server: ApiServer
 
   beforeAll(async () => {

@@ -5,16 +5,17 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { createAuthority } from '../../lib/pki/certificate.ts'
-import { type ApiAnswer, ApiServer, missingApiServer } from '../support/api-server.ts'
+import { type ApiAnswer, ApiServer, hasApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
-import { CHART, helm, missingHelm, SERVER_VALIDATES } from '../support/helm.ts'
+import { CHART, helm, SERVER_VALIDATES } from '../support/helm.ts'
+import { hasPrograms } from '../support/tools.ts'
 import { company, givenData, memberLeaf } from './support/given-certificates.ts'
 import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 
 const WHAT = "the operator's rights on a real API server"
-const SKIPPED = missingApiServer(WHAT) ?? missingHelm(WHAT)
+const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')
 const OPERATOR_NAMESPACE = 'raftbase-system'
 const ACCOUNT = 'raftbase-operator'
 const TEST_MS = 180_000
@@ -199,7 +200,7 @@ async function playPodsGone(cluster: string): Promise<void> {
   }
 }
 
-describe.skipIf(SKIPPED !== undefined)('with the rights of the chart', () => {
+describe.runIf(CAN_RUN)('with the rights of the chart', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     prod = new NamespaceObjects(server, 'prod')

@@ -10,8 +10,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { connect } from '../../member/src/embed/index.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
+import { TARBALL } from './tarball.ts'
 
-const TARBALL = process.env['RAFTBASE_TEST_TARBALL']
 const ROOT = join(import.meta.dirname, '../..')
 const NAMES = ['counter', 'live-configuration', 'scheduler', 'sessions']
 
@@ -64,7 +64,7 @@ async function startCluster(): Promise<string> {
   return `http://127.0.0.1:${cluster.members[0]!.clientPort}`
 }
 
-describe.skipIf(TARBALL === undefined)('the examples', () => {
+describe('the examples', () => {
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raftbase-examples-'))
     for (const name of NAMES) {

@@ -1,5 +1,5 @@
 // The npm package as its users have it: installed from the tarball into an empty folder, with nothing of this repository around
-// it. `make test-package` writes the tarball and names it; without one, there is nothing to test.
+// it. `make test-package` writes the tarball and names it.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import {
@@ -17,8 +17,8 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
+import { TARBALL } from './tarball.ts'
 
-const TARBALL = process.env.RAFTBASE_TEST_TARBALL
 const ROOT = join(import.meta.dirname, '../..')
 const TARBALL_BYTES_MAX = 3_300_000
 const PACKAGES_MAX = 59
@@ -33,16 +33,16 @@ function type(command: string, ...argv: readonly string[]): string {
   return execFileSync(command, argv, { cwd: folder, encoding: 'utf8' })
 }
 
-describe.skipIf(TARBALL === undefined)('the npm package', () => {
+describe('the npm package', () => {
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raftbase-package-'))
     writeFileSync(join(folder, 'package.json'), '{ "type": "module", "private": true }\n')
-    type('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', TARBALL!)
+    type('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', TARBALL)
   }, INSTALL_MS)
   afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 
   test('has compiled sources with maps and types, their bundle, and nothing else', () => {
-    const files = type('tar', '-tzf', TARBALL!).trim().split('\n')
+    const files = type('tar', '-tzf', TARBALL).trim().split('\n')
     const compiled =
       /^package\/dist\/(?:lib|member\/src|test\/(?:sim|support))\/.*(?<!\.test)\.(?:js|js\.map|d\.ts)$/
     const bundled = /^package\/dist\/bundle\/[\w-]+\.cjs(?:\.lines)?$/
@@ -59,7 +59,7 @@ describe.skipIf(TARBALL === undefined)('the npm package', () => {
       'package/package.json',
     ])
     expect(files.length).toBeGreaterThan(500)
-    expect(statSync(TARBALL!).size).toBeLessThan(TARBALL_BYTES_MAX)
+    expect(statSync(TARBALL).size).toBeLessThan(TARBALL_BYTES_MAX)
   })
 
   test('brings few packages and runs no script when it is installed', () => {

@@ -2,8 +2,8 @@
 // cases/, and share one scene, because it is dear to make.
 
 import { afterAll, beforeAll, describe } from 'vitest'
-import { missingMemberPort } from '../operator/support/living-cluster.ts'
-import { missingApiServer } from '../support/api-server.ts'
+import { hasMemberPort } from '../operator/support/living-cluster.ts'
+import { hasApiServer } from '../support/api-server.ts'
 import { backupCases } from './cases/backups.ts'
 import { consoleCases } from './cases/console.ts'
 import { conventionCases } from './cases/conventions.ts'
@@ -15,9 +15,9 @@ import { leaderCases, statusCases } from './cases/status.ts'
 import { Scene } from './support/scene.ts'
 
 const WHAT = 'kubectl raftbase'
-const SKIPPED = missingApiServer(WHAT) ?? (await missingMemberPort(WHAT))
+const CAN_RUN = hasApiServer(WHAT) && (await hasMemberPort(WHAT))
 
-describe.skipIf(SKIPPED !== undefined)('kubectl raftbase', { timeout: 300_000 }, () => {
+describe.runIf(CAN_RUN)('kubectl raftbase', { timeout: 300_000 }, () => {
   const scene = new Scene()
   beforeAll(() => scene.start(), 400_000)
   afterAll(() => scene.stop())

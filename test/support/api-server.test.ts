@@ -2,11 +2,11 @@
 
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { ApiServer, missingApiServer, NO_WATCH_CACHE } from './api-server.ts'
+import { ApiServer, hasApiServer, NO_WATCH_CACHE } from './api-server.ts'
 
-const SKIPPED = missingApiServer('the test of the API server for tests')
+const CAN_RUN = hasApiServer('the API server for tests')
 
-test.skipIf(SKIPPED !== undefined)(
+test.runIf(CAN_RUN)(
   'an API server of a test answers, refuses, and leaves nothing',
   async () => {
     const server = await ApiServer.start(NO_WATCH_CACHE)

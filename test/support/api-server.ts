@@ -1,6 +1,5 @@
-// A real etcd and kube-apiserver of this test's own, from the folder that KUBEBUILDER_ASSETS names: for what only they
+// A real etcd and kube-apiserver of this test's own, from KUBEBUILDER_ASSETS or the PATH: for what only they
 // can say about the CRD, its rules, rights and admission policies. No controller runs, so that nothing happens by itself.
-// Where the programs are missing, the tests that need them are skipped, and that is said loudly.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
@@ -15,9 +14,8 @@ import { authority, leaf } from './certificates.ts'
 import { type CommandResult, runCommand } from './command.ts'
 import { freePorts } from './free-ports.ts'
 import { QUICK_GO } from './quick-go.ts'
+import { findProgram, hasPrograms } from './tools.ts'
 
-const ASSETS = process.env['KUBEBUILDER_ASSETS'] ?? ''
-const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl'] as const
 const START_TIMEOUT_MS = 90_000
 const COMMAND_TIMEOUT_MS = 30_000
 const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
@@ -46,18 +44,12 @@ export const NO_WATCH_CACHE = ['--watch-cache=false'] as const
 /** 36 for Kubernetes 1.36. */
 export async function apiServerMinorVersion(): Promise<number> {
   const options = { timeoutMs: COMMAND_TIMEOUT_MS, env: QUICK_GO }
-  const { stdout } = await runCommand(join(ASSETS, 'kube-apiserver'), ['--version'], options)
+  const { stdout } = await runCommand(findProgram('kube-apiserver')!, ['--version'], options)
   return Number(/v1\.(\d+)/.exec(stdout)?.[1])
 }
 
-/** What a test says when it is skipped for want of the programs; undefined when they are there. */
-export function missingApiServer(what: string): string | undefined {
-  const missing = PROGRAMS.filter((name) => ASSETS === '' || !existsSync(join(ASSETS, name)))
-  if (missing.length === 0) return undefined
-  const where = ASSETS === '' ? 'KUBEBUILDER_ASSETS is not set' : `not in KUBEBUILDER_ASSETS`
-  const reason = `${what}: no ${missing.join(', no ')} (${where})`
-  console.warn(`!!! SKIPPED: ${reason}`)
-  return reason
+export function hasApiServer(what: string): boolean {
+  return hasPrograms(what, 'etcd', 'kube-apiserver', 'kubectl')
 }
 
 export interface ApiAnswer {
@@ -154,7 +146,7 @@ export class ApiServer {
   /** Whatever it ends with. */
   kubectl(args: readonly string[], input = ''): Promise<CommandResult> {
     const all = ['--kubeconfig', this.kubeconfig, ...args]
-    return runCommand(join(ASSETS, 'kubectl'), all, {
+    return runCommand(findProgram('kubectl')!, all, {
       timeoutMs: COMMAND_TIMEOUT_MS,
       input,
       env: QUICK_GO,
@@ -280,7 +272,7 @@ export class ApiServer {
   #run(program: string, args: readonly string[]): ChildProcess {
     const log = openSync(join(this.#directory, `${program}.log`), 'a')
     const env = { ...process.env, ...(this.#hasOwnEtcd ? QUICK_GO : {}) }
-    return spawn(join(ASSETS, program), args, { env, stdio: ['ignore', log, log] })
+    return spawn(findProgram(program)!, args, { env, stdio: ['ignore', log, log] })
   }
 
   #writeCredentials(): void {

@@ -5,19 +5,11 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { hasPrograms, unavailable } from './tools.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Stands on a line of its own behind what each step printed. */
 export const MARK = '@@@@'
-
-/** Why none can be made here; undefined when one can. */
-export function whyNoNamespace(): string | undefined {
-  for (const tool of ['curl', 'jq']) {
-    if (spawnSync(tool, ['--version']).error !== undefined) return `no ${tool}`
-  }
-  const { status, stderr, error } = spawnSync('unshare', ['-n', 'ip', 'link', 'set', 'lo', 'up'])
-  return status === 0 ? undefined : (error?.message ?? String(stderr).trim())
-}
 
 /** The fenced blocks below a heading of a document. */
 export function blocksOf(text: string, heading: string): readonly string[] {
@@ -119,4 +111,11 @@ export async function runInNamespace(
 /** Ids are another cluster's: what is 16 hex digits is only said to be that. */
 export function withoutIds(text: string): string {
   return text.replaceAll(/"[0-9a-f]{16}"/g, '"ID"').trim()
+}
+
+/** The documents' commands use fixed ports, so they run in a network namespace of their own. */
+export function canRunDocument(what: string): boolean {
+  if (!hasPrograms(what, 'curl', 'jq', 'unshare', 'ip')) return false
+  const { status } = spawnSync('unshare', ['-n', 'ip', 'link', 'set', 'lo', 'up'])
+  return status === 0 || unavailable(what, 'run as root on Linux, to create a network namespace')
 }

@@ -1,19 +1,11 @@
-// Certificates that only openssl makes: a chain of three, and keys that are too short. Where the machine has none, tests that
-// need it are left out, and say so.
+// Certificates that only openssl makes: a chain of three, and keys that are too short.
 
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
-
-/** For `test.runIf`; says aloud when there is none. */
-export function hasOpenssl(what: string): boolean {
-  const isThere = spawnSync('openssl', ['version']).status === 0
-  if (!isThere) process.stderr.write(`\nSKIPPED: ${what}: there is no openssl here\n\n`)
-  return isThere
-}
 
 export interface Chain {
   /** PEM of an authority that signs authorities. */

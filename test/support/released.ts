@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 import { runCommand } from './command.ts'
+import { unavailable } from './tools.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -28,7 +29,7 @@ export async function checkOutRelease(
   const options = { timeoutMs: 30_000, cwd: REPOSITORY }
   const found = await runCommand('git', ['cat-file', '-e', `${commit}^{commit}`], options)
   if (found.code !== 0) {
-    console.warn(`!!! SKIPPED: what needs version ${version}: ${commit} is not in this clone`)
+    unavailable(`the upgrade from ${version}`, `run git fetch --unshallow, to get commit ${commit}`)
     return undefined
   }
   const directory = await mkdtemp(join(tmpdir(), `raftbase-${version}-`))

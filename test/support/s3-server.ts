@@ -6,17 +6,20 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { eventually } from './eventually.ts'
 import { freePorts } from './process-cluster.ts'
+import { findProgram, unavailable } from './tools.ts'
 
 const BUILT = join(import.meta.dirname, '../../node_modules/.cache/raftbase-s3/versitygw')
 
 /** The path of the program, a static binary; undefined where there is none. */
-export const S3_SERVER = [
-  process.env['RAFTBASE_TEST_S3_SERVER'] ?? BUILT,
-  ...(process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, 'versitygw')),
-].find((path) => existsSync(path))
+export const S3_SERVER =
+  process.env['RAFTBASE_TEST_S3_SERVER'] ?? (existsSync(BUILT) ? BUILT : findProgram('versitygw'))
+
+export function hasS3Server(what: string): boolean {
+  return S3_SERVER !== undefined || unavailable(what, 'install Go and run make s3-server')
+}
 
 export const S3_BUCKET = 'backups'
 export const S3_KEYS = { accessKeyId: 'test-access', secretAccessKey: 'test/secret+key' } as const
@@ -35,7 +38,10 @@ interface S3ServerOptions {
 /** Whether a process can have a small file system of its own here. */
 export function canMountSmallDisks(): boolean {
   const [program, ...args] = withSmallDisk(tmpdir(), 4096)
-  return spawnSync(program!, [...args, 'true']).status === 0
+  return (
+    spawnSync(program!, [...args, 'true']).status === 0 ||
+    unavailable('a full disk', 'run on Linux, with user namespaces allowed')
+  )
 }
 
 /** The beginning of a command line whose program, and nobody else, sees a file system of this size at `folder`. */

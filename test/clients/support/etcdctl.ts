@@ -2,21 +2,13 @@
 // cluster is replaced by what it is, so that two clusters can be compared.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
+import { findProgram } from '../../support/tools.ts'
 
-/** Beside etcd, where there is one. */
-export const ETCDCTL = findEtcdctl()
+export const ETCDCTL = findProgram('etcdctl')
 
 const RUN_MS_MAX = 30_000
-
-function findEtcdctl(): string | undefined {
-  const path = ETCD === undefined ? undefined : join(dirname(ETCD), 'etcdctl')
-  return path !== undefined && existsSync(path) ? path : undefined
-}
 
 /** One that runs until it has nothing more to do, or is stopped. */
 export class Session {

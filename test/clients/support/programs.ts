@@ -1,22 +1,6 @@
-// Clients that are programs of their own. `make test-clients` prepares those in Python, Go and Java, and names them in variables.
+// Runs clients that are programs of their own.
 
-import { spawn, spawnSync } from 'node:child_process'
-
-export const PYTHON = process.env['RAFTBASE_TEST_PYTHON']
-export const GO_CLIENT = process.env['RAFTBASE_TEST_GO_CLIENT']
-/** A folder with jetcd and what it needs. */
-export const JAVA_LIBRARIES = process.env['RAFTBASE_TEST_JAVA_LIBRARIES']
-export const HAS_CURL = /\bHTTP2\b/.test(spawnSync('curl', ['-V'], { encoding: 'utf8' }).stdout)
-
-for (const [language, found] of Object.entries({
-  Python: PYTHON,
-  Go: GO_CLIENT,
-  Java: JAVA_LIBRARIES,
-})) {
-  if (found === undefined)
-    console.log(`skipped, the client in ${language}: make test-clients prepares it`)
-}
-if (!HAS_CURL) console.log('skipped, curl: there is none that speaks HTTP/2')
+import { spawn } from 'node:child_process'
 
 interface Result {
   readonly code: number | null

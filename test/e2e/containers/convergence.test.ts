@@ -17,7 +17,7 @@ afterAll(async () => {
 test('three members started together agree on one leader at every published port', async () => {
   onTestFailed(() => cluster.printLogs())
   const roles = await waitFor(
-    { what: 'one leader and two followers everywhere', timeoutMs: 30_000 },
+    { what: 'one leader and two followers everywhere', timeoutMs: 90_000 },
     async () => {
       const views = await Promise.all(cluster.apis.map((api) => api.roles()))
       const agreed = new Set(views).size === 1 && /^[^ ]+=\w+ [^ ]+=\w+ [^ ]+=\w+$/.test(views[0]!)

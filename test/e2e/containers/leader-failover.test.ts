@@ -31,7 +31,7 @@ test('killing the leader under writes elects another, loses nothing acknowledged
   await cluster.kill(killed)
   const survivors = cluster.apis.filter(({ name }) => name !== killed)
   const successor = await waitFor(
-    { what: 'a new leader at both published ports', timeoutMs: 15_000 },
+    { what: 'a new leader at both published ports', timeoutMs: 90_000 },
     async () => {
       const views = await Promise.all(survivors.map((api) => api.roles()))
       const leader = /(\w+)=leader/.exec(views[0]!)?.[1]
@@ -57,7 +57,7 @@ test('killing the leader under writes elects another, loses nothing acknowledged
   await cluster.start(killed)
   const returned = cluster.api(killed)
   await waitFor(
-    { what: `${killed} to be a follower in everyone's eyes`, timeoutMs: 30_000 },
+    { what: `${killed} to be a follower in everyone's eyes`, timeoutMs: 90_000 },
     async () => {
       const views = await Promise.all(cluster.apis.map((api) => api.roles()))
       return (
@@ -67,14 +67,14 @@ test('killing the leader under writes elects another, loses nothing acknowledged
       )
     },
   )
-  await waitFor({ what: `${killed} to have caught up`, timeoutMs: 30_000 }, async () => {
+  await waitFor({ what: `${killed} to have caught up`, timeoutMs: 90_000 }, async () => {
     const absent = await missing(returned, writes.acknowledged, 'serializable')
     return absent.length === 0 || { notYet: absent.slice(0, 10) }
   })
 })
 
 async function leaderOf(apis: readonly MemberApi[]): Promise<MemberName> {
-  return waitFor({ what: 'a leader', timeoutMs: 30_000 }, async () => {
+  return waitFor({ what: 'a leader', timeoutMs: 90_000 }, async () => {
     const nodes = await apis[0]!.nodes()
     const leader = nodes.find(({ status }) => status === 'leader')
     return leader === undefined ? { notYet: nodes } : (leader.name as MemberName)

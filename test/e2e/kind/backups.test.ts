@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { RaftBackup } from '../../../operator/src/api/backup.ts'
-import { S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
+import { hasS3Server, S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
@@ -21,9 +21,6 @@ const NAMESPACE = namespaceOf('backups')
 const STEP_MS_MAX = 240_000
 const page = 'backups.md'
 const OLD = 'nightly-20200101-0130'
-
-if (S3_SERVER === undefined)
-  console.warn('!!! SKIPPED: backups to a bucket: no S3 server (make s3-server)')
 
 const cluster = RaftCluster.named(NAMESPACE, 'demo', 3)
 let writer: ClusterWriter
@@ -60,7 +57,7 @@ function backupsAre(reason: string): Promise<unknown> {
   )
 }
 
-describe.skipIf(S3_SERVER === undefined)('backups to a bucket', { timeout: 480_000 }, () => {
+describe.runIf(hasS3Server('backups to S3'))('backups to a bucket', { timeout: 480_000 }, () => {
   beforeAll(async () => {
     await kubectl([
       'create',

@@ -3,6 +3,7 @@
 
 import { join } from 'node:path'
 import { expect, onTestFailed, test } from 'vitest'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { kubectl } from '../support/kubectl.ts'
@@ -39,7 +40,7 @@ test.each(SIZES)('%d members form one cluster and show their leader', async (rep
   console.info(
     `${replicas} members ready after ${Math.round(readyMs)} ms; ${verified} writes there`,
   )
-  expect(readyMs).toBeLessThan(READY_MS_MAX)
+  expectAtMostNightly('time until ready', readyMs, READY_MS_MAX)
   expect(status?.phase).toBe('Healthy')
   const roles = status?.members?.map(({ role }) => role).toSorted()
   expect(roles).toEqual([...Array<string>(replicas - 1).fill('Follower'), 'Leader'])
@@ -91,7 +92,9 @@ async function expectTable(cluster: RaftCluster, leader: MemberStatus): Promise<
 async function expectApplication(): Promise<void> {
   await kubectl(['apply', '-n', NAMESPACE, '-f', join(EXAMPLES, 'application.yaml')])
   const done = '--for=jsonpath={.status.phase}=Succeeded'
-  await kubectl(['wait', done, 'pod/application', '-n', NAMESPACE, '--timeout=25s'])
+  await kubectl(['wait', done, 'pod/application', '-n', NAMESPACE, '--timeout=120s'], {
+    timeoutMs: 130_000,
+  })
   const said = await kubectl(['logs', 'application', '-n', NAMESPACE])
   expect(said).toContain('read:    hello from a pod\n')
   await kubectl(['delete', 'pod', 'application', '-n', NAMESPACE])

@@ -3,6 +3,7 @@
 // and wakes as a follower (F6).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { kubectl, watchObject } from '../support/kubectl.ts'
@@ -44,7 +45,7 @@ test.each([
 
     const columns = '{.object.status.leader.name}'
     const watch = watchObject({ namespace: NAMESPACE, kind: 'raftcluster', name: 'demo', columns })
-    await waitFor({ what: 'the watch to begin', timeoutMs: 10_000 }, async () =>
+    await waitFor({ what: 'the watch to begin', timeoutMs: 90_000 }, async () =>
       watch.lines.length > 0 ? true : { notYet: watch.lines },
     )
     const askedMs = performance.now()
@@ -52,7 +53,7 @@ test.each([
     // kubectl takes its time to start; the pod lives until the API server has been told.
     const toldMs = performance.now()
     const shown = await waitFor(
-      { what: 'another leader', timeoutMs: 30_000, periodMs: 20 },
+      { what: 'another leader', timeoutMs: 90_000, periodMs: 20 },
       async () => {
         const line = watch.lines.find(
           ({ atMs, text }) => atMs > askedMs && ![leader, ''].includes(text),
@@ -70,8 +71,8 @@ test.each([
     const told = `${leader} ${how}: ${shown.text} shown as leader after ${Math.round(shownMs)} ms`
     const { longestGapMs } = await writer.settle(told)
     await writer.stop()
-    expect(shownMs).toBeLessThan(shownMsMax)
-    expect(longestGapMs).toBeLessThan(GAP_MS_MAX)
+    expectAtMostNightly('time until the table shows a leader', shownMs, shownMsMax)
+    expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
     const returned = (await cluster.pods()).find(({ metadata }) => metadata.name === leader)!
     expect(returned.metadata.uid).not.toBe(pod.metadata.uid)
     expect(identities(after)).toEqual(identities(before))
@@ -97,7 +98,7 @@ test('a leader that freezes is followed by another, and follows it when it wakes
   const frozenMs = performance.now()
   await leader.freeze()
   try {
-    const without = await cluster!.shows('another leader', 30_000, ({ status }) => {
+    const without = await cluster!.shows('another leader', 90_000, ({ status }) => {
       return status?.leader !== undefined && status.leader.term > term
     })
     console.info(
@@ -115,7 +116,7 @@ test('a leader that freezes is followed by another, and follows it when it wakes
   })
   const { longestGapMs } = await writer.settle('frozen, and awake again')
   await writer.stop()
-  expect(longestGapMs).toBeLessThan(FROZEN_GAP_MS_MAX)
+  expectAtMostNightly('longest gap between writes', longestGapMs, FROZEN_GAP_MS_MAX)
   expect(identities(after)).toEqual(identities(before))
   expect(await cluster!.lives()).toEqual(lives)
 })

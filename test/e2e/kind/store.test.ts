@@ -5,20 +5,20 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { ApiServer, missingApiServer } from '../../support/api-server.ts'
+import { ApiServer, hasApiServer } from '../../support/api-server.ts'
 import { getObject, kubectl, WatchedCommand } from '../support/kubectl.ts'
 import { RaftCluster } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 import { waitFor } from '../support/wait.ts'
 
-const MISSING = missingApiServer('Kubernetes on a RaftCluster')
+const CAN_RUN = hasApiServer('Kubernetes on a RaftCluster')
 const NAMESPACE = namespaceOf('store')
 const PODS = ['demo-0', 'demo-1', 'demo-2']
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps'
 const PATIENTLY = { timeoutMs: 60_000, periodMs: 200 }
 const FILES = { cafile: 'ca.crt', certfile: 'tls.crt', keyfile: 'tls.key' }
 
-test.skipIf(MISSING !== undefined)(
+test.runIf(CAN_RUN)(
   'an API server keeps its objects in a RaftCluster, and loses none with the pod of the leader',
   async () => {
     const demo = await RaftCluster.create(NAMESPACE, 'demo', {

@@ -4,6 +4,7 @@
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { VERSION } from '../../../member/src/version.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { asDocumented } from '../support/drills.ts'
@@ -80,14 +81,14 @@ test('a version is rolled out and back, one pod after the other', async () => {
   await upgrade(cluster, VERSION)
   await runs(cluster, VERSION)
   const { longestGapMs } = await writer.settle('rolled out and back')
-  expect(longestGapMs).toBeLessThan(GAP_MS_MAX)
+  expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
 })
 
 test('a version that does not start stops at its first pod, and is taken back by hand or by itself', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   // Beside each other: both wait for the same deadline.
   const gapsMs = await Promise.all([takenBackByHand(cluster!), takenBackByItself()])
-  expect(Math.max(...gapsMs)).toBeLessThan(GAP_MS_MAX)
+  expectAtMostNightly('longest gap between writes', Math.max(...gapsMs), GAP_MS_MAX)
 }, 480_000)
 
 /** Longest time without an acknowledgement, as {@link takenBackByItself}. */

@@ -63,7 +63,7 @@ export class ClusterWriter {
   }
 
   /** Resolves once so many more writes have been acknowledged. */
-  async acknowledges(count: number, timeoutMs = 60_000): Promise<WriterReport> {
+  async acknowledges(count: number, timeoutMs = 180_000): Promise<WriterReport> {
     let goal: number | undefined
     return waitFor(
       { what: `${count} more acknowledged writes`, timeoutMs, periodMs: 250 },
@@ -121,7 +121,7 @@ export class ClusterWriter {
     ])
   }
 
-  async #ask<T>(question: string, timeoutMs = 15_000): Promise<T> {
+  async #ask<T>(question: string, timeoutMs = 60_000): Promise<T> {
     const path = `/api/v1/namespaces/${this.#namespace}/pods/${this.#name}:8000/proxy/${question}`
     return JSON.parse(await kubectl(['get', '--raw', path], { timeoutMs })) as T
   }

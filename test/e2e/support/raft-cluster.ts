@@ -175,7 +175,7 @@ export class RaftCluster {
   }
 
   /** Resolves once every member is ready and the Ready condition says so. */
-  async becomesReady(timeoutMs = 90_000): Promise<RaftClusterObject> {
+  async becomesReady(timeoutMs = 180_000): Promise<RaftClusterObject> {
     const all = `${this.replicas}/${this.replicas}`
     return this.shows(`${this.name} to be ready`, timeoutMs, (cluster) => {
       const ready = condition(cluster, 'Ready')
@@ -207,7 +207,7 @@ export class RaftCluster {
   }
 
   /** Asks for its deletion, and waits for its end. */
-  async delete(timeoutMs = 60_000): Promise<void> {
+  async delete(timeoutMs = 180_000): Promise<void> {
     await kubectl(
       [
         'delete',

@@ -1,10 +1,9 @@
-// Three members of each system, whose processes a test may stop, freeze and start again. Both systems are tested side by side:
-// most of the time they wait.
+// Three members of the system under test, whose processes a test may stop, freeze and start again.
 
 import type { ChildProcess } from 'node:child_process'
 import { afterAll, beforeAll, describe } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { ETCD, ETCD_RETRIES, EtcdCluster } from './etcd-cluster.ts'
+import { EtcdCluster, IS_ETCD, RETRIES, SYSTEM } from './etcd-cluster.ts'
 import { EtcdClient } from './etcd-client.ts'
 
 export interface ServerProcess {
@@ -45,25 +44,17 @@ interface Flags {
   readonly etcd?: readonly string[]
 }
 
-/** Defines the same tests for each system there is; those of one system run one after the other. */
-export function onEachCluster(flags: Flags, define: (running: Running) => void): void {
-  describe('raftbase', { concurrent: true }, () => {
-    defineFor({ isEtcd: false, create: () => ProcessCluster.create(3, flags.raftbase) }, define)
-  })
-  describe.skipIf(ETCD === undefined)('etcd', { concurrent: true }, () => {
-    defineFor({ isEtcd: true, create: () => EtcdCluster.create(3, flags.etcd) }, define)
-  })
+/** Defines tests that share a cluster and run one after the other. */
+export function onCluster(flags: Flags, define: (running: Running) => void): void {
+  describe(SYSTEM, { retry: RETRIES }, () => defineTests(flags, define))
 }
 
-function defineFor(
-  { isEtcd, create }: { readonly isEtcd: boolean; readonly create: () => Promise<ServerCluster> },
-  define: (running: Running) => void,
-): void {
+function defineTests(flags: Flags, define: (running: Running) => void): void {
   const clients = new Map<number, EtcdClient>()
   const all: EtcdClient[] = []
   let cluster: ServerCluster | undefined
   beforeAll(async () => {
-    cluster = await create()
+    cluster = await (IS_ETCD ? EtcdCluster : ProcessCluster).create(3, flags[SYSTEM])
     cluster.startAll()
     await cluster.agreedLeader()
   }, 60_000)
@@ -72,7 +63,7 @@ function defineFor(
     await cluster?.destroy()
   })
   const running: Running = {
-    isEtcd,
+    isEtcd: IS_ETCD,
     get cluster() {
       return cluster!
     },
@@ -98,7 +89,5 @@ function defineFor(
       return { leader, followers: members.filter((member) => member !== leader) }
     },
   }
-  describe('clients', { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }, () => {
-    define(running)
-  })
+  define(running)
 }

@@ -2,30 +2,28 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { PlainHttp } from '../../support/plain-http.ts'
 import { freePorts } from '../../support/process-cluster.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
+import { findProgram } from '../../support/tools.ts'
 
 /** The program, where one is found. */
-export const ETCD = findEtcd()
+export const ETCD = findProgram('etcd')
+
+/** The nightly part `etcd` runs the API tests against etcd itself, which shows that they are right. */
+export const IS_ETCD = process.env['RAFTBASE_TEST_SYSTEM'] === 'etcd'
+export const SYSTEM = IS_ETCD ? 'etcd' : 'raftbase'
+
+if (IS_ETCD && ETCD === undefined) throw new Error('cannot test against etcd: install etcd')
+
+/** One pass on etcd confirms a test, whatever races etcd has. raftbase never gets a second try. */
+export const RETRIES = IS_ETCD ? 2 : 0
 
 const http = new PlainHttp()
-
-function findEtcd(): string | undefined {
-  const folders = [
-    process.env['KUBEBUILDER_ASSETS'],
-    ...(process.env['PATH'] ?? '').split(delimiter),
-  ]
-  return folders
-    .filter((folder) => folder !== undefined && folder !== '')
-    .map((folder) => join(folder!, 'etcd'))
-    .find((path) => existsSync(path))
-}
 
 export interface EtcdProcess {
   readonly name: string
@@ -138,9 +136,3 @@ async function viewOf({
     return undefined // Not up yet, or gone: the caller asks again until its deadline.
   }
 }
-
-/**
- * etcd is asked to show that a test is right, and one run that passes shows that: its own races are no fault of ours. Members of
- * ours get no second try.
- */
-export const ETCD_RETRIES = 2

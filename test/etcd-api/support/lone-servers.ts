@@ -1,10 +1,10 @@
-// One server with flags that a test chooses, listeners included: ours, and an etcd where one is found.
+// One server with flags that a test chooses, listeners included: ours, or at night an etcd.
 
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { freePorts, ProcessCluster } from '../../support/process-cluster.ts'
-import { ETCD, EtcdCluster } from './etcd-cluster.ts'
+import { EtcdCluster, IS_ETCD, SYSTEM } from './etcd-cluster.ts'
 import { ask } from './http-client.ts'
 
 interface Place {
@@ -20,12 +20,11 @@ interface LoneServer extends Place {
   restart(): Promise<void>
 }
 
-/** Defines the same tests for each server there is. */
-export function onEachLoneServer(
+export function onLoneServer(
   flagsFor: (place: Place) => Promise<readonly string[]>,
   define: (server: LoneServer) => void,
 ): void {
-  describe.each(ETCD === undefined ? ['raftbase'] : ['raftbase', 'etcd'])('%s', (kind) => {
+  describe(SYSTEM, () => {
     let ours: ProcessCluster
     let etcd: EtcdCluster | undefined
     let probeUrl = ''
@@ -41,7 +40,7 @@ export function onEachLoneServer(
       await eventually('a ready server', isReady, { everyMs: 20, explain: () => ours.outputs() })
     }
     const server = {
-      isEtcd: kind === 'etcd',
+      isEtcd: IS_ETCD,
       directory: '',
       ports: [] as number[],
       async restart() {
@@ -53,7 +52,7 @@ export function onEachLoneServer(
     }
     beforeAll(async () => {
       ours = await ProcessCluster.create(1, flags)
-      if (kind === 'etcd') etcd = await EtcdCluster.create(1, flags)
+      if (IS_ETCD) etcd = await EtcdCluster.create(1, flags)
       server.directory = ours.directory
       server.ports = await freePorts(4)
       probeUrl = `http://127.0.0.1:${server.ports.pop()}`

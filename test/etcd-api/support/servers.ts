@@ -1,9 +1,9 @@
-// What the tests of the etcd API run against: three members of ours, and an etcd where one is found. Where etcd answers
+// What the tests of the etcd API run against: three members of ours, or at night an etcd. Where etcd answers
 // otherwise the test is wrong, and so are we.
 
 import { afterAll, beforeAll, describe, expect } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { ETCD, ETCD_RETRIES, EtcdCluster } from './etcd-cluster.ts'
+import { EtcdCluster, IS_ETCD, RETRIES, SYSTEM } from './etcd-cluster.ts'
 import { EtcdClient, refusalOf } from './etcd-client.ts'
 import { ZERO } from './operations.ts'
 
@@ -31,46 +31,26 @@ type Subjects = Readonly<Record<string, Cases>>
 
 let prefixes = 0
 
-/** Defines the same tests for each server there is; both know `flags`. */
-export function onEachServer(define: Cases, flags: readonly string[] = []): void {
-  onEach({ concurrent: false, flags }, { clients: define })
+/** Defines tests on a server with `flags`, which both systems must know. */
+export function onServer(define: Cases, flags: readonly string[] = []): void {
+  onSharedServer({ clients: define }, flags)
 }
 
-/** The same for tests that wait most of the time: the servers are tested side by side. */
-export function onEachServerAtOnce(define: Cases): void {
-  onEach({ concurrent: true, flags: [] }, { clients: define })
+/** The subjects share a server, whose start costs more than their tests. Each finds no key and no lease. */
+export function onSharedServer(subjects: Subjects, flags: readonly string[] = []): void {
+  describe(SYSTEM, { retry: RETRIES }, () => defineSubjects(subjects, flags))
 }
 
-/** Subjects that share the servers, whose start costs more than their tests. Each finds no key and no lease. */
-export function inTurnOnEachServer(subjects: Subjects): void {
-  onEach({ concurrent: false, flags: [] }, subjects)
-}
-
-function onEach(
-  { concurrent, flags }: { readonly concurrent: boolean; readonly flags: readonly string[] },
-  subjects: Subjects,
-): void {
-  describe('raftbase', { concurrent }, () => {
-    defineFor({ isEtcd: false, start: () => startMembers(flags) }, subjects)
-  })
-  describe.skipIf(ETCD === undefined)('etcd', { concurrent }, () => {
-    defineFor({ isEtcd: true, start: () => startEtcd(flags) }, subjects)
-  })
-}
-
-function defineFor(
-  { isEtcd, start }: { readonly isEtcd: boolean; readonly start: () => Promise<Server> },
-  subjects: Subjects,
-): void {
+function defineSubjects(subjects: Subjects, flags: readonly string[]): void {
   const clients: EtcdClient[] = []
   let server: Server | undefined
   let isUsed = false
   beforeAll(async () => {
-    server = await start()
+    server = await start(flags)
   }, 60_000)
   afterAll(() => server?.stop())
   const served: Served = {
-    isEtcd,
+    isEtcd: IS_ETCD,
     clients,
     get urls() {
       return server?.urls ?? []
@@ -80,9 +60,7 @@ function defineFor(
     },
     prefix: () => `t${++prefixes}/`,
   }
-  // Whatever runs beside it: the tests of one server run one after the other.
-  const options = { concurrent: false, retry: isEtcd ? ETCD_RETRIES : 0 }
-  describe.each(Object.entries(subjects))('%s', options, (_, define) => {
+  describe.each(Object.entries(subjects))('%s', (_, define) => {
     beforeAll(async () => {
       clients.push(...served.urls.map((url) => new EtcdClient(url)))
       if (isUsed) await empty(served.client)
@@ -103,18 +81,8 @@ async function empty(client: EtcdClient): Promise<void> {
   await client.delete({ key: ZERO, rangeEnd: ZERO })
 }
 
-async function startMembers(flags: readonly string[]): Promise<Server> {
-  const cluster = await ProcessCluster.create(3, flags)
-  cluster.startAll()
-  await cluster.agreedLeader()
-  return {
-    urls: cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`),
-    stop: () => cluster.destroy(),
-  }
-}
-
-async function startEtcd(flags: readonly string[]): Promise<Server> {
-  const cluster = await EtcdCluster.create(1, flags)
+async function start(flags: readonly string[]): Promise<Server> {
+  const cluster = await (IS_ETCD ? EtcdCluster.create(1, flags) : ProcessCluster.create(3, flags))
   cluster.startAll()
   await cluster.agreedLeader()
   return {

@@ -81,3 +81,15 @@ export class Churner {
     }
   }
 }
+
+export interface Figures {
+  readonly revision: number
+  readonly compactRevision: number
+  readonly stateBytes: number
+  readonly residentBytes: number
+}
+
+export async function figuresOf(member: MemberProcess): Promise<Figures> {
+  const response = await fetch(`${member.api}/v1/status`)
+  return (await response.json()) as Figures
+}

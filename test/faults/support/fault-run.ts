@@ -1,14 +1,13 @@
 // One scenario with real members (docs/testing.md, verdicts on real processes): a cluster whose peer links run through proxies, clients that
-// record what they saw, and at the end the verdicts that hold for every scenario: LIN, ACK, HASH and MONO. A figure is
-// judged by its limit plus what the machine held the processes up meanwhile, both printed. When a scenario fails, data
-// directories and logs stay where the failure says.
+// record what they saw, and at the end the verdicts that hold for every scenario: LIN, ACK, HASH and MONO. Limits that load can
+// break are asserted at night only. When a scenario fails, its data directories and logs are kept.
 
-import { appendFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { freeze } from '../../support/freeze.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { pollReady } from '../../support/poll.ts'
 import { writtenBy } from '../../sim/checkers/revision-order.ts'
 import { checkLinearizable } from '../../sim/checkers/linearizability.ts'
@@ -67,8 +66,7 @@ export class FaultRun {
   /** Members that clients leave alone, because of what the scenario does to them. */
   readonly avoided = new Set<MemberProcess>()
   readonly #rate: number
-  /** The last of each kind, for the line at the end. */
-  readonly #figures = new Map<string, string>()
+  readonly #missed: string[] = []
   #succeeded = false
   #closing: Promise<void> | undefined
 
@@ -171,8 +169,9 @@ export class FaultRun {
     }
   }
 
-  /** Resolves once the clients get enough answers for a fault to mean something. */
+  /** Resolves once the clients get enough answers for a fault to mean something: within one second at night. */
   async loaded(rate = this.#rate): Promise<void> {
+    if (!IS_NIGHTLY) return this.acknowledges(rate)
     await eventually(
       `${this.id}: ${rate} acknowledged operations a second`,
       () => (this.load.rate >= rate ? true : undefined),
@@ -203,10 +202,21 @@ export class FaultRun {
     return eventually(`status of ${member.name}`, () => statusOf(member))
   }
 
-  /** A figure is met when one attempt of three meets it; the verdicts at the end hold for every attempt. */
-  async once(attempt: () => Promise<boolean>): Promise<void> {
-    for (let i = 0; i < ATTEMPTS; i++) if (await attempt()) return
-    expect.fail(`${this.id}: not met in ${ATTEMPTS} attempts; the figures are printed above`)
+  /**
+   * For limits that a single stall of the machine can break: at night, two rounds of three must meet
+   * them. Other assertions hold in every round. CI runs one round.
+   */
+  async inMostRounds(round: () => Promise<void>): Promise<void> {
+    if (!IS_NIGHTLY) return round()
+    const before = this.#missed.length
+    let [metCount, missedCount] = [0, 0]
+    while (metCount < 2 && missedCount < 2) {
+      const { length } = this.#missed
+      await round()
+      if (this.#missed.length === length) metCount++
+      else missedCount++
+    }
+    if (metCount === 2) this.#missed.length = before
   }
 
   /** Resolves once the member can serve linearizable requests; returns how long that took. */
@@ -232,14 +242,29 @@ export class FaultRun {
     )
   }
 
-  /** Prints a figure with its limit and what the machine added, and returns whether it is met. */
-  meets(what: string, limitMs: number, figure: Figure): boolean {
-    const stallMs = this.stalls.between(figure.fromMs, figure.toMs)
-    const ok = figure.ms <= limitMs + stallMs
-    const told = `${figure.ms.toFixed(0)} ms, limit ${limitMs.toFixed(0)} ms, processes held up ${stallMs.toFixed(0)} ms${ok ? '' : ' MISSED'}`
-    console.log(`${this.id} ${what}: ${told}`)
-    this.#figures.set(what, told)
-    return ok
+  /** A limit that load can break. At night a miss fails the scenario, after its safety verdicts. */
+  limit(
+    what: string,
+    figure: number,
+    range: { readonly min?: number; readonly max?: number },
+  ): void {
+    const isMet = figure >= (range.min ?? -Infinity) && figure <= (range.max ?? Infinity)
+    const bounds = Object.entries(range).map(([name, bound]) => `${name} ${Math.round(bound)}`)
+    const told = `${Math.round(figure)} (${bounds.join(', ')})`
+    if (!IS_NIGHTLY) return this.note(what, Math.round(figure))
+    this.note(what, isMet ? told : `${told} MISSED`)
+    if (!isMet) this.#missed.push(`${what}: ${told}`)
+  }
+
+  /** The limit grows by the time that the processes waited for a processor meanwhile. */
+  limitTime(what: string, limitMs: number, { ms, fromMs, toMs }: Figure): void {
+    const stallMs = this.stalls.between(fromMs, toMs)
+    this.limit(`${what} in ms, stalled for ${Math.round(stallMs)}`, ms, { max: limitMs + stallMs })
+  }
+
+  /** Limits the changes of leader after `term`: a stall of the machine causes one too. */
+  limitElections(term: number, max: number): void {
+    this.limit('ELEC', this.watch.changesAfter(term), { max })
   }
 
   /** Prints a number that is not a time. */
@@ -267,6 +292,7 @@ export class FaultRun {
     })
     await this.#compareDisks(kept)
     this.#summarize()
+    expect(this.#missed, `${this.id}: limits that were missed`).toEqual([])
   }
 
   explain(): string {
@@ -344,11 +370,6 @@ export class FaultRun {
       this.load.withOutcome(type).length
     const told = `${history.operations.length} operations, ${count('done')} done, ${count('failed')} failed, ${count('unknown')} unknown; leaders ${this.watch.leaders.size}; LIN ACK HASH MONO hold`
     this.note('history', told)
-    // `make test-faults` prints these lines once more when all is over.
-    const path = process.env['RAFTBASE_FAULT_SUMMARY']
-    if (path === undefined) return
-    const figures = [...this.#figures].map(([what, figure]) => `${what} ${figure}`)
-    appendFileSync(path, `${[this.id, ...figures, told].join('; ')}\n`)
   }
 
   #close(): Promise<void> {

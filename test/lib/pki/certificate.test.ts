@@ -19,9 +19,9 @@ import {
   revocationList,
   VALID,
 } from '../../support/certificates.ts'
+import { hasPrograms } from '../../support/tools.ts'
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0
-if (!hasOpenssl) process.stderr.write('certificate.test.ts: no openssl here, its checks left out\n')
+const HAS_OPENSSL = hasPrograms('certificates against openssl', 'openssl')
 
 function folder(files: Readonly<Record<string, string>>): string {
   const path = mkdtempSync(join(tmpdir(), 'raftbase-pki-'))
@@ -86,7 +86,7 @@ describe('issued certificates', () => {
     expect(certificate.checkIP('::1')).toBeDefined()
   })
 
-  test.runIf(hasOpenssl)('are verified by openssl for the use that they are for', () => {
+  test.runIf(HAS_OPENSSL)('are verified by openssl for the use that they are for', () => {
     const client = issueCertificate(
       { commonName: 'c', usages: ['client'], hosts: [], ...VALID },
       ca,
@@ -115,7 +115,7 @@ function outcomeOf(file: Buffer): 'list' | 'refused' {
   }
 }
 
-describe.runIf(hasOpenssl)('an authority with an RSA key', () => {
+describe.runIf(HAS_OPENSSL)('an authority with an RSA key', () => {
   test('signs, and openssl agrees', () => {
     const cwd = folder({})
     const extensions = ['basicConstraints=critical,CA:TRUE', 'keyUsage=critical,keyCertSign']
@@ -186,7 +186,7 @@ describe('revocation lists', () => {
     }
   })
 
-  test.runIf(hasOpenssl)('are read as openssl writes them', () => {
+  test.runIf(HAS_OPENSSL)('are read as openssl writes them', () => {
     const config = `[ca]\ndefault_ca=d\n[d]\ndatabase=index.txt\ncrlnumber=number\ndefault_md=sha256\ndefault_crl_days=1\ncertificate=ca.pem\nprivate_key=ca.key\n`
     const cwd = folder({
       'ca.pem': ca.certificate,

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { readCredentials } from '../../../lib/pki/credential-file.ts'
 import { authority, leaf, revocationList } from '../../support/certificates.ts'
-import { hasOpenssl } from '../../support/openssl.ts'
+import { hasPrograms } from '../../support/tools.ts'
 
 const first = authority('first')
 const second = authority('second')
@@ -130,7 +130,7 @@ test('a command that is proposed takes the name of the file as one word', () => 
   )
 })
 
-test.runIf(hasOpenssl('files that openssl makes of certificates'))(
+test.runIf(hasPrograms('files that openssl makes of certificates', 'openssl'))(
   'the containers of openssl and Windows are opened, or the command that opens them is said',
   () => {
     const cwd = mkdtempSync(join(tmpdir(), 'raftbase-credentials-'))

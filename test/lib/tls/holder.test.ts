@@ -11,6 +11,7 @@ import { TlsHolder } from '../../../lib/tls/holder.ts'
 import { authority, leaf, revocationList } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
+import { hasPrograms } from '../../support/tools.ts'
 
 const PERIOD_MS = 5
 const ca = authority()
@@ -83,10 +84,9 @@ test.each([
   expect(warnings).toHaveLength(1)
 })
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0
-if (!hasOpenssl) process.stderr.write('holder.test.ts: no openssl here, one check left out\n')
+const HAS_OPENSSL = hasPrograms('a key that is too short', 'openssl')
 
-test.runIf(hasOpenssl)('a key that OpenSSL finds too short ends nothing', async () => {
+test.runIf(HAS_OPENSSL)('a key that OpenSSL finds too short ends nothing', async () => {
   const { folder, holder, path, write } = await open()
   const short = ['-newkey', 'rsa:512', '-nodes', '-subj', '/CN=short', '-days', '1']
   const files = ['-keyout', 'short.key', '-out', 'short.crt']

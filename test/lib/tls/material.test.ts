@@ -7,7 +7,8 @@ import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { readMaterial, type TlsFiles, type TlsMaterial } from '../../../lib/tls/material.ts'
 import { weaknessesOf } from '../../../lib/tls/weaknesses.ts'
 import { authority, leaf, revocationList } from '../../support/certificates.ts'
-import { hasOpenssl, makeChain, makeShortKeyed } from '../../support/openssl.ts'
+import { makeChain, makeShortKeyed } from '../../support/openssl.ts'
+import { hasPrograms } from '../../support/tools.ts'
 
 const ca = authority()
 const own = leaf(ca)
@@ -38,7 +39,7 @@ const subjectsIn = (pem: string) =>
     .filter((part) => part.trim() !== '')
     .map((part) => new X509Certificate(part).subject)
 
-test.runIf(hasOpenssl('the order of a chain'))(
+test.runIf(hasPrograms('the order of a chain', 'openssl'))(
   'a chain is shown from the certificate upwards, whatever the order of its file, and without strangers',
   () => {
     const { root, middle, leaf: end } = makeChain(['localhost'])

@@ -3,10 +3,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ETCDCTL, Session } from '../../clients/support/etcdctl.ts'
+import { Session } from '../../clients/support/etcdctl.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type NodeView, ProcessCluster } from '../../support/process-cluster.ts'
 import { certificateFlags, client, startMember } from '../../support/secure-member.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import { basic, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { command } from '../cli/support.ts'
 import { backup, ID, refused, temporaryFolder } from './support.ts'
@@ -15,8 +16,6 @@ vi.setConfig({ testTimeout: 180_000 })
 
 const PATIENCE = { timeoutMs: 60_000, everyMs: 20 }
 const TAKE = [`--id=${ID}`, '--timeout=60s']
-
-if (ETCDCTL === undefined) console.warn('skipped, no etcdctl is installed: a restore of its file')
 
 async function clusterOf(count: number): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(count, ['-bcrypt-cost=4'])
@@ -101,7 +100,7 @@ test('files of raftbase snapshot save and of etcdctl snapshot save are restored'
   expect(
     await command('snapshot', 'save', files[0]!, `--endpoints=${api}`, '--timeout=60s'),
   ).toMatchObject({ code: 0 })
-  if (ETCDCTL !== undefined) {
+  if (hasPrograms("the restore of etcdctl's snapshot", 'etcdctl')) {
     files.push(join(cluster.directory, 'etcdctl.snap'))
     const saving = new Session(`http://127.0.0.1:${clientPort}`, ['snapshot', 'save', files[1]!])
     await saving.prints('Snapshot saved')

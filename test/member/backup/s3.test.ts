@@ -22,9 +22,9 @@ import { authority, leaf } from '../../support/certificates.ts'
 import { freePorts } from '../../support/process-cluster.ts'
 import {
   canMountSmallDisks,
+  hasS3Server,
   S3_BUCKET,
   S3_KEYS,
-  S3_SERVER,
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.ts'
@@ -42,9 +42,6 @@ import {
   sha256Of,
   temporaryFolder,
 } from './support.ts'
-
-if (S3_SERVER === undefined)
-  console.warn('skipped, no S3 server is built (make s3-server): backups in S3')
 
 const MIB = 1024 * 1024
 const PATIENCE = { timeout: 60_000, interval: 20 }
@@ -166,7 +163,7 @@ async function stopUpload(signal: NodeJS.Signals): Promise<{ exitCode: unknown; 
   return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
 }
 
-describe.skipIf(S3_SERVER === undefined)('a backup in S3', { timeout: 120_000 }, () => {
+describe.runIf(hasS3Server('backups to S3'))('a backup in S3', { timeout: 120_000 }, () => {
   beforeAll(async () => {
     server = await startS3Server()
     s3 = clientOf(server)

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { COMMAND_TABLE } from '../../../member/src/cli/commands.ts'
 import { completionScript } from '../../../member/src/cli/completion.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import { run } from './support.ts'
 
 /** What bash offers for the last of the words, for each line. */
@@ -54,9 +55,7 @@ test('every command and flag is in every script', () => {
   }
 })
 
-const hasFish = spawnSync('fish', ['--version']).error === undefined
-if (!hasFish) console.log('skipped, no fish is installed: what it offers')
-test.skipIf(!hasFish)('fish offers the same', () => {
+test.runIf(hasPrograms('completion in fish', 'fish'))('fish offers the same', () => {
   const lines = ['raftbase member ', 'raftbase status --output ', 'raftbase --initial-cluster-s']
   const asked = lines.map((line) => `complete -C '${line}' | cut -f 1 | sort | tr '\\n' ' '; echo`)
   const script = `${completionScript('fish', COMMAND_TABLE)}${asked.join('\n')}\n`

@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest'
 import { text } from '../../etcd-api/support/etcd-client.ts'
-import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import { eventually } from '../../support/eventually.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import {
   ALL,
   expectSwitched,
@@ -104,7 +104,7 @@ test(
   TEST_MS,
 )
 
-test.skipIf(ETCD === undefined)(
+test.runIf(hasPrograms('a migration from etcd', 'etcd'))(
   'etcd moves to raftbase and back under writes, kills and a compaction',
   () => expectMoves(['etcd', 'raftbase', 'etcd']),
   2 * TEST_MS,

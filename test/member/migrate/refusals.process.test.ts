@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { encodeRaiseRevisionRequest } from '../../../member/src/wire/migration.gen.ts'
 import { refusalOf } from '../../etcd-api/support/etcd-client.ts'
-import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import { ourSecureServer, TRUSTED } from '../../etcd-api/support/secure-servers.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import { command } from '../cli/support.ts'
 import {
   expectSwitched,
@@ -128,7 +128,7 @@ test(
   TEST_MS,
 )
 
-test.skipIf(ETCD === undefined)(
+test.runIf(hasPrograms('refused migrations from etcd', 'etcd'))(
   'an etcd far below the source is refused, with the command that raises it',
   async () => {
     const [source, target] = await startBoth('raftbase', 'etcd')

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { Store, type Told, Watchers, type WatchOwner } from '../../../member/src/mvcc/store.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { bytes, put } from './support.ts'
 
 const WATCHERS = 20_000
@@ -29,7 +30,7 @@ test('thousands of watchers of other keys do not slow changes down', () => {
   }
   const { user, system } = process.threadCpuUsage(before)
   expect(heard).toEqual([])
-  expect((user + system) / 1000).toBeLessThan(CPU_MS_MAX)
+  expectAtMostNightly('CPU time', (user + system) / 1000, CPU_MS_MAX)
   const revision = put(store, `range/${WATCHERS - 1}/a`)
   watchers.changed()
   expect(heard).toEqual([revision])

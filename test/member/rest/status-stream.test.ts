@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { type StatusEvent, StatusEventSchema } from '../../../member/src/rest/contract.ts'
 import { eventually } from '../../support/eventually.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { EventReader } from '../../support/sse.ts'
 import { listen, metric, RawClient, send, testApp } from './support.ts'
 
@@ -120,7 +121,7 @@ test('a stop is told, and ends the streams without waiting for anybody', async (
   node.state = 'stopping'
   const startMs = performance.now()
   await app.close()
-  expect(performance.now() - startMs).toBeLessThan(1000)
+  expectAtMostNightly('time to stop', performance.now() - startMs, 1000)
   await eventually(() => reader.isEnded)
   expect(reader.newest).toMatchObject({ state: 'stopping', ready: false })
 })

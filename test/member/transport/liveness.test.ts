@@ -8,6 +8,7 @@ import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { type PeerNetwork, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import {
   addressOf,
   heartbeat,
@@ -81,7 +82,7 @@ test('a killed process is lost within milliseconds, once (F1)', async () => {
   await eventually('down', () => a.handler.events.length === 2)
   await exited
   expect(a.handler.events).toEqual(['up 2', 'down 2'])
-  expect(a.handler.eventTimesMs[1]! - killedMs).toBeLessThan(1000)
+  expectAtMostNightly('time to notice', a.handler.eventTimesMs[1]! - killedMs, 1000)
   expect(a.transport.peerStatus(memberId(2)).connected).toBe(false)
   const lost = a.log.warnings.filter((line) => line.message === 'peer lost')
   expect(lost.length).toBe(1)

@@ -12,6 +12,7 @@ import {
   type PeerAnswer,
   tcpNetwork,
 } from '../../../member/src/transport/peer-transport.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { CLUSTER_ID, memberId, startMember } from './harness.ts'
 
 const ABOUT = memberId(7)
@@ -130,5 +131,5 @@ test('a silent peer has its time and no more, and its connection is closed', asy
   const startMs = performance.now()
   expect(await ask(url, 100)).toBeUndefined()
   await closed.promise
-  expect(performance.now() - startMs).toBeLessThan(1000)
+  expectAtMostNightly('time to give up', performance.now() - startMs, 1000)
 })

@@ -14,7 +14,8 @@ import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { peerSecurity, type PeerTlsOptions } from '../../../member/src/transport/tls.ts'
 import { authority, leaf, readRevocations, revocationList } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
-import { hasOpenssl, makeChain } from '../../support/openssl.ts'
+import { makeChain } from '../../support/openssl.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import {
   addressOf,
   CLUSTER_ID,
@@ -127,7 +128,7 @@ function rejections(member: TestMember) {
   )
 }
 
-const HAS_OPENSSL = hasOpenssl('peers under an intermediate authority')
+const HAS_OPENSSL = hasPrograms('peers under an intermediate authority', 'openssl')
 
 test.runIf(HAS_OPENSSL)(
   'members meet under an authority that another one has signed, whose root nobody names',

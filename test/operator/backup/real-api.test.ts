@@ -6,13 +6,14 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { parse } from 'yaml'
 import type { RaftBackup, RaftBackupSchedule } from '../../../operator/src/api/backup.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import { ApiServer, missingApiServer } from '../../support/api-server.ts'
-import { CHART, helm, missingHelm, SERVER_VALIDATES } from '../../support/helm.ts'
+import { ApiServer, hasApiServer } from '../../support/api-server.ts'
+import { CHART, helm, SERVER_VALIDATES } from '../../support/helm.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import { OperatorProcess } from '../support/operator-process.ts'
 import { BUCKET, servingStatus } from './world.ts'
 
 const WHAT = 'backups on a real API server'
-const SKIPPED = missingApiServer(WHAT) ?? missingHelm(WHAT)
+const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')
 const ROOT = new URL('../../../', import.meta.url).pathname
 const OURS = '/apis/raftbase.io/v1alpha1/namespaces/prod'
 const JOBS = '/apis/batch/v1/namespaces/prod/jobs'
@@ -110,7 +111,7 @@ async function keepRights(
   return () => must('PATCH', path, { rules })
 }
 
-describe.skipIf(SKIPPED !== undefined)('on a real API server', { timeout: TEST_MS }, () => {
+describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }

@@ -1,29 +1,26 @@
 // The harness of the crash suite: at each change the operator makes, something goes wrong, and every time the same end.
-// RAFTBASE_FAULTS=long tries every point, RAFTBASE_FAULT_SLICE=0 to 3 one fourth of them, RAFTBASE_SEEDS widens the search.
+// CI tries a fixed sample of the points and the nightly run all; RAFTBASE_SEEDS widens the search.
 
 import { describe, expect, test } from 'vitest'
 import { defined } from '../../../lib/defined.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { phaseTold, replicasOf, STATEFUL_SET } from './scene.ts'
 import { tagsOf } from './sim-kubernetes.ts'
 import { type Accident, World, type WorldOptions } from './world.ts'
 
 const SEEDS = Number(process.env['RAFTBASE_SEEDS'] ?? 1)
-const isExhaustive = process.env['RAFTBASE_FAULTS'] === 'long'
-const SLICES = 4
-/** Which fourth of the points; undefined for all of them. */
-const SLICE = isExhaustive ? process.env['RAFTBASE_FAULT_SLICE'] : undefined
 const POINTS_MAX = 600
 /** At least this often, where not every point is tried: the shortest lives have some 30 changes. */
 const EVERY_MAX = 45
-/** Of one test: every point of a long scenario takes minutes, and so do a few at the low priority of `make test`. */
-const TIMEOUT_MS = isExhaustive ? 1_200_000 : 600_000
+/** Of one test: every point of a long scenario takes minutes. */
+const TIMEOUT_MS = IS_NIGHTLY ? 1_200_000 : 600_000
 
 export type Scenario = (world: World) => Promise<void>
 export type NamedScenario = readonly [
   name: string,
   spec: WorldOptions['spec'],
   scenario: Scenario,
-  /** One in so many points is tried; all of them with RAFTBASE_FAULTS=long. */
+  /** One in so many points is tried; all of them at night. */
   stride: number,
 ]
 
@@ -135,10 +132,9 @@ class Lives {
     if (calm.effectCount > POINTS_MAX) throw new Error(`a life of more than ${POINTS_MAX} changes`)
     const isBefore = accident.operator === 'diesBefore'
     const points = isBefore ? calm.points.before : calm.points.after
-    const every =
-      SLICE !== undefined ? SLICES : isExhaustive ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
+    const every = IS_NIGHTLY ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
     // The two plain crashes are tried at other points than each other where not all are.
-    const first = SLICE !== undefined ? 1 + Number(SLICE) : isBefore ? 1 : 1 + (every >> 1)
+    const first = isBefore ? 1 : 1 + (every >> 1)
     let count = 0
     for (let effect = first; effect <= calm.effectCount; ) {
       if (points.has(effect)) {
@@ -147,7 +143,7 @@ class Lives {
         count += world.accidentCount
       }
       // None where the change was refused: nothing had happened after which anybody could die. The next one is as good.
-      effect += points.has(effect) || SLICE !== undefined ? every : 1
+      effect += points.has(effect) ? every : 1
     }
     return count
   }
@@ -176,7 +172,7 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
     test.each(TROUBLES)('%s', async (what, trouble) => {
       let count = 0
       for (let seed = 1; seed <= SEEDS; seed += 1) count += await lives.tryPoints(seed, trouble)
-      if (isExhaustive) console.info(`${count} points: ${what}`)
+      if (IS_NIGHTLY) console.info(`${count} points: ${what}`)
       expect(count).toBeGreaterThan(0)
     })
 
@@ -196,13 +192,13 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
 
 /** Each scenario alone, beside a second operator and with late caches; with every trouble at every change only in the long form. */
 export function describeRareScenarios(scenarios: readonly NamedScenario[]): void {
-  if (isExhaustive) describeScenarios(scenarios)
+  if (IS_NIGHTLY) describeScenarios(scenarios)
   describeCalmLives(livesOf(scenarios))
 }
 
 /** The same, and killed after some of its changes. */
 export function describeSparseScenarios(scenarios: readonly NamedScenario[]): void {
-  if (isExhaustive) {
+  if (IS_NIGHTLY) {
     describeRareScenarios(scenarios)
     return
   }

@@ -9,6 +9,7 @@ import { isKubeError, type KubeError } from '../../../operator/src/kube/errors.t
 import { FencedApi } from '../../../operator/src/kube/fenced-api.ts'
 import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { clientOf, configMap, plainAccess } from '../support.ts'
 import { iterate, KUBE_API_PROMISES } from './kube-api-promises.ts'
 
@@ -136,7 +137,7 @@ describe('failures', () => {
     expect((await failureOf(client.get(CONFIG_MAPS, KEY))).retryAfterMs).toBe(1000)
     const startMs = performance.now()
     await client.get(CONFIG_MAPS, KEY, { priority: 'lease' })
-    expect(performance.now() - startMs).toBeLessThan(900)
+    expectAtMostNightly('delay of the request for the Lease', performance.now() - startMs, 900)
     await client.get(CONFIG_MAPS, KEY)
     expect(performance.now() - refusedMs).toBeGreaterThan(900)
   })

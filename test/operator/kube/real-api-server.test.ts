@@ -12,15 +12,15 @@ import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { isKubeError, isNamespaceTerminating } from '../../../operator/src/kube/errors.ts'
 import { EventWriter } from '../../../operator/src/kube/events.ts'
 import { openKubeconfigAccess } from '../../../operator/src/kube/kubeconfig.ts'
-import { ApiServer, missingApiServer } from '../../support/api-server.ts'
+import { ApiServer, hasApiServer } from '../../support/api-server.ts'
 import { eventually } from '../../support/eventually.ts'
 import { clientOf, configMap, silentLog } from '../support.ts'
 import { KUBE_API_PROMISES } from './kube-api-promises.ts'
 
-const SKIPPED = missingApiServer('the client of the operator on a real API server')
+const CAN_RUN = hasApiServer('the client of the operator on a real API server')
 const START_MS = 120_000
 
-describe.skipIf(SKIPPED !== undefined)('a real API server', () => {
+describe.runIf(CAN_RUN)('a real API server', () => {
   let server: ApiServer
   let client: KubeClient
   let namespaceCount = 0

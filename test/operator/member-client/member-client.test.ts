@@ -11,6 +11,7 @@ import { EventParser } from '../../../operator/src/member-client/event-stream.ts
 import { StatusClient } from '../../../operator/src/member-client/status-client.ts'
 import { StatusStreams } from '../../../operator/src/member-client/status-streams.ts'
 import { eventually } from '../../support/eventually.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { silentLog } from '../support.ts'
 
 /** As a member answers, the parts somebody decides by. */
@@ -138,7 +139,7 @@ describe('the status of a member', () => {
     const startMs = performance.now()
     const answer = await newClient(100).status(baseUrl(), { signal })
     expect(answer).toMatchObject({ kind: 'silent', reason: 'timeout' })
-    expect(performance.now() - startMs).toBeLessThan(2000)
+    expectAtMostNightly('time to give up', performance.now() - startMs, 2000)
   })
 
   test('a closed port, a connection that breaks and a name that does not resolve are told apart', async () => {

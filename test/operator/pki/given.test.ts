@@ -10,7 +10,8 @@ import { type GivenNeed, givenNeeds } from '../../../operator/src/api/certificat
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { readGivenSecrets } from '../../../operator/src/pki/given.ts'
 import { givenTrustOf, leafOf } from '../../../operator/src/pki/secrets.ts'
-import { hasOpenssl, makeChain, makeShortKeyed } from '../../support/openssl.ts'
+import { makeChain, makeShortKeyed } from '../../support/openssl.ts'
+import { hasPrograms } from '../../support/tools.ts'
 import {
   company,
   encode,
@@ -22,7 +23,7 @@ import {
 } from '../support/given-certificates.ts'
 import { observationOf } from '../support/observation.ts'
 
-const HAS_OPENSSL = hasOpenssl('intermediates and short keys in Secrets of users')
+const HAS_OPENSSL = hasPrograms('intermediates and short keys in Secrets of users', 'openssl')
 const HOST = 'demo-1.demo-peer.prod.svc.cluster.local'
 const CA = company()
 const OTHER = company('other')

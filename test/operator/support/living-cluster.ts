@@ -1,6 +1,6 @@
 // A RaftCluster that lives behind an API server of the tests, for real operator processes: the simulated Kubernetes and
 // members of the crash suite, moved on by the clock, and asked over real HTTP. Members answer on loopback addresses of their
-// own, on the port that the operator asks: `missingMemberPort` says why that cannot be had here.
+// own, on the port that the operator asks: `hasMemberPort` says why that cannot be had here.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { withDefaults } from '../../../operator/src/api/defaults.ts'
@@ -12,6 +12,7 @@ import type {
 } from '../../../operator/src/member-client/member-client.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
+import { unavailable } from '../../support/tools.ts'
 import { CLUSTER, KEY } from '../crash/scene.ts'
 import { SimKubernetes } from '../crash/sim-kubernetes.ts'
 import { SimMembers } from '../crash/sim-members.ts'
@@ -38,8 +39,8 @@ interface AskedBody {
   readonly level: number
 }
 
-/** Why members cannot be played here, told aloud; undefined when they can. */
-export async function missingMemberPort(what: string): Promise<string | undefined> {
+/** Whether members can be played here: each needs the same port on a loopback address of its own. */
+export async function hasMemberPort(what: string): Promise<boolean> {
   const server = createServer()
   const address = `${aNetwork()}.1`
   const problem = await new Promise<string | undefined>((resolve) => {
@@ -48,11 +49,9 @@ export async function missingMemberPort(what: string): Promise<string | undefine
   })
   if (problem === undefined) {
     await new Promise<void>((resolve) => server.close(() => resolve()))
-    return undefined
+    return true
   }
-  const reason = `port ${PORTS.api} cannot be had on ${address} (${problem})`
-  console.warn(`\nSKIPPED: ${what}: ${reason}\n`)
-  return reason
+  return unavailable(what, `run on Linux, with port ${PORTS.api} free on ${address} (${problem})`)
 }
 
 export class LivingCluster {

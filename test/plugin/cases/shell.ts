@@ -1,9 +1,9 @@
 // `shell` against real members: from flags, pipes and a terminal, with and without TLS, users and rights.
 
-import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { hasPrograms } from '../../support/tools.ts'
 import { ROOT_PASSWORD, type Scene } from '../support/scene.ts'
 import { FORWARDS, READS_CLUSTERS, READS_PODS } from './status.ts'
 
@@ -97,10 +97,7 @@ export function shellCases(scene: Scene): void {
   })
 
   test('at a terminal goes on after an error and after Ctrl-C, and steers no terminal with a value', async (context) => {
-    if (process.platform !== 'linux' || !existsSync('/usr/bin/script')) {
-      console.warn('!!! SKIPPED: the shell at a terminal: no script of util-linux')
-      context.skip()
-    }
+    context.skip(process.platform !== 'linux' || !hasPrograms('the shell at a terminal', 'script'))
     const running = scene.plugin.startInTerminal('shell -n plain')
     context.onTestFinished(() => running.kill())
     await running.prints(/Connected to demo-\d.*demo> /s)

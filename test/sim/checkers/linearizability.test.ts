@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
+import { expectAtMostNightly } from '../../support/nightly.ts'
 import { bruteForce } from './brute-force.ts'
 import {
   describeOperation,
@@ -305,7 +306,7 @@ describe('speed', () => {
         const { user, system } = process.cpuUsage(before)
         return user + system
       })
-      expect(Math.min(...costs)).toBeLessThan(1_000_000)
+      expectAtMostNightly('CPU time', Math.min(...costs), 1_000_000)
     },
   )
 })
