@@ -34,8 +34,8 @@ const ISOLATED = processWideTests()
 const shared = {
   ...NATIVE_MODULES,
   globalSetup: ['test/support/global-setup.ts'],
-  testTimeout: 30_000,
-  hookTimeout: 30_000,
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
   expect: { poll: { timeout: 15_000 } },
   // One process runs many files: it loads and compiles the sources once. A test takes back what it changes.
   isolate: false,

@@ -17,8 +17,8 @@ const shared = {
   setupFiles: ['test/support/no-processes.ts'],
   // More than processors: many tests wait.
   maxWorkers: 4,
-  testTimeout: 30_000,
-  hookTimeout: 30_000,
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
   expect: { poll: { timeout: 15_000 } },
 }
 

@@ -36,13 +36,13 @@ beforeAll(async () => {
     const { code } = await run('delete', 'raftcluster', 'probe', '-n', SERVED)
     return code === 0 ? { notYet: 'deleted' } : true
   })
-}, 180_000)
+})
 
 afterAll(async () => {
   await server?.stop()
-}, 30_000)
+})
 
-describe.runIf(CAN_RUN)('the admission policies', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('the admission policies', () => {
   test('a protected RaftCluster is not deleted, alone or with all others, until it is not protected', async () => {
     await create(SERVED, cluster('protected', { deletionProtection: true }))
     const refusal =
@@ -127,7 +127,7 @@ describe.runIf(CAN_RUN)('the admission policies', { timeout: 60_000 }, () => {
   })
 })
 
-describe.runIf(CAN_RUN)('a release', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('a release', () => {
   test('that would serve a namespace another one serves is refused, one for other namespaces is not', async () => {
     const taken = 'an operator of release raftbase-system/raftbase already serves namespace prod'
     expectRefused(await install('second', 'third', SERVED, 'crds.enabled=false'), taken)

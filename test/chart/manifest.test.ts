@@ -31,13 +31,13 @@ beforeAll(async () => {
   manifest = readFileSync(join(directory, 'install.yaml'), 'utf8')
   rmSync(directory, { recursive: true })
   server = await ApiServer.start(NO_WATCH_CACHE)
-}, 120_000)
+})
 
 afterAll(async () => {
   await server?.stop()
-}, 30_000)
+})
 
-describe.runIf(CAN_RUN)('install.yaml', { timeout: 60_000 }, () => {
+describe.runIf(CAN_RUN)('install.yaml', () => {
   test('has everything, and nothing that only Helm understands', () => {
     const objects = parseAllDocuments(manifest)
       .map((document) => document.toJS() as { kind: string; metadata: object } | null)

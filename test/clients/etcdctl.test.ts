@@ -62,7 +62,7 @@ beforeAll(async () => {
     cluster.startAll()
     await cluster.agreedLeader()
   }
-}, 150_000)
+})
 afterAll(() => Promise.all([clusters.ours?.destroy(), clusters.etcds?.destroy()]))
 
 /** Has the same conversation with both. */
@@ -122,15 +122,11 @@ const KEYS: readonly Step[] = [
   'get greeting --rev=3',
 ]
 
-test.runIf(CAN_RUN)(
-  'puts, gets, deletes and compactions',
-  async () => {
-    await expectSame(async (terminal) => {
-      for (const step of KEYS) await terminal.run(step)
-    })
-  },
-  120_000,
-)
+test.runIf(CAN_RUN)('puts, gets, deletes and compactions', async () => {
+  await expectSame(async (terminal) => {
+    for (const step of KEYS) await terminal.run(step)
+  })
+})
 
 const TRANSACTIONS: readonly Step[] = [
   ['txn', 'create("t/a") = "0"\n\nput t/a 1\n\nget t/a\n\n'],
@@ -145,106 +141,90 @@ const TRANSACTIONS: readonly Step[] = [
   ['txn', '\nput t/a 1\nput t/a 2\n\n\n'],
 ]
 
-test.runIf(CAN_RUN)(
-  'transactions, interactive ones too',
-  async () => {
-    await expectSame(async (terminal) => {
-      for (const step of TRANSACTIONS) await terminal.run(step)
-    })
-  },
-  120_000,
-)
+test.runIf(CAN_RUN)('transactions, interactive ones too', async () => {
+  await expectSame(async (terminal) => {
+    for (const step of TRANSACTIONS) await terminal.run(step)
+  })
+})
 
-test.runIf(CAN_RUN)(
-  'watches',
-  async () => {
-    await expectSame(async (terminal) => {
-      const first = await terminal.run('put w/a first -w json')
-      const { revision } = (JSON.parse(first) as { header: { revision: number } }).header
-      const commands = [
-        `watch w/ --prefix --prev-kv --rev=${revision}`,
-        `watch w/a --rev=${revision} -w json`,
-        `watch w/a w/c --rev=${revision} --progress-notify`,
-        `watch w/a --rev=${revision} -- printenv ETCD_WATCH_EVENT_TYPE ETCD_WATCH_KEY`,
-      ]
-      const sessions = commands.map((command) => terminal.open(command))
-      const talking = terminal.open('watch -i')
-      talking.say(`nonsense\nwatch w/a --rev=${revision}\n`)
-      // Else the past might come together with what is new.
-      const beginnings = ['first', 'Zmlyc3Q=', 'first', '"w/a"', 'first']
-      for (const [i, text] of beginnings.entries()) await [...sessions, talking][i]!.prints(text)
-      talking.say('progress\n')
-      await talking.prints('progress notify')
-      await terminal.run('put w/a second')
-      await terminal.run('del w/a')
-      const ends = ['DELETE', '"type":1', 'DELETE', '"DELETE"']
-      for (const [i, session] of sessions.entries()) {
-        await session.prints(ends[i]!)
-        session.stop()
-        await terminal.note(commands[i]!, session)
-      }
-      await talking.prints('DELETE')
-      await terminal.note('watch -i', talking)
-    })
-  },
-  120_000,
-)
-
-test.runIf(CAN_RUN)(
-  'leases',
-  async () => {
-    await expectSame(async (terminal) => {
-      const [, id] = (await terminal.run('lease grant 100')).split(' ')
-      const commands = [
-        `put --lease=${id} leased x`,
-        'get leased --keys-only --sort-by=VALUE -w json',
-        `lease timetolive ${id} --keys`,
-        `lease keep-alive --once ${id}`,
-        'lease list',
-        'lease list -w json',
-        `lease revoke ${id}`,
-        `lease revoke ${id}`,
-        `lease timetolive ${id}`,
-        `lease keep-alive ${id}`,
-        'get leased',
-        'lease grant long',
-        'lease grant 9000000001',
-      ]
-      for (const command of commands) await terminal.run(command)
-      const [, kept] = (await terminal.run('lease grant 100 -w simple')).split(' ')
-      const session = terminal.open(`lease keep-alive ${kept}`)
-      await session.prints('keepalived')
+test.runIf(CAN_RUN)('watches', async () => {
+  await expectSame(async (terminal) => {
+    const first = await terminal.run('put w/a first -w json')
+    const { revision } = (JSON.parse(first) as { header: { revision: number } }).header
+    const commands = [
+      `watch w/ --prefix --prev-kv --rev=${revision}`,
+      `watch w/a --rev=${revision} -w json`,
+      `watch w/a w/c --rev=${revision} --progress-notify`,
+      `watch w/a --rev=${revision} -- printenv ETCD_WATCH_EVENT_TYPE ETCD_WATCH_KEY`,
+    ]
+    const sessions = commands.map((command) => terminal.open(command))
+    const talking = terminal.open('watch -i')
+    talking.say(`nonsense\nwatch w/a --rev=${revision}\n`)
+    // Else the past might come together with what is new.
+    const beginnings = ['first', 'Zmlyc3Q=', 'first', '"w/a"', 'first']
+    for (const [i, text] of beginnings.entries()) await [...sessions, talking][i]!.prints(text)
+    talking.say('progress\n')
+    await talking.prints('progress notify')
+    await terminal.run('put w/a second')
+    await terminal.run('del w/a')
+    const ends = ['DELETE', '"type":1', 'DELETE', '"DELETE"']
+    for (const [i, session] of sessions.entries()) {
+      await session.prints(ends[i]!)
       session.stop()
-      await terminal.note('lease keep-alive', session)
-    })
-  },
-  120_000,
-)
+      await terminal.note(commands[i]!, session)
+    }
+    await talking.prints('DELETE')
+    await terminal.note('watch -i', talking)
+  })
+})
 
-test.runIf(CAN_RUN)(
-  'locks and elections',
-  async () => {
-    await expectSame(async (terminal) => {
-      await terminal.run("lock one sh -c 'echo held; exit 3'")
-      const holder = terminal.open('lock one')
-      await holder.prints('one/')
-      const waiting = terminal.open('lock one echo next')
-      holder.stop()
-      await waiting.prints('next')
-      await terminal.note('lock one', holder)
-      await terminal.note('lock one echo next', waiting)
-      const leader = terminal.open('elect first me')
-      await leader.prints('me')
-      const listener = terminal.open('elect -l first')
-      await listener.prints('me')
-      for (const session of [listener, leader]) {
-        session.stop()
-        await terminal.note('elect', session)
-      }
-    })
-  },
-  120_000,
-)
+test.runIf(CAN_RUN)('leases', async () => {
+  await expectSame(async (terminal) => {
+    const [, id] = (await terminal.run('lease grant 100')).split(' ')
+    const commands = [
+      `put --lease=${id} leased x`,
+      'get leased --keys-only --sort-by=VALUE -w json',
+      `lease timetolive ${id} --keys`,
+      `lease keep-alive --once ${id}`,
+      'lease list',
+      'lease list -w json',
+      `lease revoke ${id}`,
+      `lease revoke ${id}`,
+      `lease timetolive ${id}`,
+      `lease keep-alive ${id}`,
+      'get leased',
+      'lease grant long',
+      'lease grant 9000000001',
+    ]
+    for (const command of commands) await terminal.run(command)
+    const [, kept] = (await terminal.run('lease grant 100 -w simple')).split(' ')
+    const session = terminal.open(`lease keep-alive ${kept}`)
+    await session.prints('keepalived')
+    session.stop()
+    await terminal.note('lease keep-alive', session)
+  })
+})
+
+test.runIf(CAN_RUN)('locks and elections', async () => {
+  await expectSame(async (terminal) => {
+    await terminal.run("lock one sh -c 'echo held; exit 3'")
+    const holder = terminal.open('lock one')
+    await holder.prints('one/')
+    const waiting = terminal.open('lock one echo next')
+    holder.stop()
+    await waiting.prints('next')
+    await terminal.note('lock one', holder)
+    await terminal.note('lock one echo next', waiting)
+    const leader = terminal.open('elect first me')
+    await leader.prints('me')
+    const listener = terminal.open('elect -l first')
+    await listener.prints('me')
+    for (const session of [listener, leader]) {
+      session.stop()
+      await terminal.note('elect', session)
+    }
+  })
+})
 
 const AS_ROOT = '--user root:secret'
 const USERS: readonly Step[] = [

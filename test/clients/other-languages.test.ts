@@ -31,7 +31,7 @@ test("Python's etcd3 works as with etcd", async () => {
   const [, second] = addresses(cluster.members)
   const { code, said, complaints } = await run(PYTHON, [suite, second!])
   expect({ code, said, complaints }).toMatchObject({ code: 0, said: 'ok\n' })
-}, 60_000)
+})
 
 test("etcd's Go client loses neither writes, watch nor lock while members are killed in turn", async () => {
   const cluster = await startCluster()
@@ -44,7 +44,7 @@ test("etcd's Go client loses neither writes, watch nor lock while members are ki
   const { code, said, complaints } = await client
   expect({ code, complaints }).toMatchObject({ code: 0 })
   expect(said).toMatch(/^\d{2,} written, \d+ attempts lost\n$/)
-}, 120_000)
+})
 
 describe.each(TRANSPORTS)('$name', ({ isSecure }) => {
   const endpoint = sharedEndpoint(isSecure)

@@ -78,14 +78,14 @@ async function logIn(page: Page, { user, password }: Login): Promise<void> {
   await page.keyboard.press('Enter')
 }
 
-describe.skipIf(CHROMIUM === undefined)('the console', { timeout: 120_000 }, () => {
+describe.skipIf(CHROMIUM === undefined)('the console', () => {
   beforeAll(async () => {
     // A browser that starts on a busy machine must not cost the leader its office.
     cluster = await ProcessCluster.create(3, ['-election-timeout=2000'])
     cluster.startAll()
     browser = await launch()
     await leader()
-  }, 120_000)
+  })
 
   afterAll(async () => {
     await browser?.close()

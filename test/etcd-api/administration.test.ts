@@ -125,7 +125,7 @@ onCluster({ raftbase: CALM, etcd: CALM }, (running) => {
     if (running.isEtcd) outcomes.delete('2 raft proposal dropped')
     const others = [...outcomes].filter((outcome) => !/^(accepted$|14 etcdserver: )/.test(outcome))
     expect(others).toEqual([])
-  }, 60_000)
+  })
 
   test('members that hold the same have the same hash, before a compaction and after it', async () => {
     const { leader } = await running.settled()

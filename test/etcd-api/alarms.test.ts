@@ -86,7 +86,7 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     await disarm(one)
     await expect.poll(() => one.leases()).not.toContain(short.ID)
     expect(await one.leases()).toContain(ID)
-  }, 60_000)
+  })
 
   test('a full quota raises an alarm that outlasts room and restarts: compact, defragment, disarm', async () => {
     const [one, other] = await clients()
@@ -108,5 +108,5 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     expect(await refusalOf(client.put({ key: 'b' }))).toBe(NO_SPACE)
     await disarm(client)
     expect(await refusalOf(client.put({ key: 'b', value }))).toBe('accepted')
-  }, 90_000)
+  })
 })

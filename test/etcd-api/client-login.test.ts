@@ -2,7 +2,7 @@
 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../lib/clock.ts'
 import { Caller, SYSTEM_WORLD } from '../../member/src/client/caller.ts'
 import { Http2Channel } from '../../member/src/client/http2-channel.ts'
@@ -11,8 +11,6 @@ import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/cl
 import { connect, type ConnectedCluster } from '../../member/src/embed/index.ts'
 import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
 import { onLoneServer } from './support/lone-servers.ts'
-
-vi.setConfig({ testTimeout: 90_000 })
 
 const PATIENCE = { timeout: 30_000 }
 const SUM = {
@@ -55,7 +53,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
           { may: 'READ', key: 'motto' },
         ])
         await admin.turn('on')
-      }, 60_000)
+      })
 
       test('a program that names its user goes on when authentication is turned on', async () => {
         await admin.turn('off')

@@ -58,7 +58,7 @@ onCluster(FLAGS, (running) => {
     expect((await silent.next()).events).toHaveLength(1)
     expect(await later.next()).toMatchObject({ header: { revision: revision + 3 }, watchId: 0n })
     for (const stream of [told, silent, later]) stream.call.cancel()
-  }, 60_000)
+  })
 
   test('watchers live on where a member is given a snapshot; those whose past is compacted are told', async () => {
     const { leader, followers } = await running.settled()
@@ -84,7 +84,7 @@ onCluster(FLAGS, (running) => {
     }
     expect(seen).toEqual(keys)
     expect(await lost.next()).toMatchObject({ canceled: true, compactRevision: compacted })
-  }, 180_000)
+  })
 
   test('clients that do not read delay nobody, cost little, and miss nothing once they do (F42)', async () => {
     const { leader } = await running.settled()
@@ -115,7 +115,7 @@ onCluster(FLAGS, (running) => {
       for (const { kv } of (await one!.next()).events) keys.push(text(kv?.key))
     }
     expect(keys).toEqual(Array.from({ length: EVENTS }, (_, i) => `slow/${i}`))
-  }, 60_000)
+  })
 
   test('a member that stops sends its watchers elsewhere, where they go on; those of others stay', async () => {
     const { leader, followers } = await running.settled()
@@ -145,7 +145,7 @@ onCluster(FLAGS, (running) => {
     for (const stream of [stays, resumed]) {
       expect(text((await stream.next()).events[0]?.kv?.key)).toBe('stop/b')
     }
-  }, 60_000)
+  })
 
   test('without a leader a call that needs one ends, and others stay', async () => {
     const { leader, followers } = await running.settled()
@@ -178,5 +178,5 @@ onCluster(FLAGS, (running) => {
         : undefined,
     )
     expect(text((await patient.next()).events[0]?.kv?.value)).toBe('back')
-  }, 60_000)
+  })
 })

@@ -39,7 +39,7 @@ describe(SYSTEM, { concurrent: true }, () => {
     )
     readiness = ask(`${url}/readyz`)
     write = refusalOf(client.put({ key: 'a' }))
-  }, 60_000)
+  })
   afterAll(() => left?.stop())
 
   describe('a member by itself', { concurrent: false }, () => {

@@ -68,7 +68,7 @@ describe(SYSTEM, () => {
   let client: EtcdClient | undefined
   beforeAll(async () => {
     server = await (IS_ETCD ? startEtcd() : startOurs())
-  }, 60_000)
+  })
   afterAll(async () => {
     client?.close()
     for (const cluster of clusters.splice(0)) await cluster.destroy()
@@ -117,7 +117,7 @@ describe(SYSTEM, () => {
       const { code, message } = await call.ended()
       expect([method, `${code} ${message}`]).toEqual([method, REFUSED])
     }
-  }, 60_000)
+  })
 
   test('it answers what may be old, and says that it is not ready', async () => {
     const voter = new EtcdClient(`http://127.0.0.1:${server!.voterPort}`)

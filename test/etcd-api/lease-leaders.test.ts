@@ -81,7 +81,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
       expect(await keys(running.client(member))).toEqual(['leased'])
     }
     await client.revoke(ID)
-  }, 60_000)
+  })
 
   test('a lease outlives its leader, has its whole time under the next, and then runs out (F49)', async () => {
     const { leader, followers } = await running.settled()
@@ -107,7 +107,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     await untilGone(client)
     expect(performance.now() - renewedMs).toBeGreaterThan(TTL_SECONDS * 1000 - 10)
     expect(await client.timeToLive(ID)).toMatchObject({ TTL: -1n })
-  }, 60_000)
+  })
 
   test('a lease is there after all members started again, and has its whole time', async () => {
     const { followers } = await running.settled()
@@ -122,7 +122,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     expect((await again.timeToLive(ID)).grantedTTL).toBe(BigInt(TTL_SECONDS))
     expect((await again.timeToLive(long)).TTL).toBeGreaterThanOrEqual(97n)
     await untilGone(again)
-  }, 60_000)
+  })
 
   test('leases that would all end together after a change of leader end in portions', async () => {
     const { leader, followers } = await running.settled()
@@ -144,7 +144,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     // The next leader adds an election timeout, and ends at most 500 each half second: the third portion comes a second later.
     expect(performance.now() - killedMs).toBeGreaterThan(10_000 + ELECTION_MS + 990)
     watch.call.cancel()
-  }, 120_000)
+  })
 
   test('a full store grants no lease, and revokes those that it has', async () => {
     const { leader } = await running.settled()
@@ -159,5 +159,5 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     expect(await refusalOf(client.grant({ TTL: 100n }))).toBe(full)
     await client.revoke(ID)
     expect(await keys(client)).toEqual([])
-  }, 60_000)
+  })
 })

@@ -216,7 +216,7 @@ onServer((served) => {
       stream.call.halfClose()
       watch.call.cancel()
       await served.client.revoke(kept)
-    }, 30_000)
+    })
 
     test('a renewal begins the whole time anew', async () => {
       const { ID } = await served.client.grant({ TTL: 100n })
@@ -232,7 +232,7 @@ onServer((served) => {
       expect(await remaining()).toBeGreaterThanOrEqual(98n)
       stream.call.halfClose()
       await served.client.revoke(ID)
-    }, 30_000)
+    })
 
     test('a lease that has run out is not revived, and its renewal answered once it has ended', async () => {
       const key = served.prefix()
@@ -249,7 +249,7 @@ onServer((served) => {
       expect(await stream.next()).toMatchObject({ ID, TTL: 0n })
       expect((await served.client.range({ key })).kvs).toEqual([])
       stream.call.halfClose()
-    }, 30_000)
+    })
 
     test('leases that run out together end in portions, so that others are served meanwhile', async () => {
       const prefix = served.prefix()
@@ -273,6 +273,6 @@ onServer((served) => {
       // At most 500 end each half second. This counts from the renewal: a busy machine delivers the first portion late.
       expect(performance.now() - renewedMs).toBeGreaterThan(5000 + 490)
       watch.call.cancel()
-    }, 60_000)
+    })
   })
 })

@@ -109,6 +109,5 @@ onServer((served) => {
       await restored.revoke(lease)
       expect((await restored.range({ key })).count).toBe(0)
     },
-    90_000,
   )
 })

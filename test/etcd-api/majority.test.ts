@@ -1,6 +1,6 @@
 // What a member answers alone, what it needs a majority for, and what is left when all of them start again.
 
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
 import type { RangeResponse } from '../../member/src/wire/kv.gen.ts'
@@ -8,8 +8,6 @@ import type { MemberProcess } from '../support/process-cluster.ts'
 import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf, text } from './support/etcd-client.ts'
 import { below, fill, get, nested, revisionOf, ZERO } from './support/operations.ts'
-
-vi.setConfig({ testTimeout: 60_000 })
 
 const NO_LEADER = '14 etcdserver: no leader'
 /** The client knows that its time is up: some servers only end the call then. */

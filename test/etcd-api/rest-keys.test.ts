@@ -15,7 +15,7 @@ beforeAll(async () => {
   await cluster.agreedLeader()
   members = [...cluster.members]
   client = new EtcdClient(`http://127.0.0.1:${members[0]!.clientPort}`)
-}, 60_000)
+})
 
 afterAll(async () => {
   client?.close()

@@ -27,7 +27,7 @@ describe(SYSTEM, () => {
   let server: SecureServer | undefined
   beforeAll(async () => {
     server = await (IS_ETCD ? secureEtcd(ETCD!) : ourSecureServer())
-  }, 60_000)
+  })
   afterAll(() => server?.stop())
 
   const openSocket = async (options: object): Promise<TLSSocket> => {

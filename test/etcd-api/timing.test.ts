@@ -55,7 +55,7 @@ describe('given time', () => {
         stop.abort()
         await Promise.all(readers)
       }
-    }, 60_000)
+    })
 
     test(
       'every five minutes the leader compacts all but so many revisions',

@@ -23,4 +23,4 @@ test('a leader under load for many election timeouts stays the leader and applie
   expect(leader.status().term).toBe(term)
   expect(leader.status().revision).toBe(revision + PUTS)
   await cluster.destroy()
-}, 60_000)
+})

@@ -25,9 +25,7 @@ function linesOf(member: MemberProcess, message: string): Record<string, unknown
 
 const isReady = (status: Status) => status.ready
 
-test('F44: authority, certificates and keys are exchanged under load: no request lost, no election', {
-  timeout: 120_000,
-}, async () => {
+test('F44: authority, certificates and keys are exchanged under load: no request lost, no election', async () => {
   const [first, second] = [authority('first'), authority('second')]
   const old = tls([first, second], leaf(first, { hosts: [], usages: ['client'] }))
   const next = tls([first, second], leaf(second, { hosts: [], usages: ['client'] }))
@@ -107,9 +105,7 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   ).toHaveLength(2)
 })
 
-test('F44: a member with a wrong certificate is refused, says why, and is back with a right one without a restart', {
-  timeout: 120_000,
-}, async () => {
+test('F44: a member with a wrong certificate is refused, says why, and is back with a right one without a restart', async () => {
   const ca = authority()
   const as = tls([ca], leaf(ca, { hosts: [], usages: ['client'] }))
   const good = leaf(ca)

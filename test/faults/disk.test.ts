@@ -4,12 +4,10 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { canMount } from '../support/tools.ts'
-
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 
 const DISK_MIB = 12
 const VALUE = 'x'.repeat(512 * 1024)

@@ -80,5 +80,4 @@ test.runIf(canRunDocument('the commands of the README'))(
     expect(table!.match(/^n\d .*(leader|follower).*ok/gm)).toHaveLength(3)
     await rm(directory, { recursive: true })
   },
-  90_000,
 )

@@ -32,9 +32,7 @@ function application(authority: CertificatePair): CertificatePair {
   return memberLeaf(authority, { hosts: [], usages: ['client'] })
 }
 
-test('F44: certificates that a user gives of another authority are taken in phases that cost nothing', {
-  timeout: 120_000,
-}, async () => {
+test('F44: certificates that a user gives of another authority are taken in phases that cost nothing', async () => {
   const [first, second] = [company('first'), company('second')]
   const [old, next] = [first, second].map((one) => tls([first, second], application(one))) as [
     ProbeTls,

@@ -2,13 +2,11 @@
 // command line; and those that must not.
 
 import { rm } from 'node:fs/promises'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-
-vi.setConfig({ testTimeout: 90_000, hookTimeout: 30_000 })
 
 let cluster: ProcessCluster | undefined
 afterEach(async () => {

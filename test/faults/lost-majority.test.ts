@@ -4,7 +4,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Value } from 'typebox/value'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { memberIdOf, recoveredClusterIdOf } from '../../lib/identity.ts'
 import type { MembershipDocument } from '../../lib/membership-file.ts'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
@@ -13,8 +13,6 @@ import { DiskFileSystem } from '../../member/src/wal/disk.ts'
 import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-
-vi.setConfig({ testTimeout: 180_000, hookTimeout: 30_000 })
 
 type Three = [MemberProcess, MemberProcess, MemberProcess]
 

@@ -7,7 +7,7 @@ import { mkdir, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promi
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Value } from 'typebox/value'
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import { type StatusEvent, StatusSchema } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
@@ -16,8 +16,6 @@ import { Operated, TOKEN } from '../support/operated-cluster.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { EventReader } from '../support/sse.ts'
 import { StallProbe } from './support/stalls.ts'
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 30_000 })
 
 let cluster: ProcessCluster | undefined
 const readers: EventReader<StatusEvent>[] = []

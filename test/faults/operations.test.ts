@@ -97,5 +97,4 @@ test.runIf(canRunDocument('the commands of docs/operations.md'))(
     expect(wrong).toEqual([])
     await rm(directory, { recursive: true })
   },
-  150_000,
 )

@@ -4,14 +4,12 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
-
-vi.setConfig({ testTimeout: 90_000, hookTimeout: 30_000 })
 
 /** What status and probes may take, beside what asker and asked waited for a processor. */
 const ANSWER_MS = 50

@@ -9,7 +9,7 @@ import { type MemberProcess, ProcessCluster } from '../support/process-cluster.t
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
 
-vi.setConfig({ testTimeout: 600_000, hookTimeout: 30_000 })
+vi.setConfig({ testTimeout: 600_000 })
 
 const LOOP_GAPS = new URL('../support/loop-gaps.ts', import.meta.url)
 /** Of 1,000 bytes each. */

@@ -13,8 +13,6 @@ import { PORTS_IN_DATA } from '../support/free-ports.ts'
 import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 30_000 })
-
 const DATA = fileURLToPath(new URL('testdata/data-of-0.1.0.tar.gz', import.meta.url))
 const PARALLEL_READS = 16
 

@@ -2,14 +2,12 @@
 // clients write; the old one never comes back (docs/architecture.md, promise 6).
 
 import { rm } from 'node:fs/promises'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'
 import type { MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-
-vi.setConfig({ testTimeout: 90_000, hookTimeout: 30_000 })
 
 let cluster: ProcessCluster | undefined
 afterEach(async () => {

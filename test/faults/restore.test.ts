@@ -14,7 +14,7 @@ import { freePorts, type MemberProcess, ProcessCluster } from '../support/proces
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
 import { canMount } from '../support/tools.ts'
 
-vi.setConfig({ testTimeout: IS_NIGHTLY ? 600_000 : 120_000, hookTimeout: 30_000 })
+vi.setConfig({ testTimeout: IS_NIGHTLY ? 600_000 : 120_000 })
 
 /** Of kills in the middle. */
 const ROUNDS = IS_NIGHTLY ? 20 : 2

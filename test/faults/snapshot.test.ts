@@ -2,7 +2,7 @@
 // real processes, a small snapshot threshold, values large enough to push the entries out of memory.
 
 import { join } from 'node:path'
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { raftbase } from '../member/cli/support.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
@@ -10,8 +10,6 @@ import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
 import { StallProbe } from './support/stalls.ts'
-
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 
 let cluster: ProcessCluster | undefined
 afterEach(async () => {

@@ -6,11 +6,9 @@ import { once } from 'node:events'
 import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 30_000 })
 
 let cluster: ProcessCluster | undefined
 afterEach(async () => {

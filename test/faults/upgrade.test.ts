@@ -12,7 +12,7 @@ import type { MemberProcess } from '../support/process-cluster.ts'
 import { checkOutRelease, type Released } from '../support/released.ts'
 import { FaultRun } from './support/fault-run.ts'
 
-vi.setConfig({ testTimeout: 240_000, hookTimeout: 60_000 })
+vi.setConfig({ testTimeout: 240_000 })
 
 let released: Released | undefined
 

@@ -167,4 +167,4 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
     member.kill('SIGTERM')
   }
   expect(await ended).toEqual([0, null])
-}, 180_000)
+})

@@ -136,9 +136,7 @@ describe('a disk that hangs', () => {
   execFileSync('mkfifo', [fifo])
   afterAll(() => rmSync(directory, { recursive: true }))
 
-  test('does not keep the process from ending at a second signal', {
-    timeout: 10_000,
-  }, async () => {
+  test('does not keep the process from ending at a second signal', async () => {
     const { child, ended } = await startProcess(
       `const fifo = ${JSON.stringify(fifo)}; ${HANGS}
        return up({ stop: () => { setTimeout(() => process.kill(process.pid, 'SIGTERM'), 600); return never } })`,
@@ -148,9 +146,7 @@ describe('a disk that hangs', () => {
     expect(child.signalCode).toBe('SIGKILL')
   })
 
-  test('does not keep the process from ending when a stop is given up', {
-    timeout: 10_000,
-  }, async () => {
+  test('does not keep the process from ending when a stop is given up', async () => {
     const { child, ended } = await startProcess(
       `const fifo = ${JSON.stringify(fifo)}; ${HANGS}; return up({ stop: () => never })`,
       50,

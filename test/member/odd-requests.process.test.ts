@@ -2,14 +2,12 @@
 // nothing of it, and the next request is answered as if nothing had been.
 
 import { once } from 'node:events'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { type HeldObjects, isNoMore } from '../support/held-objects.ts'
 import { sendOddConnections, type Target } from '../support/odd-requests.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { ca, certificateFlags, client, get, startMember } from '../support/secure-member.ts'
-
-vi.setConfig({ testTimeout: 120_000 })
 
 /** RAFTBASE_TEST_SEED=… tries others. */
 const SEED = Number(process.env['RAFTBASE_TEST_SEED'] ?? 15)

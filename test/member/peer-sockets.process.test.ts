@@ -29,4 +29,4 @@ test('members on a unix and a unixs URL elect a leader', async () => {
   }
   expect(members).toContain(await cluster.agreedLeader())
   expect(() => tcpNetwork().connect(new URL(urls[0]!))).toThrow('neither http nor https')
-}, 60_000)
+})

@@ -146,7 +146,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
     await installKinds(server)
     operator = new OperatorProcess({ name: 'only', kubeconfig: server.kubeconfig })
     await operator.hasStarted()
-  }, 180_000)
+  })
 
   afterAll(async () => {
     await operator?.end()

@@ -101,7 +101,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
   beforeAll(async () => {
     server = await ApiServer.start(NO_WATCH_CACHE)
     await server.define(DEFINITION)
-  }, 90_000)
+  })
 
   afterAll(async () => {
     await server.stop()

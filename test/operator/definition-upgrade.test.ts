@@ -77,7 +77,7 @@ let server: ApiServer
 
 beforeAll(async () => {
   if (CAN_RUN) server = await ApiServer.start(NO_WATCH_CACHE)
-}, 120_000)
+})
 
 afterAll(() => server?.stop())
 
@@ -147,7 +147,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     await eventually('today’s definition to be in force', async () =>
       JSON.stringify(await openApi()).includes(mark) ? true : undefined,
     )
-  }, 120_000)
+  })
 
   // Its objects go with it.
   afterAll(async () => {
@@ -156,7 +156,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     const isGone = async () =>
       (await server.request('GET', `${DEFINITIONS}/${NAME}`)).status === 404
     await eventually('the definition to go', async () => (await isGone()) || undefined)
-  }, 120_000)
+  })
 
   test('its objects say all that they could say', () => {
     const { properties = {} } = schemaOf(read(`${earlier}.yaml`), 'spec')

@@ -15,7 +15,7 @@ describe.runIf(CAN_RUN)('on a real API server', () => {
 
   beforeAll(async () => {
     server = await ApiServer.start([...NO_WATCH_CACHE, ...(await policyFlags())])
-  }, 120_000)
+  })
 
   afterAll(() => server?.stop())
 

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../member/src/embed/index.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
@@ -14,8 +14,6 @@ import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const NAMES = ['counter', 'live-configuration', 'scheduler', 'sessions']
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 120_000 })
 
 let folder = ''
 

@@ -1,12 +1,10 @@
 // A disk that dropped what it had flushed, or was put back to an earlier state (docs/testing.md, F29): the member says so as soon as
 // it hears the leader that it had acknowledged more to, takes no further part, and is rebuilt from the others.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { SimMember } from './member.ts'
 import { joinAs } from './stories.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
-
-vi.setConfig({ testTimeout: 180_000 })
 
 const SEEDS = [1, 2, 3, 4, 5]
 

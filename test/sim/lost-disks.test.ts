@@ -1,11 +1,9 @@
 // One disk of three is lost, and its member starts with the settings that it always had, in every order with one that is behind and
 // the one that has everything: what was acknowledged is served again as soon as two whole disks are back, and never missing.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { SimMember } from './member.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
-
-vi.setConfig({ testTimeout: 180_000 })
 
 const BACK_MS = 5 * ELECTION_MS
 

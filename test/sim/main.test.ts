@@ -23,7 +23,6 @@ function simulate(env: Readonly<Record<string, string>>): Promise<Ended> {
 
 test.for(['1', '2', '3'])(
   'whole clusters keep every promise when every bound is small (LIMITS=%s)',
-  { timeout: 180_000 },
   async (limits) => {
     const { code, stdout } = await simulate({
       LIMITS: limits,
@@ -51,4 +50,4 @@ test('a snapshot that small bounds cut into hundreds of flushes is no lack of pr
   const { code, stdout } = await simulate({ LIMITS: '3', SEED: '22' })
   expect(stdout).toMatch(/nothing was wrong\n$/)
   expect(code).toBeUndefined()
-}, 180_000)
+})

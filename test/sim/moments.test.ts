@@ -14,9 +14,7 @@ async function momentsOf(seed: number): Promise<readonly (string | undefined)[]>
   return trace.map((line) => / is at the moment (\w+)/.exec(line)?.[1])
 }
 
-test('members are met at every moment that a fault can wait for', {
-  timeout: 180_000,
-}, async () => {
+test('members are met at every moment that a fault can wait for', async () => {
   let missing: readonly string[] = MOMENTS
   for (let seed = 5; missing.length > 0 && seed < 5 + SEEDS_MAX; seed++) {
     const met = await momentsOf(seed)

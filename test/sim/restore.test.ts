@@ -1,15 +1,13 @@
 // A snapshot of a living cluster restored beside it, under the same names, token, addresses and so the same member ids
 // (docs/testing.md, F54, promise 6): two clusters from then on, in one time, neither of which listens to the other.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../support/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
 import { foundersOf, TOKEN } from './cluster.ts'
 import type { SimMember } from './member.ts'
 import { Scenario } from './scenario.ts'
-
-vi.setConfig({ testTimeout: 180_000 })
 
 const FILE = '/backups/a.snap'
 const SEEDS = [1, 2, 3, 4, 5]

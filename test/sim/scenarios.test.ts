@@ -1,13 +1,12 @@
 // The numbered faults that a simulation can tell better than anything else: elections under cuts, reads through members
 // that are cut off, crashes around flushes and files. Each for several seeds; limits are those of docs/testing.md.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { SimMember } from './member.ts'
 import { cutOffAndBack, joinAs, splitWhileJoint } from './stories.ts'
 import { ELECTION_MS, Scenario, type ScenarioOptions } from './scenario.ts'
 
 /** Far more than they take, on a machine that does much else. */
-vi.setConfig({ testTimeout: 180_000 })
 
 const SEEDS = [1, 2, 3, 4, 5]
 

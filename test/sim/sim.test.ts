@@ -17,23 +17,17 @@ async function mustHold(seed: number): Promise<number> {
   return virtualMs
 }
 
-test('whole clusters keep every promise under random faults (F35, F50, F57)', {
-  timeout: 180_000,
-}, async () => {
+test('whole clusters keep every promise under random faults (F35, F50, F57)', async () => {
   let virtualMs = 0
   for (const seed of SEEDS) virtualMs += await mustHold(seed)
   expect(virtualMs).toBeGreaterThan(800_000)
 })
 
-test.for(knownSeeds())(
-  'seed $seed holds, which shows whether $mistake',
-  { timeout: 180_000 },
-  async ({ seed }) => {
-    expect(await mustHold(seed)).toBeGreaterThan(0)
-  },
-)
+test.for(knownSeeds())('seed $seed holds, which shows whether $mistake', async ({ seed }) => {
+  expect(await mustHold(seed)).toBeGreaterThan(0)
+})
 
-test('the same seed gives the same trace, byte for byte', { timeout: 180_000 }, async () => {
+test('the same seed gives the same trace, byte for byte', async () => {
   for (const seed of [6, 1005]) {
     const [one, other] = [
       await runPlan({ plan: planOf(seed), traceLevel: 'all' }),

@@ -1,10 +1,8 @@
 // State machines of applications under simulated faults, and that a machine with a mistake is found out.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { MachineDefinition } from '../../member/src/client/machine-definition.ts'
 import { simulateMachine } from './simulate-machine.ts'
-
-vi.setConfig({ testTimeout: 180_000 })
 
 interface Account {
   balance: number

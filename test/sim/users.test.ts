@@ -4,9 +4,7 @@ import { expect, test } from 'vitest'
 import { planOf } from './plan.ts'
 import { runPlan } from './run.ts'
 
-test('nobody writes, reads or watches without the right, whatever fails (X10, X11)', {
-  timeout: 180_000,
-}, async () => {
+test('nobody writes, reads or watches without the right, whatever fails (X10, X11)', async () => {
   const forced = { leases: true, hasUsers: true, isOdd: false, operates: false, overlaps: false }
   const { failure, counts } = await runPlan({ plan: planOf(2, forced) })
   expect(failure?.what).toBeUndefined()

@@ -36,7 +36,7 @@ test('members reach each other again after any fault, and each message arrives o
   }
 })
 
-test('the same seed gives the same run', { timeout: 180_000 }, async () => {
+test('the same seed gives the same run', async () => {
   const [one, other] = [await mustHold(7), await mustHold(7)]
   expect(one.trace.length).toBeGreaterThan(50)
   expect(other.trace).toEqual(one.trace)

@@ -38,7 +38,7 @@ export function sharedEndpoint(isSecure: boolean): Endpoint {
     writeFileSync(join(folder, 'client.crt'), TRUSTED.cert)
     writeFileSync(join(folder, 'client.key'), TRUSTED.key)
     server = await (isSecure ? ourSecureServer() : plainServer())
-  }, 60_000)
+  })
   afterAll(async () => {
     await server?.stop()
     rmSync(folder, { recursive: true })

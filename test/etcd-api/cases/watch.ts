@@ -222,7 +222,7 @@ export function watchCases(served: Served): void {
         new Set([revision + COUNT]),
       )
       stream.call.cancel()
-    }, 60_000)
+    })
 
     test('is taken up again where a client stopped, without a gap and without anything twice', async () => {
       const { client } = served

@@ -57,7 +57,7 @@ function defineTests(flags: Flags, define: (running: Running) => void): void {
     cluster = await (IS_ETCD ? EtcdCluster : ProcessCluster).create(3, flags[SYSTEM])
     cluster.startAll()
     await cluster.agreedLeader()
-  }, 60_000)
+  })
   afterAll(async () => {
     for (const client of all) client.close()
     await cluster?.destroy()

@@ -62,7 +62,7 @@ export function onLoneServer(
         ...(await flagsFor(server)),
       )
       await start()
-    }, 60_000)
+    })
     afterAll(async () => {
       await etcd?.destroy()
       await ours.destroy()

@@ -47,7 +47,7 @@ function defineSubjects(subjects: Subjects, flags: readonly string[]): void {
   let isUsed = false
   beforeAll(async () => {
     server = await start(flags)
-  }, 60_000)
+  })
   afterAll(() => server?.stop())
   const served: Served = {
     isEtcd: IS_ETCD,

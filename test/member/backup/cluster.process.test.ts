@@ -12,8 +12,6 @@ import { basic, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { command } from '../cli/support.ts'
 import { backup, ID, refused, temporaryFolder } from './support.ts'
 
-vi.setConfig({ testTimeout: 180_000 })
-
 const PATIENCE = { timeoutMs: 60_000, everyMs: 20 }
 const TAKE = [`--id=${ID}`, '--timeout=60s']
 

@@ -163,13 +163,13 @@ async function stopUpload(signal: NodeJS.Signals): Promise<{ exitCode: unknown; 
   return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
 }
 
-describe.runIf(hasS3Server('backups to S3'))('a backup in S3', { timeout: 120_000 }, () => {
+describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   beforeAll(async () => {
     server = await startS3Server()
     s3 = clientOf(server)
     small = await sample(3)
     large = await sample(34, MIB / 2)
-  }, 120_000)
+  })
   afterAll(async () => {
     s3.destroy()
     await server.stop()

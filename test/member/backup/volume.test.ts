@@ -149,24 +149,20 @@ test('a backup that restores to another revision than the member told fails its 
   )
 })
 
-test.skipIf(!canMountSmallDisks())(
-  'a full volume is named as such',
-  { timeout: 60_000 },
-  async () => {
-    const [program, ...args] = withSmallDisk(dirname(file), 65_536)
-    const flags = [`--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`]
-    const result = await run(program!, [
-      ...args,
-      process.execPath,
-      LAUNCHER,
-      'backup',
-      'take',
-      file,
-      ...flags,
-    ])
-    expect(outcomeOf(result)).toMatchObject(refused('STORAGE_FULL', file))
-  },
-)
+test.skipIf(!canMountSmallDisks())('a full volume is named as such', async () => {
+  const [program, ...args] = withSmallDisk(dirname(file), 65_536)
+  const flags = [`--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`]
+  const result = await run(program!, [
+    ...args,
+    process.execPath,
+    LAUNCHER,
+    'backup',
+    'take',
+    file,
+    ...flags,
+  ])
+  expect(outcomeOf(result)).toMatchObject(refused('STORAGE_FULL', file))
+})
 
 test.each([
   [['take', 'FILE'], '-id: is missing'],

@@ -222,4 +222,4 @@ test('once authentication is on it says how to look, and not that there is no le
   await admin.turn('on')
   await expect.poll(() => dev.stdout, { timeout: START_MS }).toMatch(/raftbase status .* --user/)
   expect(dev.stderr).not.toContain('no leader')
-}, 90_000)
+})

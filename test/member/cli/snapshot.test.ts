@@ -8,11 +8,9 @@ import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { fileOf, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 import { LAUNCHER, raftbase } from './support.ts'
-
-vi.setConfig({ testTimeout: 30_000 })
 
 const FILE = await fileOf(
   stateOf([

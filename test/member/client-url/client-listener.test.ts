@@ -338,7 +338,7 @@ describe.each<[string, Kind]>([
     await new Promise((resolve) => void half.resume().once('close', resolve))
     calls[0]!.end(OK)
     expect((await once(whole, 'response'))[0]).toMatchObject({ ':status': 200 })
-  }, 30_000)
+  })
 
   test.each(['request', 'connection'])(
     'a client that ends its %s of HTTP/2 in the middle of JSON is no failure',

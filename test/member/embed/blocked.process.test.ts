@@ -46,4 +46,4 @@ test('a leader inside a program that stands still for three seconds goes on serv
   await awake
   expect(count).toBeGreaterThan(20)
   expect(member!.state!.status.term).toBe(term)
-}, 60_000)
+})

@@ -59,7 +59,7 @@ test('a program outside reads, writes, watches and holds locks while each member
   await expect(watching).rejects.toMatchObject({ name: 'AbortError' })
   expect(seen).toEqual([...new Set(seen)].toSorted((a, b) => a - b))
   expect(seen.length).toBeGreaterThanOrEqual(written)
-}, 60_000)
+})
 
 test('nobody there is said after the time that the caller gives', async () => {
   const cluster = connected('127.0.0.1:9')

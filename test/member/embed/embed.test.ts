@@ -4,8 +4,6 @@ import { expect, test, vi } from 'vitest'
 import { RaftbaseError, startMember } from '../../../member/src/embed/index.ts'
 import { settingsOf, sharedMember, startEmbedded } from './support/embedded.ts'
 
-vi.setConfig({ testTimeout: 60_000 })
-
 const emptied = sharedMember()
 
 test('text, bytes and JSON come back as they were written', async () => {

@@ -1,10 +1,8 @@
 // What does not fit is refused with the limit, whether a program has its member inside or asks over the network.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { type Cluster, connect, startMember } from '../../../member/src/embed/index.ts'
 import { settingsOf } from './support/embedded.ts'
-
-vi.setConfig({ testTimeout: 60_000 })
 
 const REQUEST_BYTES = 10_000
 const KEYS_MAX = 128

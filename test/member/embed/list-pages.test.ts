@@ -1,10 +1,8 @@
 // Lists of more keys than one answer holds.
 
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Keys } from '../../../member/src/client/keys.ts'
 import { sharedMember } from './support/embedded.ts'
-
-vi.setConfig({ testTimeout: 60_000 })
 
 const emptied = sharedMember()
 

@@ -77,4 +77,4 @@ test('it says that the result of its command is lost, and has the state that eve
   await expect(lost).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(await behind.read(({ sum }) => sum)).toBe(7)
   expect(await behind.propose(1)).toBe(8)
-}, 60_000)
+})

@@ -1,10 +1,8 @@
 // State machines of an application: every program comes to the same state, and each command has one result.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { connect, type MachineDefinition, startMember } from '../../../member/src/embed/index.ts'
 import { settingsOf, sharedMember, startEmbedded } from './support/embedded.ts'
-
-vi.setConfig({ testTimeout: 60_000 })
 
 const emptied = sharedMember()
 

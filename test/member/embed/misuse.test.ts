@@ -1,7 +1,7 @@
 // What a program gets that calls something otherwise than it is meant: one error that names the argument, what it takes, and the
 // name that was probably meant.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import {
   type Cluster,
   connect,
@@ -9,8 +9,6 @@ import {
   startMember,
 } from '../../../member/src/embed/index.ts'
 import { settingsOf, sharedMember } from './support/embedded.ts'
-
-vi.setConfig({ testTimeout: 60_000 })
 
 const emptied = sharedMember()
 

@@ -43,7 +43,7 @@ test('its calls are those of its user; without one it takes part and is refused 
   const ended = changes.next().catch((error: unknown) => error)
   await admin.ask('user/revoke', { name: 'shop', role: 'shop' })
   expect(await ended).toMatchObject({ code: 'PERMISSION_DENIED' })
-}, 90_000)
+})
 
 test('a user without a password is refused before anything starts', async () => {
   await expect(startMember({ user: 'shop' })).rejects.toMatchObject({

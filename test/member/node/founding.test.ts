@@ -2,12 +2,10 @@
 // behind, whoever of the others is away meanwhile (promises 1 and 6).
 
 import { rm } from 'node:fs/promises'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { judgeFounding, type KnownBy } from '../../../member/src/node/start/founding.ts'
 import { eventually } from '../../support/eventually.ts'
 import { idOf, MemberGroup, type Running } from './member-group.ts'
-
-vi.setConfig({ testTimeout: 30_000 })
 
 const KEY = new TextEncoder().encode('greeting')
 const VALUE = new TextEncoder().encode('acknowledged')

@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs'
 import { Agent } from 'node:https'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
 import { OPERATOR_COMMON_NAME } from '../../../member/src/rest/operator-certificate.ts'
@@ -14,8 +14,6 @@ import { authority, leaf } from '../../support/certificates.ts'
 import { Operated } from '../../support/operated-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { requestsOf, statusOf } from './users-support.ts'
-
-vi.setConfig({ testTimeout: 90_000 })
 
 const ca = authority()
 const HOSTS = ['*.demo-peer.prod.svc', 'localhost', '127.0.0.1']
@@ -62,7 +60,7 @@ describe.each([true, false])('a member whose operator exists: %s', (hasOperator)
     await admin.addRoot()
     shop = await admin.addUser('shop', [{ may: 'READWRITE', prefix: 'shop/' }])
     await admin.turn('on')
-  }, 90_000)
+  })
 
   afterAll(() => operated.cluster.destroy())
 

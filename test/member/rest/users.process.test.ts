@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
 import { ask } from '../../etcd-api/support/http-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -11,8 +11,6 @@ import { ProcessCluster } from '../../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { raftbase } from '../cli/support.ts'
 import { requestsOf, statusOf } from './users-support.ts'
-
-vi.setConfig({ testTimeout: 90_000 })
 
 const ROOT = basic(ROOT_LOGIN)
 const WRONG = basic({ user: 'root', password: 'x' })
@@ -50,7 +48,7 @@ beforeAll(async () => {
     const isOn = async () => (await statusOf(`${member.api}/cluster`)) === 401 || undefined
     await eventually('authentication that is on', isOn, { everyMs: 20 })
   }
-}, 90_000)
+})
 
 afterAll(() => cluster.destroy())
 

@@ -426,7 +426,7 @@ test('under random stops, refusals, lost answers and clocks of different speed, 
   for (const { time } of processes) time.isStopped = false
   await pass(18_000, 500)
   expect(leaderNames().length).toBe(1)
-}, 60_000)
+})
 
 test('with real timers: acquire, renew, hand over', async () => {
   const times = { leaseMs: 60_000, renewDeadlineMs: 40_000, retryMs: 100 }

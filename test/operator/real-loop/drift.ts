@@ -100,7 +100,7 @@ export function driftCases(started: () => ApiServer): void {
     client = adminClientOf(server)
     policies = new AdmissionPolicies({ server, client })
     await installKinds(server)
-  }, 120_000)
+  })
 
   afterAll(() => client?.close())
 

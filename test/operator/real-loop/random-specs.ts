@@ -77,7 +77,7 @@ export function randomSpecCases(started: () => ApiServer): void {
       const body = { metadata: { name }, value: 1 }
       await server.must('POST', '/apis/scheduling.k8s.io/v1/priorityclasses', { body })
     }
-  }, 120_000)
+  })
 
   afterAll(() => client?.close())
 

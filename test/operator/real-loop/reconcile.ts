@@ -75,7 +75,7 @@ export function reconcileCases(started: () => ApiServer): void {
     server = started()
     client = adminClientOf(server)
     await server.define(DEFINITION)
-  }, 120_000)
+  })
 
   afterAll(() => client?.close())
 

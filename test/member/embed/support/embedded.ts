@@ -62,7 +62,7 @@ export function sharedMember(): () => Promise<SharedMember> {
     directory = await mkdtemp(DIRECTORY_PREFIX)
     const [settings] = await settingsIn(directory, 1)
     shared = { member: await startMember(settings), clientUrl: String(settings!.clientUrl) }
-  }, 60_000)
+  })
   afterAll(async () => {
     await shared?.member.close()
     if (directory !== undefined) await rm(directory, { recursive: true, force: true })
