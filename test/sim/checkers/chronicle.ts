@@ -32,18 +32,25 @@ export class Chronicle implements Checker {
   /** By revision, in the order of their keys; a revision without an entry was seen by nobody. */
   readonly #changes = new Map<number, readonly Change[]>()
   #revision = 1
+  #index = 0
 
   /** The newest that any member has shown. */
   get revision(): number {
     return this.#revision
   }
 
-  onApplied(_member: SimMember, { stateMachine: { store } }: AppliedEntry): void {
+  /** The log index of the entry that made the newest revision. */
+  get index(): number {
+    return this.#index
+  }
+
+  onApplied(_member: SimMember, { index, stateMachine: { store } }: AppliedEntry): void {
     if (store.revision <= this.#revision) return
     // An entry makes one revision at the most: where several are new, nobody has shown those before the last.
     const isWhole = store.revision === this.#revision + 1
     const changes = this.#look(store, this.#revision + 1)
     this.#revision = store.revision
+    this.#index = index
     if (isWhole) this.#changes.set(this.#revision, changes)
   }
 

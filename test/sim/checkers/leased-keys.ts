@@ -13,19 +13,19 @@ export class LeasedKeys implements Checker {
     this.#chronicle = chronicle
   }
 
-  onApplied(member: SimMember, { result }: AppliedEntry): void {
+  onApplied(member: SimMember, { index, result }: AppliedEntry): void {
     const outcome = result?.outcome
     if (outcome?.type !== 'leaseRevoke' || outcome.revision !== this.#chronicle.revision) return
     const { id, revision } = outcome
     const left = this.#chronicle.hangingOn(id)
     if (left.length > 0) this.#fail(member, `${left.join()} still hang on lease ${id}, which ended`)
+    // A lease without keys makes no revision, so the newest one belongs to an earlier entry.
+    if (index !== this.#chronicle.index) return
     const changes = this.#chronicle.at(revision) ?? []
-    const [theirs, others] = [
-      changes.filter(({ after, before }) => after === undefined && before?.lease === id),
-      changes.filter(({ after, before }) => after !== undefined || before?.lease !== id),
-    ]
-    // A lease without keys makes no revision: this one is of an entry before it.
-    if (theirs.length === 0 || others.length === 0) return
+    const others = changes.filter(
+      ({ after, before }) => after !== undefined || before?.lease !== id,
+    )
+    if (others.length === 0) return
     const keys = others.map(({ key }) => key).join()
     this.#fail(member, `${keys} go with lease ${id}, on which they did not hang`)
   }
