@@ -3,6 +3,7 @@
 
 .DEFAULT_GOAL := help
 SHELL := /bin/sh
+MAKEFLAGS += --no-print-directory
 
 # Tests run on another Node.js, which npm brings as well, with make test NODE=26.
 LOCKED_NODE := node_modules/.bin/node
@@ -75,41 +76,65 @@ build: $(INSTALLED) ## compile to dist/
 	@tsc -p tsconfig.build.json
 
 .PHONY: test
-test: bundle $(OTHER_NODE) ## every test that needs no container engine and no cluster; TESTS="NAME ..." for some
-	@$(if $(TESTS),vitest run $(TESTS),node test/run-all.ts)
+test: bundle $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real cluster; TESTS="NAME ..." picks files, integration tests too
+	@vitest run $(or $(TESTS),--project unit --project isolated --project smoke)
 
-.PHONY: test-unit
-test-unit: bundle $(OTHER_NODE) ## the tests that start no process of their own, but for the long search of crash points
-	@vitest run --config vitest.units.config.ts
+.PHONY: test-integration
+test-integration: bundle $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
+	@vitest run --project integration $(TESTS)
 
-.PHONY: test-faults
-test-faults: bundle ## every fault scenario with real members, as long as it should last, and every crash point
-	@summary=$$(mktemp); RAFTBASE_FAULTS=long RAFTBASE_FAULT_SUMMARY=$$summary vitest run test/faults; \
-	  status=$$?; sort -V $$summary; rm -f $$summary; exit $$status
-	@RAFTBASE_FAULTS=long SIM_TEETH=wide vitest run test/operator/crash test/operator/interrupted \
-	  test/sim/teeth
-	@RAFTBASE_FAULTS=long vitest run test/etcd-api/timing
-
-.PHONY: test-soak
-test-soak: bundle ## kube-apiserver on three members under random faults; MINUTES=60; needs KUBEBUILDER_ASSETS
-	@RAFTBASE_SOAK_MINUTES=$(or $(MINUTES),60) vitest run test/faults/kubernetes -t soak
+.PHONY: test-sim
+test-sim: ## more fixed simulator seeds
+	@$(MAKE) sim FROM=1 SECONDS=5000
 
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others
-	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run test/package
+	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run --project package
 
-.PHONY: test-clients
-test-clients: $(INSTALLED) ## etcd's clients in Python, Go and Java against members; needs python3, go and mvn
+# .ci/run and GitHub's workflows both ask for these two lists.
+.PHONY: list-ci list-nightly
+list-ci: ## name the targets that every commit must pass
+	@echo lint typecheck chart test test-integration test-sim test-package test-e2e-containers test-e2e-kind
+
+list-nightly: ## name the parts of test-nightly, each a target
+	@echo $(NIGHTLY)
+
+NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 memory soak)
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
+
+.PHONY: test-nightly $(NIGHTLY)
+test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
+	@$(MAKE) --keep-going --jobs=1 $(NIGHTLY)
+
+$(NIGHTLY_PROJECTS): nightly-%: bundle
+	@vitest run --config vitest.nightly.config.ts --project $* $(TESTS)
+
+nightly-clients: client-programs
+
+nightly-seeds:
+	@$(MAKE) sim HOURS=0.2
+	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
+	@from=$$(date +%s); RAFTBASE_TRANSPORT_SEEDS=$$from-$$((from + 99)) vitest run test/transport-sim
+
+nightly-node-26:
+	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26
+
+nightly-kind:
+	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-kind
+
+# The names of 0.2.0.
+.PHONY: test-unit test-faults test-soak test-clients test-node-http2
+test-unit: test
+test-faults: nightly-faults nightly-failpoints nightly-memory nightly-crash-points nightly-mutants
+test-soak test-clients test-node-http2: test-%: nightly-%
+
+.PHONY: client-programs
+client-programs: $(INSTALLED)
+	@for tool in python3 go mvn; do command -v $$tool >/dev/null || { echo "cannot build etcd's clients: install $$tool" >&2; exit 1; }; done
 	@python3 -m venv $(CLIENTS)/python
 	@$(CLIENTS)/python/bin/pip install --quiet --disable-pip-version-check -r test/clients/python/requirements.txt
 	@go -C test/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
 	@mvn -q -B -f test/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
-	@RAFTBASE_TEST_PYTHON=$(CURDIR)/$(CLIENTS)/python/bin/python RAFTBASE_TEST_GO_CLIENT=$(CURDIR)/$(CLIENTS)/go-client \
-	  RAFTBASE_TEST_JAVA_LIBRARIES=$(CURDIR)/$(CLIENTS)/java vitest run test/clients
-
-.PHONY: test-node-http2
-test-node-http2: bundle ## the tests of etcd's API on members with -client-http2=node; TESTS="NAME ..." for some
-	@RAFTBASE_TEST_FLAGS=-client-http2=node vitest run $(or $(TESTS),test/etcd-api test/clients)
 
 .PHONY: s3-server
 s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run against; needs go
@@ -117,14 +142,14 @@ s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run aga
 	  go install -trimpath -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 .PHONY: test-e2e
-test-e2e: test-e2e-containers test-e2e-kind ## every end-to-end scenario
+test-e2e: test-e2e-containers test-e2e-kind ## the end-to-end scenarios of CI
 
 .PHONY: test-e2e-containers
 test-e2e-containers: $(INSTALLED) ## the scenarios under Docker Compose; needs a container engine
 	@vitest run --config vitest.e2e.config.ts
 
 .PHONY: test-e2e-kind
-test-e2e-kind: $(INSTALLED) ## the scenarios on Kubernetes: kind, or E2E_CLUSTER=current; E2E_SCENARIOS="NAME ..." for some
+test-e2e-kind: $(INSTALLED) ## CI's scenarios on Kubernetes: kind, or E2E_CLUSTER=current; E2E_SCENARIOS="NAME ..." picks any
 	@vitest run --config vitest.kind.config.ts $(addprefix kind/,$(E2E_SCENARIOS))
 
 .PHONY: lint

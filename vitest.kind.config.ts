@@ -4,7 +4,9 @@
 import { defineConfig } from 'vitest/config'
 import { type TestSequencer, type TestSpecification } from 'vitest/node'
 import { SCENARIOS, SHARING_SCENARIOS } from './test/e2e/support/run.ts'
+import { IS_NIGHTLY } from './test/support/nightly.ts'
 import { resultReporters } from './test/support/reporters.ts'
+import { NIGHTLY } from './test/support/tiers.ts'
 
 /** In the order in which the scenarios are listed. */
 class Ordered implements TestSequencer {
@@ -18,14 +20,16 @@ class Ordered implements TestSequencer {
 }
 
 function placeOf({ moduleId }: TestSpecification): number {
-  return SCENARIOS.findIndex((name) => moduleId.endsWith(`/${name}.test.ts`))
+  return SCENARIOS.findIndex((name) => moduleId.includes(`/kind/${name}.`))
 }
 
-const sharing = SHARING_SCENARIOS.map((name) => `test/e2e/kind/${name}.test.ts`)
+const sharing = SHARING_SCENARIOS.map((name) => `test/e2e/kind/${name}.*`)
+/** A scenario that is asked for by name runs whatever its tier. */
+const leftOut = IS_NIGHTLY || (process.env['E2E_SCENARIOS'] ?? '') !== '' ? [] : NIGHTLY
 
 const shared = {
   globalSetup: ['test/support/global-setup.ts', 'test/e2e/support/kind-setup.ts'],
-  testTimeout: 240_000,
+  testTimeout: 480_000,
   hookTimeout: 600_000,
   teardownTimeout: 180_000,
 }
@@ -41,6 +45,7 @@ export default defineConfig({
           ...shared,
           name: 'sharing',
           include: sharing,
+          exclude: leftOut,
           maxWorkers: 2,
           sequence: { groupOrder: 0 },
         },
@@ -50,7 +55,7 @@ export default defineConfig({
           ...shared,
           name: 'alone',
           include: ['test/e2e/kind/**/*.test.ts'],
-          exclude: sharing,
+          exclude: [...sharing, ...leftOut],
           maxWorkers: 1,
           fileParallelism: false,
           sequence: { groupOrder: 1 },

@@ -6,8 +6,6 @@ import type { SimMember } from './member.ts'
 import { cutOffAndBack, joinAs, splitWhileJoint } from './stories.ts'
 import { ELECTION_MS, Scenario, type ScenarioOptions } from './scenario.ts'
 
-/** Far more than they take, on a machine that does much else. */
-
 const SEEDS = [1, 2, 3, 4, 5]
 
 async function expectEach(

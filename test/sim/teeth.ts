@@ -1,4 +1,4 @@
-// The process of teeth.test.ts. It is sent the name of a mutant, runs seeds against it until a checker catches it, and
+// The process of teeth.nightly.test.ts. It is sent the name of a mutant, runs seeds against it until a checker catches it, and
 // answers with the verdict. Its build has a switch for each mutant (mutate.ts).
 
 import { runSeed } from '../transport-sim/run.ts'

@@ -1,15 +1,27 @@
-// Loaded before each file of `make test-unit`: whoever starts a process there fails.
+// Loaded before each unit test. It refuses to start a process, so that a file's name tells the truth
+// about its tier and `make test` needs no tool. The exception is git, which lists the clone's files.
 
 import childProcess from 'node:child_process'
 import { syncBuiltinESMExports } from 'node:module'
 
-const STARTERS = ['exec', 'execFile', 'execFileSync', 'execSync', 'fork', 'spawn', 'spawnSync']
+const STARTERS = [
+  'exec',
+  'execFile',
+  'execFileSync',
+  'execSync',
+  'fork',
+  'spawn',
+  'spawnSync',
+] as const
 
-function refuse(): never {
-  throw new Error(
-    'a test of make test-unit starts a process, which process-free.ts did not foresee',
-  )
+for (const name of STARTERS) {
+  const start = childProcess[name] as (...args: unknown[]) => unknown
+  // A worker loads this file again for each test file.
+  if (start.name === 'guarded') continue
+  const guarded = (program: string, ...rest: unknown[]): unknown => {
+    if (program === 'git') return start(program, ...rest)
+    throw new Error(`a unit test cannot start ${program}: name its file *.process.test.ts`)
+  }
+  Object.assign(childProcess, { [name]: guarded })
 }
-
-Object.assign(childProcess, Object.fromEntries(STARTERS.map((name) => [name, refuse])))
 syncBuiltinESMExports()

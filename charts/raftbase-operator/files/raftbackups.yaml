@@ -1,4 +1,4 @@
-# The RaftBackup resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.test.ts tries the
+# The RaftBackup resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.process.test.ts tries the
 # rules on a real API server. A RaftBackupSchedule has the same fields, and a RaftCluster the same location.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

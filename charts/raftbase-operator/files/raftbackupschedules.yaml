@@ -1,4 +1,4 @@
-# The RaftBackupSchedule resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.test.ts tries
+# The RaftBackupSchedule resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.process.test.ts tries
 # the rules on a real API server. From clusterRef on, its spec is that of a RaftBackup (a test compares them).
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

@@ -1,5 +1,5 @@
 // The client against the API server of the tests, which breaks on demand. What a healthy server answers is the same suite
-// that real-api-server.test.ts runs against a real one.
+// that real-api-server.process.test.ts runs against a real one.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CONFIG_MAPS } from '../../../operator/src/api/resource-types.ts'

@@ -1,0 +1,42 @@
+// Which files belong to which tier (docs/testing.md), and the settings that all tiers share.
+
+import type { ProjectConfig } from 'vitest/node'
+import { DEADLINE_MS } from './eventually.ts'
+import { NATIVE_MODULES } from './quick-node.ts'
+
+export const ALL = ['test/**/*.test.ts']
+/** These replace or count what a whole process shares: its timers, its output or its memory. */
+export const ISOLATED = ['test/**/*.isolated.test.ts']
+export const SMOKE = ['test/smoke/**/*.test.ts']
+export const CRASH_POINTS = ['test/operator/crash/**/*.test.ts']
+export const FAULTS = ['test/faults/**/*.test.ts']
+export const ETCD_API = ['test/etcd-api/**/*.test.ts']
+export const CLIENTS = ['test/clients/**/*.test.ts']
+export const INTEGRATION = [
+  'test/**/*.process.test.ts',
+  ...FAULTS,
+  ...ETCD_API,
+  ...CLIENTS,
+  ...CRASH_POINTS,
+]
+export const PACKAGE = ['test/package/**/*.test.ts']
+export const E2E = ['test/e2e/**/*.test.ts']
+export const NIGHTLY = ['test/**/*.nightly.test.ts']
+
+export const GLOBAL_SETUP = ['test/support/global-setup.ts', 'test/support/bundle-setup.ts']
+
+export function project(name: string, config: ProjectConfig): { test: ProjectConfig } {
+  return {
+    test: {
+      ...NATIVE_MODULES,
+      name,
+      // This is more than a small machine has cores, because many tests wait.
+      maxWorkers: 4,
+      testTimeout: 3 * DEADLINE_MS,
+      hookTimeout: 3 * DEADLINE_MS,
+      expect: { poll: { timeout: DEADLINE_MS } },
+      ...config,
+      env: { ...NATIVE_MODULES.env, ...config.env },
+    },
+  }
+}

@@ -1,0 +1,66 @@
+// The parts of `make test-nightly` that are one run of vitest. Each project is named like its part.
+
+import { defineConfig } from 'vitest/config'
+import { QUICK_FLAGS } from './test/support/quick-node.ts'
+import { resultReporters } from './test/support/reporters.ts'
+import {
+  ALL,
+  CLIENTS,
+  CRASH_POINTS,
+  E2E,
+  ETCD_API,
+  FAULTS,
+  GLOBAL_SETUP,
+  NIGHTLY,
+  PACKAGE,
+  project,
+} from './test/support/tiers.ts'
+
+const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
+const MEMORY = ['test/faults/memory.nightly.test.ts']
+const SOAK = ['test/faults/soak.nightly.test.ts']
+const MUTANTS = ['test/sim/teeth.nightly.test.ts']
+
+const env = { RAFTBASE_TEST_TIER: 'nightly' }
+/** A test that asserts a latency runs alone. */
+const timed = { env, maxWorkers: 1 }
+
+export default defineConfig({
+  test: {
+    ...resultReporters(),
+    globalSetup: GLOBAL_SETUP,
+    projects: [
+      project('faults', {
+        ...timed,
+        include: FAULTS,
+        exclude: [...FAILPOINTS, ...MEMORY, ...SOAK],
+      }),
+      project('failpoints', { ...timed, include: FAILPOINTS }),
+      project('memory', { ...timed, include: MEMORY }),
+      project('soak', { ...timed, include: SOAK }),
+      project('crash-points', {
+        env,
+        include: CRASH_POINTS,
+        execArgv: QUICK_FLAGS,
+        maxWorkers: '100%',
+      }),
+      project('mutants', { env, include: MUTANTS }),
+      project('clients', { ...timed, include: CLIENTS }),
+      // This part takes every file that the ones above leave, so no nightly test or limit is missed.
+      project('latency', {
+        ...timed,
+        include: ALL,
+        exclude: [...FAULTS, ...CRASH_POINTS, ...MUTANTS, ...CLIENTS, ...PACKAGE, ...E2E],
+      }),
+      project('etcd', {
+        env: { RAFTBASE_TEST_SYSTEM: 'etcd' },
+        include: [...ETCD_API, 'test/etcd-command/*.process.test.ts'],
+      }),
+      project('node-http2', {
+        env: { RAFTBASE_TEST_FLAGS: '-client-http2=node' },
+        include: [...ETCD_API, ...CLIENTS],
+        exclude: NIGHTLY,
+      }),
+    ],
+  },
+})
