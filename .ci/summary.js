@@ -21,7 +21,9 @@ function testsOf(step) {
     ])
 }
 
-const [passed, failed, skipped] = [[], [], []]
+const passed = []
+const failed = []
+const skipped = []
 console.log()
 for (const line of readFileSync(join(results, 'steps'), 'utf8').trim().split('\n')) {
   const [step, code, seconds] = line.split(' ')

@@ -13,7 +13,7 @@ const NEEDS_LEADER = { hasleader: 'true' }
 /** Or the stream is reset, which a client takes for the same. */
 const ENDED_IN_TIME = /^(4 context deadline exceeded|-1 reset 8)$/
 
-describe(SYSTEM, { concurrent: true }, () => {
+describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   let left: Minority | undefined
   let needy: WatchStream
   let patient: WatchStream

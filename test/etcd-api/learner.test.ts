@@ -63,7 +63,7 @@ async function post(url: string, body: object): Promise<void> {
   expect([response.status, response.ok ? '' : await response.text()]).toEqual([200, ''])
 }
 
-describe(SYSTEM, () => {
+describe(`on ${SYSTEM}`, () => {
   let server: Server | undefined
   let client: EtcdClient | undefined
   beforeAll(async () => {

@@ -66,7 +66,7 @@ async function post(url: string, body: object): Promise<readonly [number, unknow
   return [answer.status, JSON.parse(answer.body)]
 }
 
-describe(SYSTEM, { concurrent: true }, () => {
+describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   const options = { timeout: STORY_MS, retry: RETRIES }
 
   test('kubeadm grows one member to three, and takes two away', options, async (context) => {

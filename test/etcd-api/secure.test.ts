@@ -23,7 +23,7 @@ const PUT = { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' }
 /** Of the key a, behind its length. */
 const RANGE = Uint8Array.of(0, 0, 0, 0, 3, 10, 1, 0x61)
 
-describe(SYSTEM, () => {
+describe(`on ${SYSTEM}`, () => {
   let server: SecureServer | undefined
   beforeAll(async () => {
     server = await (IS_ETCD ? secureEtcd(ETCD!) : ourSecureServer())

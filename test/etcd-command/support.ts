@@ -19,7 +19,9 @@ export type Environment = Readonly<Record<string, string>>
 export type LogLine = Readonly<Record<string, unknown>>
 
 export function onProgram(define: (kind: Kind) => void): void {
-  describe(SYSTEM, { retry: RETRIES }, () => define(SYSTEM))
+  describe(`on ${SYSTEM}`, { retry: RETRIES }, () => {
+    define(SYSTEM)
+  })
 }
 
 export class Process {

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { IS_NIGHTLY } from '../support/nightly.ts'
+import { expectAtMostNightly, IS_NIGHTLY } from '../support/nightly.ts'
 import { missingWrites, ProbeWriter } from '../support/probe-writer.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
@@ -213,7 +213,11 @@ test('kill -9 in the middle of a save leaves a whole file under its name or none
   }
   console.log(`a save that was killed left: ${seen.join(', ')}`)
   // Few rounds may all miss the moment.
-  if (IS_NIGHTLY) expect(seen).toContain('a part')
+  expectAtMostNightly(
+    'kills that missed the moment',
+    seen.filter((left) => left !== 'a part').length,
+    ROUNDS - 1,
+  )
   await rm(directory, { recursive: true })
 })
 
@@ -258,7 +262,11 @@ test('kill -9 in the middle of a restore leaves nothing, all, or what the same c
     await rm(dataDir, { recursive: true })
   }
   console.log(`a restore that was killed left: ${seen.join(', ')}`)
-  if (IS_NIGHTLY) expect(seen).toContain('unfinished')
+  expectAtMostNightly(
+    'kills that missed the moment',
+    seen.filter((left) => left !== 'unfinished').length,
+    ROUNDS - 1,
+  )
   await rm(directory, { recursive: true })
 })
 

@@ -200,6 +200,9 @@ async function playPodsGone(cluster: string): Promise<void> {
   }
 }
 
+const tlsSays = (what: string) =>
+  eventually(`it says: ${what}`, async () => (await tlsReady('demo')).includes(what))
+
 describe.runIf(CAN_RUN)('with the rights of the chart', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
@@ -404,12 +407,10 @@ describe.runIf(CAN_RUN)('with the rights of the chart', () => {
         return prod.apply({ ...secret, data })
       }
       await prod.apply(cluster)
-      const says = (what: string) =>
-        eventually(`it says: ${what}`, async () => (await tlsReady('demo')).includes(what))
-      await says('CertificateInvalid: Secret company: there is no such Secret')
+      await tlsSays('CertificateInvalid: Secret company: there is no such Secret')
       const authority = company()
       await apply(givenData(memberLeaf(authority, { hosts: ['demo'] }), [authority]))
-      await says('tls.crt is not valid for *.demo-peer.prod.svc.cluster.local')
+      await tlsSays('tls.crt is not valid for *.demo-peer.prod.svc.cluster.local')
       expect(await prod.exists('Secret', 'demo-peer-tls')).toBe(false)
       const good = memberLeaf(authority)
       await apply(givenData(good, [authority]))

@@ -41,7 +41,6 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
     to: 'lastCount > 0 ? slab.count : 0',
     caughtBy: ['RaftbaseError', 'state-machine safety', 'InvariantViolation'],
     seedsMax: 20,
-    shownBy: 4,
     limits: 6,
     with: { overlaps: true },
   },

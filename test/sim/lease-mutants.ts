@@ -13,7 +13,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     to: 'graceMs: 0',
     caughtBy: ['lease times'],
     seedsMax: 20,
-    shownBy: 2,
     with: { leases: true },
   },
   {
@@ -31,7 +30,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: ['lease times'],
     seedsMax: 20,
-    shownBy: 4,
     with: { leases: true },
   },
   {
@@ -56,7 +54,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: ['lease times'],
     seedsMax: 60,
-    shownBy: 32,
     with: { leases: true },
   },
   {

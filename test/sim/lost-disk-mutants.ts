@@ -18,7 +18,6 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: ['one cluster'],
     seedsMax: 100,
-    shownBy: 10,
   },
   {
     name: 'old-copy-taken',
@@ -28,6 +27,5 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
     to: 'if (raft.holds(evidence) || index >= 0) return true',
     caughtBy: ['forgotten disk'],
     seedsMax: 100,
-    shownBy: 76,
   },
 ]

@@ -19,8 +19,6 @@ export interface Mutant {
   /** Caught within so many seeds from `fromSeed` on, 1 if left out. */
   readonly seedsMax: number
   readonly fromSeed?: number
-  /** The one of them that is known to show it, and is tried first unless the search is to be wide. */
-  readonly shownBy?: number
   /** It is told this story instead of random faults. */
   readonly story?: 'cutOffAndBack' | 'overtaking' | 'splitWhileJoint'
   /** Bounds are small in this build, by this seed (small-limits.ts). Each such seed costs the tests a process. */

@@ -22,7 +22,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'await this.#file.write([record], this.#tail)',
     caughtBy: ['RaftbaseError', 'acknowledged', 'election safety', 'leader completeness'],
     seedsMax: 20,
-    shownBy: 2,
   },
   {
     name: 'early-acknowledgement',
@@ -32,7 +31,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['RaftbaseError', 'acknowledged', 'leader completeness'],
     seedsMax: 100,
-    shownBy: 4,
   },
   {
     name: 'early-vote',
@@ -42,7 +40,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: "case 'MsgVoteResp':\n        return false",
     caughtBy: ['election safety', 'monotone'],
     seedsMax: 100,
-    shownBy: 18,
     fromSeed: 7,
   },
   {
@@ -53,7 +50,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'void [isFree, asksAhead]',
     caughtBy: ['election safety', 'InvariantViolation'],
     seedsMax: 40,
-    shownBy: 13,
     fromSeed: 6,
   },
   {
@@ -64,7 +60,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'vote: undefined,',
     caughtBy: ['election safety'],
     seedsMax: 300,
-    shownBy: 87,
     fromSeed: 9,
   },
   {
@@ -75,7 +70,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'const { count, lastIndex } = this.#entries; const term = Math.max(count > 0 ? this.#entries.at(lastIndex).term : 0, appliedTerm)',
     caughtBy: ['monotone', 'election safety'],
     seedsMax: 20,
-    shownBy: 10,
     fromSeed: 6,
   },
   {
@@ -86,7 +80,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['leader completeness', 'acknowledged', 'InvariantViolation', 'state-machine safety'],
     seedsMax: 20,
-    shownBy: 4,
   },
   {
     name: 'commit-past-match',
@@ -126,7 +119,6 @@ export const MUTANTS: readonly Mutant[] = [
       'InvariantViolation',
     ],
     seedsMax: 100,
-    shownBy: 36,
   },
   {
     name: 'epoch-lost',
@@ -145,7 +137,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'void this.#propose; (this.#options.stateMachine().store as unknown as { compact(revision: number): void }).compact(revision)',
     caughtBy: ['state-machine safety'],
     seedsMax: 20,
-    shownBy: 2,
     with: { compaction: true },
   },
   {
@@ -164,7 +155,6 @@ export const MUTANTS: readonly Mutant[] = [
       'InvariantViolation',
     ],
     seedsMax: 300,
-    shownBy: 2,
     with: { damage: true },
   },
   {
@@ -184,7 +174,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'const context = `${this.#origin}.${++this.#round % 2}`',
     caughtBy: ['answers', 'linearizability'],
     seedsMax: 20,
-    shownBy: 7,
     fromSeed: 6,
   },
   {
@@ -195,7 +184,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'if (!state.reads.hasWaiting) return',
     caughtBy: ['linearizability'],
     seedsMax: 60,
-    shownBy: 23,
     fromSeed: 13,
   },
   {
@@ -243,7 +231,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'return incoming',
     caughtBy: ['commit rule', 'leader completeness', 'election safety', 'acknowledged'],
     seedsMax: 40,
-    shownBy: 5,
     fromSeed: 4,
     with: { membership: true },
   },
@@ -275,7 +262,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'return askFounder === undefined && !directory.isInitialized',
     caughtBy: ['one cluster'],
     seedsMax: 100,
-    shownBy: 313,
     fromSeed: 290,
   },
   {
@@ -296,7 +282,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'this.#level = 0',
     caughtBy: ['feature level', 'state-machine safety'],
     seedsMax: 20,
-    shownBy: 1,
     with: { operations: true },
   },
   {
@@ -307,7 +292,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['RaftbaseError'],
     seedsMax: 50,
-    shownBy: 2,
     with: { operations: true },
   },
   {
@@ -318,7 +302,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'void [known, peerUrls]',
     caughtBy: ['peer URLs'],
     seedsMax: 20,
-    shownBy: 1,
     with: { operations: true, membership: true },
   },
   {
@@ -329,7 +312,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'this.#werePeerUrlsRecorded = areSame',
     caughtBy: ['peer URLs'],
     seedsMax: 20,
-    shownBy: 1,
     with: { operations: true, membership: true },
   },
   {
@@ -340,7 +322,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'quotaBytes: Number.POSITIVE_INFINITY,\n      request,',
     caughtBy: ['limits'],
     seedsMax: 50,
-    shownBy: 17,
     with: { operations: true },
   },
   {
@@ -351,7 +332,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'if (bytes > 65_536 + requestOverheadBytes)',
     caughtBy: ['limits'],
     seedsMax: 20,
-    shownBy: 4,
     with: { operations: true },
   },
   {
@@ -362,7 +342,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: "if (state.electionElapsed < state.electionTimeout || state.role !== 'follower') return\n",
     caughtBy: ['liveness', 'answers'],
     seedsMax: 50,
-    shownBy: 7,
     fromSeed: 6,
   },
   {
@@ -383,7 +362,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: '    const fault = this.#parser.push(chunk)\n    if (this.#heardFrames > 0) this.#silentPeriods = 0\n',
     caughtBy: ['links'],
     seedsMax: 20,
-    shownBy: 4,
     isTransport: true,
   },
   {
@@ -394,7 +372,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'last.length > Infinity ? last.subarray(writeBytes) : undefined',
     caughtBy: ['links'],
     seedsMax: 20,
-    shownBy: 4,
     isTransport: true,
   },
   {
@@ -416,7 +393,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'await this.#options.releaseLog(this.#options.stateMachine().appliedIndex)',
     caughtBy: ['RaftbaseError', 'acknowledged', 'InvariantViolation'],
     seedsMax: 30,
-    shownBy: 11,
     with: { overlaps: true },
   },
   {
@@ -437,7 +413,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['liveness'],
     seedsMax: 10,
-    shownBy: 3,
     with: { overlaps: true },
   },
   {
@@ -448,7 +423,6 @@ export const MUTANTS: readonly Mutant[] = [
     to: 'void flushed',
     caughtBy: ['RaftbaseError'],
     seedsMax: 60,
-    shownBy: 11,
     with: { overlaps: true },
   },
   ...KEY_SPACE_MUTANTS,

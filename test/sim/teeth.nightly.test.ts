@@ -65,7 +65,7 @@ const CONTROLS = [
 ]
 
 test.for(CONTROLS)(
-  'after all mutants, with every switch off, the run that shows $name is clean',
+  'after all mutants, with every switch off, the first run for $name is clean',
   OPTIONS,
   async ({ name, limits }, context) => {
     expect(await ask({ name, isOff: true }, context, limits)).toEqual({})

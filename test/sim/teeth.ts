@@ -12,7 +12,7 @@ import { switchTo } from './switches.ts'
 
 export interface Question {
   readonly name: string
-  /** The seed that shows the mutant is run with the mutant switched off. */
+  /** The mutant's first seed is run with the mutant switched off. */
   readonly isOff?: boolean
 }
 
@@ -91,17 +91,11 @@ async function tell(seed: number, story: keyof typeof STORIES): Promise<RunFailu
   return undefined
 }
 
-/** Those that are searched; first the one that is known to show it, so that a run of the tests does not search. */
-function* seeds({ fromSeed = 1, seedsMax, shownBy }: Mutant): Generator<number> {
-  const isWide = process.env['SIM_TEETH'] === 'wide'
-  if (shownBy !== undefined && !isWide) yield shownBy
-  for (let seed = fromSeed; seed < fromSeed + seedsMax; seed++) yield seed
-}
-
 async function judge({ name, isOff = false }: Question): Promise<Verdict> {
   const mutant = MUTANTS.find((one) => one.name === name)!
   switchTo(isOff ? undefined : name)
-  for (const seed of seeds(mutant)) {
+  const { fromSeed = 1, seedsMax } = mutant
+  for (let seed = fromSeed; seed < fromSeed + seedsMax; seed++) {
     const failure = await run(mutant, seed)
     if (failure !== undefined) return { seed, checker: failure.checker, what: failure.what }
     if (isOff) break

@@ -23,7 +23,6 @@ export const USER_MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['users'],
     seedsMax: 10,
-    shownBy: 2,
     with: WITH_USERS,
   },
   {

@@ -23,7 +23,6 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['watched'],
     seedsMax: 20,
-    shownBy: 3,
     with: { watches: true },
   },
   {
@@ -61,7 +60,6 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     to: 'watcher.nextRevision = Math.max(watcher.nextRevision, told, this.#toldRevision)',
     caughtBy: ['watched'],
     seedsMax: 40,
-    shownBy: 4,
     with: { watches: true },
   },
   {
@@ -72,7 +70,6 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     to: '',
     caughtBy: ['watched'],
     seedsMax: 40,
-    shownBy: 4,
     with: { watches: true, compaction: true },
   },
   {

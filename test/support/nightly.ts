@@ -14,5 +14,5 @@ export const SEED = Number(process.env['SEED'] ?? (IS_NIGHTLY ? randomInt(1_000_
  * the nightly tier. The test goes on after a miss, so that its safety checks still run.
  */
 export function expectAtMostNightly(what: string, figure: number, limit: number): void {
-  if (IS_NIGHTLY) expect.soft(figure, `${what}`).toBeLessThanOrEqual(limit)
+  if (IS_NIGHTLY) expect.soft(figure, `the limit on: ${what}`).toBeLessThanOrEqual(limit)
 }

@@ -46,7 +46,9 @@ interface Flags {
 
 /** Defines tests that share a cluster and run one after the other. */
 export function onCluster(flags: Flags, define: (running: Running) => void): void {
-  describe(SYSTEM, { retry: RETRIES }, () => defineTests(flags, define))
+  describe(`on ${SYSTEM}`, { retry: RETRIES }, () => {
+    defineTests(flags, define)
+  })
 }
 
 function defineTests(flags: Flags, define: (running: Running) => void): void {

@@ -24,7 +24,7 @@ export function onLoneServer(
   flagsFor: (place: Place) => Promise<readonly string[]>,
   define: (server: LoneServer) => void,
 ): void {
-  describe(SYSTEM, () => {
+  describe(`on ${SYSTEM}`, () => {
     let ours: ProcessCluster
     let etcd: EtcdCluster | undefined
     let probeUrl = ''

@@ -1,4 +1,4 @@
-// One server that encrypts and asks each client for a certificate: ours, and an etcd where one is found. Its certificate can be
+// One server that encrypts and asks each client for a certificate: ours, or at night an etcd. Its certificate can be
 // exchanged under it.
 
 import { type ChildProcess, spawn } from 'node:child_process'

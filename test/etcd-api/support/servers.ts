@@ -38,7 +38,9 @@ export function onServer(define: Cases, flags: readonly string[] = []): void {
 
 /** The subjects share a server, whose start costs more than their tests. Each finds no key and no lease. */
 export function onSharedServer(subjects: Subjects, flags: readonly string[] = []): void {
-  describe(SYSTEM, { retry: RETRIES }, () => defineSubjects(subjects, flags))
+  describe(`on ${SYSTEM}`, { retry: RETRIES }, () => {
+    defineSubjects(subjects, flags)
+  })
 }
 
 function defineSubjects(subjects: Subjects, flags: readonly string[]): void {

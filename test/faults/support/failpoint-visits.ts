@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import type { FailpointName } from '../../../lib/failpoints.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
-import { type Figure, FaultRun, PATIENCE_MS } from './fault-run.ts'
+import { type Figure, type FaultRun, PATIENCE_MS } from './fault-run.ts'
 
 /** To find a member in the role that a visit wants. */
 const ATTEMPTS = 3

@@ -4,8 +4,8 @@ import { expect, vi } from 'vitest'
 import { EtcdClient, text } from '../../etcd-api/support/etcd-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
-import { FaultRun, PATIENCE_MS } from './fault-run.ts'
-import { KubernetesUsers } from './kubernetes-users.ts'
+import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
+import type { KubernetesUsers } from './kubernetes-users.ts'
 
 export const UNCACHED = '--watch-cache-sizes=configmaps#0'
 

@@ -1,4 +1,4 @@
-// What crds/raftclusters.yaml accepts and refuses of the fields that have no table of their own, as rows for crd.test.ts. Data only.
+// What crds/raftclusters.yaml accepts and refuses of the fields that have no table of their own, as rows for crd.process.test.ts. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,4 +1,4 @@
-// What spec.raft may be, with every limit from both sides; for crd.test.ts.
+// What spec.raft may be, with every limit from both sides; for crd.process.test.ts.
 
 type Json = Readonly<Record<string, unknown>>
 

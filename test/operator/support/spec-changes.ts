@@ -1,4 +1,4 @@
-// What crds/raftclusters.yaml says of changes of a spec, as rows of a table in crd.test.ts. Data only.
+// What crds/raftclusters.yaml says of changes of a spec, as rows of a table in crd.process.test.ts. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 

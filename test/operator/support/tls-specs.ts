@@ -1,4 +1,4 @@
-// What crds/raftclusters.yaml says of `spec.tls`, as rows of the tables in crd.test.ts: patches that are accepted or refused
+// What crds/raftclusters.yaml says of `spec.tls`, as rows of the tables in crd.process.test.ts: patches that are accepted or refused
 // when a cluster is made, and changes of one that has formed. Data only.
 
 type Json = Readonly<Record<string, unknown>>

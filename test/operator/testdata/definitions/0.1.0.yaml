@@ -1,6 +1,6 @@
 # The RaftCluster resource, written by hand. What it accepts is applied, or shown as pending (condition UpToDate,
 # status.updatedReplicas); a field enters with the code that serves it. docs/operator.md explains the fields,
-# test/operator/crd.process.test.ts tries every rule on a real API server.
+# test/operator/crd.test.ts tries every rule on a real API server.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
