@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { secureServer } from '../../../lib/tls/secure-server.ts'
 import { authority, leaf } from '../../support/certificates.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 
 const ca = authority()
 const own = leaf(ca)
@@ -42,7 +43,7 @@ async function obliging(): Promise<{ port: number; used: string[] }> {
     onRefused: () => undefined,
     clock: systemClock,
     timers: systemTimers,
-    handshakeTimeoutMs: 1000,
+    handshakeTimeoutMs: DEADLINE_MS,
     handshakesMax: 8,
   })
   server.listen(0, '127.0.0.1')

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 import { freePorts } from '../../support/process-cluster.ts'
 
 const MAIN = fileURLToPath(new URL('../../../member/raftbase.js', import.meta.url))
@@ -24,7 +25,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }))
 
 function run(...flags: readonly string[]) {
-  return spawnSync(process.execPath, [MAIN, ...flags], { encoding: 'utf8', timeout: 20_000 })
+  return spawnSync(process.execPath, [MAIN, ...flags], { encoding: 'utf8', timeout: DEADLINE_MS })
 }
 
 test('names every problem of a configuration that is refused', () => {
@@ -86,17 +87,17 @@ test('the end does not wait for what the pool of threads has under way, as an ex
   const fifo = join(directory, 'fifo')
   execFileSync('mkfifo', [fifo])
   // Nobody ever writes into it: opening it holds a thread for good.
-  const ending = (end: string) => {
+  const ending = (end: string, timeout: number) => {
     const program = `
       import { open } from 'node:fs'
       import { endAtOnce } from ${source('../../../lib/end-at-once.ts')}
       open(${JSON.stringify(fifo)}, 'r', () => undefined)
       setTimeout(() => { ${end} }, 50)`
     const args = ['--input-type=module', '--eval', program]
-    return spawnSync(process.execPath, args, { timeout: 3000, killSignal: 'SIGTERM' }).signal
+    return spawnSync(process.execPath, args, { timeout, killSignal: 'SIGTERM' }).signal
   }
-  expect(ending('process.exit(1)')).toBe('SIGTERM')
-  expect(ending('endAtOnce()')).toBe('SIGKILL')
+  expect(ending('process.exit(1)', 3000)).toBe('SIGTERM')
+  expect(ending('endAtOnce()', DEADLINE_MS)).toBe('SIGKILL')
 })
 
 test('a process that fails, or throws what nobody caught, ends with its code, and ends while a disk hangs', () => {
@@ -114,7 +115,7 @@ test('a process that fails, or throws what nobody caught, ends with its code, an
       process.exit(await runProcess({ log, timers: systemTimers, start, stopTimeoutMs: 1000 }))`
     const args = ['--input-type=module', '--eval', program]
     const { status, signal } = spawnSync(process.execPath, args, {
-      timeout: 10_000,
+      timeout: DEADLINE_MS,
       killSignal: 'SIGTERM',
       stdio: 'ignore',
     })

@@ -5,11 +5,13 @@ import { createServer as createHttpServer } from 'node:http'
 import { createSecureServer, createServer as createPlainServer } from 'node:http2'
 import { createServer as createHttpsServer } from 'node:https'
 import { type AddressInfo, createServer, type Server } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { systemTimers } from '../../../lib/clock.ts'
 import { NOT_LET_IN } from '../../../lib/http2-farewell.ts'
 import { readTls } from '../../../member/src/client/credentials.ts'
 import { connect, type ClientTls, type ConnectOptions } from '../../../member/src/embed/index.ts'
 import { authority, leaf } from '../../support/certificates.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 
 const [ca, other] = [authority(), authority('other')]
 const own = leaf(ca)
@@ -69,10 +71,13 @@ async function listening(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-async function troubleWith(options: ConnectOptions): Promise<string> {
+/** The timeout leaves room for one attempt, and cuts that short only when `timers` are moved. */
+async function troubleWith(options: ConnectOptions, timers = new ManualTimers()): Promise<string> {
+  const after = vi.spyOn(systemTimers, 'after').mockImplementation(timers.after.bind(timers))
+  onTestFinished(() => after.mockRestore())
   const cluster = connect(options)
   onTestFinished(() => cluster.close())
-  const asked = cluster.kv.put('a', '1', { timeoutMs: 300 })
+  const asked = cluster.kv.put('a', '1', { timeoutMs: 1 })
   return asked.then(
     () => 'it was written',
     ({ code, message }: { readonly code: string; readonly message: string }) => {
@@ -110,8 +115,11 @@ test('nobody there, and https where there is none, are said without the words of
 })
 
 test('a member that says nothing is no stranger', async () => {
-  const at = await listening(createServer())
-  expect(await troubleWith({ endpoints: at })).toBe(
+  const timers = new ManualTimers()
+  const at = await listening(
+    createServer((socket) => socket.once('data', () => timers.advance(1000))),
+  )
+  expect(await troubleWith({ endpoints: at }, timers)).toBe(
     `http://${at} cannot be used: nobody answers; if the member has certificates, try https://${at}`,
   )
 })

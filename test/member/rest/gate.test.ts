@@ -207,11 +207,12 @@ test('a connection that leaves more answers to come than it may is answered so f
   const port = await listen(app)
   node.mode = 'stuck'
   const puts = ['a', 'b', 'c', 'd', 'e', 'f'].map(
-    (key) => `PUT /v1/kv/${key}?timeout=200ms HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n1`,
+    (key) => `PUT /v1/kv/${key}?timeout=60s HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n1`,
   )
   const client = new RawClient(port).send(puts.join(''))
   await node.waiting(3)
   node.mode = 'normal'
+  node.expire()
   const answers = await client.untilClosed()
   expect(answers.match(/HTTP\/1.1 \d+/g)).toEqual([
     ...Array.from({ length: 3 }, () => 'HTTP/1.1 504'),
@@ -242,7 +243,7 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
 ])(
   'garbage behind a write that had to wait %s ends the connection without a word (promise 4)',
   async (_, begin, rest) => {
-    const { app, node, admission } = testApp({}, ONE)
+    const { app, node, admission } = testApp({}, PATIENT)
     const port = await listen(app)
     const client = rest === '' ? undefined : await begin(port, admission)
     node.mode = 'stuck'

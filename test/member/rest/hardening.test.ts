@@ -1,5 +1,6 @@
 // What hostile, slow and broken clients meet: raw sockets against a listening app.
 
+import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { listen, metric, RawClient, send, testApp } from './support.ts'
@@ -135,7 +136,8 @@ describe('slow clients (X3)', () => {
     const client = new RawClient(port)
     client.socket.pause()
     client.send('GET /v1/kv/large HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(20))
-    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 1)
+    await once(app.server, 'connection')
+    expect(metric(metrics, 'raftbase_rest_open_connections')).toBe(1)
     await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
     expect(metric(metrics, inFlight)).toBe(0)
   })

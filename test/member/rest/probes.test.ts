@@ -90,11 +90,12 @@ describe('livez', () => {
   test('is answered at once by a member whose cluster answers nothing', async () => {
     const { app, node } = testApp({ requestsInFlightMax: 1 })
     node.mode = 'stuck'
-    const stuck = app.inject({ url: '/v1/kv/a?timeout=500ms' })
+    const stuck = app.inject({ url: '/v1/kv/a?timeout=60s' })
     await node.waiting(1)
     for (const url of ['/livez', '/startupz', '/readyz', '/healthz']) {
       expect((await app.inject({ url })).statusCode).toBe(200)
     }
+    node.expire()
     await stuck
   })
 })

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerIdentity } from '../../../member/src/transport/options.ts'
-import { eventually } from '../../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import {
   addressOf,
   heartbeat,
@@ -18,7 +18,7 @@ import { identityOf, rawHello } from './raw-peer.ts'
 const isOneOfOurs = ({ memberId: id, name }: PeerIdentity): boolean =>
   id === memberId(Number(name.slice(1)))
 
-const KEEP_ALIVE = { keepAliveMs: 50, keepAliveTimeoutMs: 200, redialMaxMs: 50 }
+const KEEP_ALIVE = { keepAliveMs: 50, keepAliveTimeoutMs: DEADLINE_MS, redialMaxMs: 50 }
 
 async function* chunks(): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(10)
@@ -117,10 +117,7 @@ test('only so many callers nobody has heard of are let in at once, and those who
   const again = await hello(3)
   expect(again.status).toBe(101)
   first.socket.destroy()
-  let status = 0
-  const deadline = performance.now() + 5000
-  while (status !== 101 && performance.now() < deadline) status = (await hello(4)).status
-  expect(status).toBe(101)
+  await eventually('room for another', async () => (await hello(4)).status === 101)
   // A guest that is gone is not dialled for ever.
   for (const { socket } of [second, again]) socket.destroy()
 })

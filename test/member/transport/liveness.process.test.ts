@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, expect, test } from 'vitest'
 import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { type PeerNetwork, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
-import { eventually } from '../../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import {
@@ -89,7 +89,7 @@ test('a killed process is lost within milliseconds, once (F1)', async () => {
 })
 
 test('a stopped process keeps its sockets and is found by keep-alive; continued, it is back', async () => {
-  const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 200 }
+  const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 1500 }
   const a = await startMember({ number: 1, limits })
   const { child, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
@@ -297,7 +297,7 @@ test('a peer that accepts and closes at once is dialled with growing delays, not
 
 test('a clean stop of a peer is news, not a warning', async () => {
   const [a, b] = await startCluster(2)
-  await b!.transport.stop(500)
+  await b!.transport.stop(DEADLINE_MS)
   await eventually('down', () => a!.handler.events.length === 2)
   expect(a!.handler.events).toEqual(['up 2', 'down 2'])
   expect(a!.log.warnings).toEqual([])

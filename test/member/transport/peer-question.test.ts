@@ -12,12 +12,13 @@ import {
   type PeerAnswer,
   tcpNetwork,
 } from '../../../member/src/transport/peer-transport.ts'
-import { expectAtMostNightly } from '../../support/nightly.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 import { CLUSTER_ID, memberId, startMember } from './harness.ts'
 
 const ABOUT = memberId(7)
 
-function ask(url: string, timeoutMs = 1000): Promise<PeerAnswer | undefined> {
+function ask(url: string, timeoutMs = DEADLINE_MS): Promise<PeerAnswer | undefined> {
   const network = tcpNetwork()
   return askPeer({ url, about: ABOUT, network, timers: systemTimers, timeoutMs })
 }
@@ -75,7 +76,7 @@ test('a member says who belongs to the cluster, once it knows', async () => {
     describeCluster: () => view,
   })
   const asked = () =>
-    askCluster({ url: a.url, network: tcpNetwork(), timers: systemTimers, timeoutMs: 1000 })
+    askCluster({ url: a.url, network: tcpNetwork(), timers: systemTimers, timeoutMs: DEADLINE_MS })
   expect(await asked()).toBeUndefined()
   view = { epoch: 12, members: [member] }
   expect(await asked()).toEqual({ clusterId: CLUSTER_ID, ...view })
@@ -89,7 +90,9 @@ test.each([
 ])('what is no description of a cluster is no answer: %j', async (body) => {
   const url = await answering(JSON.stringify(body))
   const network = tcpNetwork()
-  expect(await askCluster({ url, network, timers: systemTimers, timeoutMs: 1000 })).toBeUndefined()
+  expect(
+    await askCluster({ url, network, timers: systemTimers, timeoutMs: DEADLINE_MS }),
+  ).toBeUndefined()
 })
 
 test('a question that is none is refused as anything else on this port', async () => {
@@ -120,16 +123,17 @@ test.each([
   ['a name that does not resolve', () => Promise.resolve('http://nobody.invalid:2380')],
   ['nobody', () => Promise.resolve('http://127.0.0.1:1')],
 ])('%s is no answer', async (_what, peer) => {
-  expect(await ask(await peer())).toBeUndefined()
+  expect(await ask(await peer(), 1000)).toBeUndefined()
 })
 
 test('a silent peer has its time and no more, and its connection is closed', async () => {
   const closed = Promise.withResolvers<void>()
-  const url = await urlOf(
-    createTcpServer((socket) => socket.resume().once('close', () => closed.resolve())),
-  )
-  const startMs = performance.now()
-  expect(await ask(url, 100)).toBeUndefined()
+  const server = createTcpServer((socket) => socket.resume().once('close', () => closed.resolve()))
+  const url = await urlOf(server)
+  const timers = new ManualTimers()
+  const asked = askPeer({ url, about: ABOUT, network: tcpNetwork(), timers, timeoutMs: 100 })
+  await once(server, 'connection')
+  timers.advance(100)
+  expect(await asked).toBeUndefined()
   await closed.promise
-  expectAtMostNightly('time to give up', performance.now() - startMs, 1000)
 })

@@ -190,9 +190,10 @@ test('a source that fails half-way leaves no snapshot behind', async () => {
 })
 
 test('a transfer that stops moving is given up on both sides at their idle limits (F39)', async () => {
-  // Far apart, so that the sender's own limit is what ends it and not the receiver's reset.
-  const a = await startMember({ number: 1, limits: { snapshotIdleMs: 700 } })
-  const b = await startMember({ number: 2, limits: { snapshotIdleMs: 3000 } })
+  // Each side has its own time, so that its own limit ends the transfer and not the other's reset.
+  const [sender, receiver] = [new ManualTimers(), new ManualTimers()]
+  const a = await startMember({ number: 1, timers: sender, limits: { snapshotIdleMs: 700 } })
+  const b = await startMember({ number: 2, timers: receiver, limits: { snapshotIdleMs: 3000 } })
   const proxy = await startProxy(b.port)
   a.transport.setPeers([addressOf(b, proxy.url)])
   b.transport.setPeers([addressOf(a)])
@@ -209,8 +210,12 @@ test('a transfer that stops moving is given up on both sides at their idle limit
       throw error
     }
   }
-  const error = await failure(a.transport.sendSnapshot(b.id, pieces(4000), NEVER))
+  const failed = failure(a.transport.sendSnapshot(b.id, pieces(4000), NEVER))
+  await eventually('the freeze', () => received > 2_000_000)
+  sender.advance(700)
+  const error = await failed
   expect([error.code, error.details['reason']]).toEqual(['PEER_UNREACHABLE', 'timeout'])
+  receiver.advance(3000)
   await eventually('the receiver', () => broken !== undefined)
   // The frozen proxy does not pass on that the sender has gone.
   expect(broken).toMatchObject({ code: 'PEER_UNREACHABLE', details: { reason: 'timeout' } })

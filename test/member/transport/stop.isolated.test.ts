@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { askPeer, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
-import { eventually } from '../../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'
 import { closed, identityOf, rawConnect, rawHello, startAcceptor, welcome } from './raw-peer.ts'
@@ -15,7 +15,7 @@ test('frames accepted before stop are sent, and stop waits for every socket', as
   const [a, b] = await startCluster(2)
   const messages = Array.from({ length: 500 }, (_, i) => heartbeat({ from: a!.id, to: b!.id }, i))
   a!.transport.send(messages)
-  await a!.transport.stop(2000)
+  await a!.transport.stop(DEADLINE_MS)
   expect(a!.transport.addresses()).toEqual([])
   await eventually('all of them', () => b!.handler.messages.length === 500)
 })

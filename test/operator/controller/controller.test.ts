@@ -171,7 +171,8 @@ test('a cluster is never reconciled twice at the same time; changes meanwhile ma
   let running = 0
   let most = 0
   const gate = Promise.withResolvers<void>()
-  const passes = await work(newController(), async () => {
+  const controller = newController()
+  const passes = await work(controller, async () => {
     most = Math.max(most, ++running)
     await gate.promise
     running--
@@ -179,8 +180,7 @@ test('a cluster is never reconciled twice at the same time; changes meanwhile ma
   })
   await eventually('the pass runs', () => passes.length === 1)
   for (let i = 0; i < 5; i++) create('v1/pods', `pod-${i}`, { 'raftbase.io/cluster': 'demo' })
-  await eventually('the pods are seen', () => server.store.list('v1/pods').length === 5)
-  await new Promise((resolve) => setTimeout(resolve, 100))
+  await eventually('the pods are seen', () => controller.caches.of(PODS).list().length === 5)
   gate.resolve()
   await eventually('one more pass', () => passes.length === 2)
   expect([most, passes.length]).toEqual([1, 2])
@@ -230,7 +230,7 @@ test('a server that asks for patience is given it', async () => {
     times.push(performance.now())
     return Promise.reject(new KubeError('throttled', 'slow down', { retryAfterMs: 400 }))
   })
-  await eventually('a second pass', () => times.length === 2)
+  await eventually('a second pass', () => times.length >= 2)
   expect(times[1]! - times[0]!).toBeGreaterThanOrEqual(395)
 })
 

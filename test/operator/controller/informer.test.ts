@@ -344,13 +344,16 @@ describe('what the client of Kubernetes does wrong', () => {
     put('a')
     put('b')
     // Drops one event and one deletion, as a broken server would.
-    const overrides = { api: dropping(client, (name) => name === 'lost' || name === 'b') }
+    const api = dropping(client, (name) => name === 'lost' || name === 'b')
+    const time = new ManualTimers()
+    const overrides = { api, clock: time, timers: time }
     const informer = start({ times: { relistMs: 1500 }, overrides })
     await synced(informer)
     put('lost')
     put('seen')
     await eventually('seen is seen', () => informer.deltas.includes('added seen'))
     expect(informer.deltas).not.toContain('added lost')
+    time.advance(1500)
     await eventually('lost is found', () => informer.deltas.includes('added lost'))
     expect(informer.missed).toBe(1)
     expect(informer.restarts).toContain('relist')

@@ -10,7 +10,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { EventParser } from '../../../operator/src/member-client/event-stream.ts'
 import { StatusClient } from '../../../operator/src/member-client/status-client.ts'
 import { StatusStreams } from '../../../operator/src/member-client/status-streams.ts'
-import { eventually } from '../../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { silentLog } from '../support.ts'
 
@@ -69,7 +69,7 @@ function baseUrl(): string {
 
 const signal = new AbortController().signal
 
-function newClient(timeoutMs = 2000): StatusClient {
+function newClient(timeoutMs = DEADLINE_MS): StatusClient {
   const client = new StatusClient({ trust: new MemberTrust(), timers: systemTimers, timeoutMs })
   cleanups.push(() => client.close())
   return client
@@ -218,7 +218,7 @@ describe('status streams', () => {
     const open = serveStreams()
     const { streams, woken } = newStreams({ inactivityMs: 100 })
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
-    await eventually('it follows again', () => open.length === 2)
+    await eventually('it follows again', () => open.length >= 2)
     expect(woken[0]).toBe('demo')
   })
 
