@@ -89,9 +89,13 @@ export class SimOperator {
 
   #stage(): { readonly phase: MembershipPhase; readonly formed: boolean } {
     if (this.#editions.at(-1)?.phase === 'Running') return { phase: 'Running', formed: false }
-    const { founders, members } = this.#options
+    const { founders, members, newest } = this.#options
     const started = members().filter(({ hasTakenPart }) => hasTakenPart).length
-    if (started >= founders.length) return { phase: 'Running', formed: false }
+    // A founder that was removed before its first start will never take part.
+    const removed = members()
+      .slice(0, founders.length)
+      .filter(({ id, hasTakenPart }) => !hasTakenPart && newest()?.removed.has(id)).length
+    if (started + removed >= founders.length) return { phase: 'Running', formed: false }
     return { phase: 'Bootstrapping', formed: 2 * started > founders.length }
   }
 
