@@ -155,9 +155,9 @@ test('F44: a member with a wrong certificate is refused, says why, and is back w
     secure.publish(victim, filesOf(good))
     await allSay(secure, { members: [victim], as, what: `${reason}: back` }, isReady)
   }
+  await eventually('enough writes', () => writer.acknowledged.length > 500)
   const report = await writer.stop()
   expect(report.writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
-  expect(report.writes.length).toBeGreaterThan(500)
 })
 
 /** Resolves when each has said that it took a list that revokes something. */

@@ -12,6 +12,7 @@ import {
   SERVER_HOSTS,
 } from '../operator/support/given-certificates.ts'
 import { revocationList } from '../support/certificates.ts'
+import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
 import { type ProbeTls, ProbeWriter } from '../support/probe-writer.ts'
 import { allSay, SecureCluster, tls } from './support/secure-cluster.ts'
@@ -94,9 +95,9 @@ test('F44: certificates that a user gives of another authority are taken in phas
   ])
   expect(await scene.settle()).toEqual([])
   expect(await scene.condition()).toMatch(/^True Issued/)
+  await eventually('enough writes', () => writer.acknowledged.length > 100)
   const report = await writer.stop()
   expect(report.writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
-  expect(report.writes.length).toBeGreaterThan(100)
   expectAtMostNightly('terms', terms.size, 1)
 })
 

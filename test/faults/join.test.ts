@@ -151,9 +151,9 @@ test('a member is found at its new address, under load and without losing a writ
     'ready at the new address',
     async () => (await status(moving))?.ready || undefined,
   )
+  await eventually('enough writes', () => acknowledged.length > 10)
   stop.abort()
   await writer
-  expect(acknowledged.length).toBeGreaterThan(10)
   for (const i of [acknowledged[0]!, acknowledged.at(-1)!]) {
     const response = await fetch(`${moving.api}/v1/kv/w${i}`)
     expect(await response.text()).toBe(`${i}`)

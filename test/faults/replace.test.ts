@@ -99,10 +99,10 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
     return roles?.join() === 'voter false,voter false,voter false' ? true : undefined
   })
 
+  await eventually('enough writes', () => acknowledged.length > 10)
   stop.abort()
   await writer
   console.log(`replaced under ${acknowledged.length} acknowledged writes`)
-  expect(acknowledged.length).toBeGreaterThan(10)
   for (const i of acknowledged) {
     const read = await fetch(`${lost.api}/v1/kv/w${i}?consistency=serializable`)
     expect(await read.text()).toBe(`${i}`)

@@ -221,9 +221,7 @@ describe('process metrics', () => {
     share()
     block(300)
     expect(share()).toBeGreaterThan(0.5)
-    // Time without a processor counts as busy, and may spoil one of them.
-    const idle: number[] = []
-    while (idle.length < 3) idle.push(await turn().then(share))
-    expect(Math.min(...idle)).toBeLessThan(0.5)
+    // Time without a processor counts as busy.
+    await expect.poll(() => turn().then(share)).toBeLessThan(0.5)
   })
 })

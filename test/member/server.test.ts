@@ -41,8 +41,6 @@ async function scene(settings: object): Promise<Scene> {
     `-client-url=${clientUrl}`,
     `-peer-url=http://127.0.0.1:${peer}`,
     `-api-addr=127.0.0.1:${api}`,
-    '-heartbeat-interval=20',
-    '-election-timeout=200',
   ]
   const sources = { argv, environment: {}, workingDirectory: directory }
   const readFile = (): string => JSON.stringify({ ...settings, epoch: 1 })

@@ -8,6 +8,7 @@ import {
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
 } from 'node:http2'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 
 export type Metadata = Readonly<Record<string, string>>
 
@@ -109,7 +110,7 @@ export class GrpcCall {
   }
 
   /** The next message that nobody has taken yet. */
-  async next(timeoutMs = 10_000): Promise<Uint8Array> {
+  async next(timeoutMs = DEADLINE_MS): Promise<Uint8Array> {
     return this.#until('a message', timeoutMs, () => {
       if (this.#read < this.received.length) return this.received[this.#read++]
       if (this.ending !== undefined) throw new Error(`call ended: ${JSON.stringify(this.ending)}`)
@@ -117,7 +118,7 @@ export class GrpcCall {
     })
   }
 
-  ended(timeoutMs = 15_000): Promise<Ending> {
+  ended(timeoutMs = DEADLINE_MS): Promise<Ending> {
     return this.#until('the end of a call', timeoutMs, () => this.ending)
   }
 

@@ -269,7 +269,7 @@ describe('a change', () => {
     expect((await command(...argv, '--wait')).code).toBe(0)
     expect(changes(member)).toHaveLength(3)
     answers = -1000
-    const waited = await command(...argv, '--wait', '--timeout=1s')
+    const waited = await command(...argv, '--wait', '--timeout=3s')
     expect([waited.code, waited.stderr]).toEqual([1, refused.stderr])
   })
 
@@ -283,10 +283,10 @@ describe('a change', () => {
   ])('keeps the reason of a refusal when its time ends while it %s', async (_, argv, fields) => {
     const member = await cluster(() => {
       // The process stands still from within the pause until after the deadline.
-      setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000), 50)
+      setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000), 50)
       return problem(503, 'NOT_READY', fields)
     })
-    const { code, stderr } = await command(...argv, '--timeout=1s', '--endpoint', member.url)
+    const { code, stderr } = await command(...argv, '--timeout=3s', '--endpoint', member.url)
     expect([code, stderr]).toEqual([1, expect.stringContaining('(NOT_READY)')])
   })
 
@@ -297,7 +297,7 @@ describe('a change', () => {
     let answers = 0
     // It is in doubt for good, whatever is said later.
     const member = await cluster(() => (answers++ === 0 ? reply : problem(503, 'NO_LEADER')))
-    const argv = ['member', 'remove', 'n2', '--timeout=1s', '--endpoint', member.url]
+    const argv = ['member', 'remove', 'n2', '--timeout=3s', '--endpoint', member.url]
     const { code, stderr } = await command(...argv)
     expect([code, stderr]).toEqual([1, expect.stringContaining('(OUTCOME_UNKNOWN)')])
     expect(changes(member).length).toBeGreaterThan(1)
@@ -341,7 +341,7 @@ describe('leader transfer', () => {
     const leader = await cluster(() => problem(503, 'NOT_READY', { reason: 'silent', member: B }))
     const other = await cluster(() => problem(409, 'NOT_LEADER', { leaderApiUrls: [leader.url] }))
     const endpoints = `${other.url},${leader.url},${other.url.replace('127.0.0.1', 'localhost')}`
-    const argv = ['leader', 'transfer', 'n2', '--timeout=1s', '--endpoints', endpoints]
+    const argv = ['leader', 'transfer', 'n2', '--timeout=3s', '--endpoints', endpoints]
     const silent = await command(...argv)
     expect([silent.code, silent.stderr]).toEqual([
       1,

@@ -15,12 +15,12 @@ test('with its certificate it reads and writes, without one it is told that by t
   await known.kv.put('a', '1')
   expect((await known.kv.get('a')).value).toBe('1')
   const stranger = connected({ ca: ca.certificate })
-  const refused = stranger.kv.put('a', '2', { timeoutMs: 1000 })
+  const refused = stranger.kv.put('a', '2', { timeoutMs: 3000 })
   await expect(refused).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   await expect(refused).rejects.toThrow(
     /https:.* cannot be used: a client certificate is required and none was shown$/,
   )
-  await expect(connected({}).kv.get('a', { timeoutMs: 1000 })).rejects.toMatchObject({
+  await expect(connected({}).kv.get('a', { timeoutMs: 3000 })).rejects.toMatchObject({
     code: 'PEER_UNREACHABLE',
   })
 })

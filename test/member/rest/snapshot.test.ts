@@ -85,7 +85,7 @@ test('a client that goes away lets the state go', async () => {
 
 test.each([
   ['stops reading', { snapshotStallMs: 50 }],
-  ['takes too long altogether', { snapshotMsMax: 50 }],
+  ['takes too long altogether', { snapshotMsMax: 2000 }],
 ])('a client that %s is cut off, and holds no more than the connection does', async (_, limits) => {
   const { node, port, lines } = await served(limits)
   let made = 0

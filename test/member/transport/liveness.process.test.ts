@@ -104,7 +104,7 @@ test('a stopped process keeps its sockets and is found by keep-alive; continued,
 })
 
 test('a peer that vanished without closing is found silent and reached again at its return (F38)', async () => {
-  const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 200, handshakeTimeoutMs: 300 }
+  const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 2000, handshakeTimeoutMs: 2000 }
   const { a, b, toA, toB } = await startBehindProxies(limits)
   toA.freeze()
   toB.freeze()

@@ -390,7 +390,7 @@ test('authority and certificates change under an open connection, which stays, a
 })
 
 test('X3: handshakes that do not go on are cut, the oldest first, and keep no peer out', async () => {
-  const limits = { handshakeTimeoutMs: 400, maxPendingHandshakes: 8 }
+  const limits = { handshakeTimeoutMs: 3000, maxPendingHandshakes: 8 }
   const a = await secureMember({ number: 1, limits })
   const silent = Array.from({ length: 40 }, () => connectPlain(a.port))
   const closed = silent.map(

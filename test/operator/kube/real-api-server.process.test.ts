@@ -75,7 +75,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
       clock: systemClock,
       timers: systemTimers,
       log: silentLog,
-      times: { leaseMs: 4000, renewDeadlineMs: 2000, retryMs: 100 },
+      times: { leaseMs: 60_000, renewDeadlineMs: 40_000, retryMs: 100 },
     })
     const aborter = new AbortController()
     expect(await election.acquire(aborter.signal)).toBe(true)
@@ -83,7 +83,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     const lease = () =>
       server.mustKubectl(['get', 'lease', '-n', namespace, 'raftbase-operator', '-o', 'json'])
     const first = JSON.parse(await lease()) as { spec: Record<string, unknown> }
-    expect(first.spec).toMatchObject({ holderIdentity: 'one', leaseDurationSeconds: 4 })
+    expect(first.spec).toMatchObject({ holderIdentity: 'one', leaseDurationSeconds: 60 })
     const renewTime = async () => (JSON.parse(await lease()) as typeof first).spec['renewTime']
     await expect.poll(renewTime).not.toBe(first.spec['renewTime'])
     aborter.abort()

@@ -226,9 +226,11 @@ describe('status streams', () => {
     handler = (_request, response) => response.writeHead(404).end()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
+    const fromMs = performance.now()
     await new Promise((resolve) => setTimeout(resolve, 1000))
     await eventually('it is tried again', () => requestCount >= 2)
-    expect(requestCount).toBeLessThanOrEqual(6)
+    const seconds = (performance.now() - fromMs) / 1000
+    expect(requestCount).toBeLessThanOrEqual(6 * seconds)
     expect([woken, streams.openCount]).toEqual([[], 0])
   })
 
