@@ -14,6 +14,9 @@ import {
 } from './suite.ts'
 import { World } from './world.ts'
 
+/** This outlasts the restart of an operator with slow caches, so that the user acts within the window. */
+const ROLLBACK_WINDOW_SECONDS = 60
+
 const SCENARIOS: readonly NamedScenario[] = [
   [
     'it grows from one to three to five and shrinks back to one',
@@ -208,7 +211,7 @@ const SCENARIOS: readonly NamedScenario[] = [
   ],
   [
     'a version proves itself, and its level is raised once nothing leads back any more',
-    { update: { minHealthySeconds: 2, progressDeadlineSeconds: 15 } },
+    { update: { minHealthySeconds: 2, progressDeadlineSeconds: ROLLBACK_WINDOW_SECONDS } },
     async (world) => {
       await bootstrap(world)
       world.members.levels.set('0.2.0', 1)
@@ -244,7 +247,7 @@ describeScenarios(SCENARIOS)
 const RARE: readonly NamedScenario[] = [
   [
     'a version is taken back in time, and its level is never raised',
-    { update: { minHealthySeconds: 2, progressDeadlineSeconds: 15 } },
+    { update: { minHealthySeconds: 2, progressDeadlineSeconds: ROLLBACK_WINDOW_SECONDS } },
     async (world) => {
       await bootstrap(world)
       world.members.levels.set('0.2.0', 1)
@@ -252,7 +255,7 @@ const RARE: readonly NamedScenario[] = [
       await world.until('every pod has it', isAt(world, '0.2.0'))
       world.upgrade('0.1.0')
       await world.until('every pod is back', isAt(world, '0.1.0'))
-      await world.pass(60)
+      await world.pass(4 * ROLLBACK_WINDOW_SECONDS)
       expect(world.members.raft?.level).toBe(0)
     },
     30,
