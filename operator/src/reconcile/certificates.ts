@@ -117,13 +117,13 @@ export class Certificates {
     const { clock } = this.#options
     const { namespace, name, uid } = cluster.metadata
     this.#remembered.delete(uid)
-    const get = (secret: string | undefined) =>
-      secret === undefined ? undefined : this.#get(namespace, secret, signal)
-    const [authority, given, basis] = await Promise.all([
-      get(authorityName(name)),
-      get(sourceOf(action)),
-      get(basisOf(action)),
-    ])
+    // The basis is often the CA's Secret. It is read once, so that the version that is checked is the one that is used.
+    const names = [authorityName(name), sourceOf(action), basisOf(action)]
+    const distinct = [...new Set(names)].filter((secret) => secret !== undefined)
+    const secrets = await this.#readEach(namespace, distinct, signal)
+    const [authority, given, basis] = names.map((secret) =>
+      secret === undefined ? undefined : secrets.get(secret),
+    )
     const found = { cluster, authority, given, basis, nowMs: clock.wallMs() }
     if (isOutdated(action, found)) {
       throw new KubeError('conflict', 'the certificates are others by now')

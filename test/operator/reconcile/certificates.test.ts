@@ -171,7 +171,10 @@ test('two operators that go on with an exchange: the slower one looks again', as
   const observed = await scene.observe()
   const promote = plan(observed).actions.find(({ type }) => type === 'writeCertificate')
   expect(await scene.pass()).toMatchObject([expect.stringMatching(/promoteAuthority/)])
+  scene.secrets.requests.length = 0
   await expect(scene.write(promote!, observed)).rejects.toMatchObject({ code: 'conflict' })
+  // A second read could return another version than the one that was checked.
+  expect(scene.secrets.requests).toEqual(['get demo-ca'])
 })
 
 describe('exchanging the authority', () => {
