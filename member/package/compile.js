@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const OUTPUTS = ['dist/lib', 'dist/member', 'dist/test'].map((path) => join(ROOT, path))
+const OUTPUTS = ['dist/lib', 'dist/member'].map((path) => join(ROOT, path))
 /** What programs import, and what their tests do. */
-const ENTRIES = ['member/src/embed/index', 'test/sim/simulate-machine']
+const ENTRIES = ['member/src/embed/index', 'member/src/simulator/simulate-machine']
 const LOCKED_NODE = join(ROOT, 'node_modules/.bin/node')
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 

@@ -27,7 +27,7 @@ export function makeReference(): string {
     const project = ['-p', 'member/package', '--inlineSources', 'false', '--outDir', directory]
     execFileSync(compiler, [...project, ...flags], { cwd: ROOT })
     const member = exportsOf(join(directory, 'member/src/embed/index.d.ts'))
-    const simulator = declaredIn(join(directory, 'test/sim/simulate-machine.d.ts'))
+    const simulator = declaredIn(join(directory, 'member/src/simulator/simulate-machine.d.ts'))
     const sections = [
       ['raftbase', member],
       ['raftbase/simulator', simulator],

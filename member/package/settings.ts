@@ -10,7 +10,7 @@ import {
   SETTING_TYPES,
   type SettingType,
 } from '../src/embed/setting-types.ts'
-import { MEMBER_SETTINGS } from '../src/settings.ts'
+import { MEMBER_SETTINGS } from '../src/config/settings.ts'
 
 export const SETTINGS_PATH = join(import.meta.dirname, '../src/embed/settings.gen.ts')
 

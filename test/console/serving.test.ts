@@ -7,7 +7,7 @@ import { ClusterView, FRESH_MS, ROUND_MS } from '../../member/src/console/cluste
 import { decodeFigures, encodeFigures, figuresOf } from '../../member/src/console/figures.ts'
 import { LEADERSHIPS_MAX, LeaderHistory } from '../../member/src/console/leader-history.ts'
 import { Traffic } from '../../member/src/console/traffic.ts'
-import { admissionLimits } from '../../member/src/limits.ts'
+import { admissionLimits } from '../../member/src/config/limits.ts'
 import type { MemberView, NodeStatus } from '../../member/src/node/member-node.ts'
 import { Admission } from '../../member/src/node/requests/admission.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'

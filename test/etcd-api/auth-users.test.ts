@@ -1,8 +1,8 @@
 // Users and roles: what administrators may ask and how they are refused, and what each method needs of its caller (X1, X10).
 
 import { expect, test } from 'vitest'
-import { METHODS } from '../../member/src/grpc/methods.ts'
-import { METHOD_NEEDS } from '../../member/src/grpc/needs.ts'
+import { METHODS } from '../../member/src/etcd-api/methods.ts'
+import { METHOD_NEEDS } from '../../member/src/etcd-api/needs.ts'
 import {
   ACCEPTED,
   BAD_TOKEN,

@@ -11,7 +11,7 @@ import { FLAGS } from '../../member/src/etcd-command/flags.ts'
 import type { Findings } from '../../member/src/etcd-command/given.ts'
 import { helpText } from '../../member/src/etcd-command/help.ts'
 import { withEtcdNames } from '../../member/src/etcd-command/log.ts'
-import { MEMBER_SETTINGS } from '../../member/src/settings.ts'
+import { MEMBER_SETTINGS } from '../../member/src/config/settings.ts'
 
 const DIRECTORY = mkdtempSync(join(tmpdir(), 'raftbase-etcd-flags-'))
 const SAMPLE = readFileSync(join(import.meta.dirname, 'testdata/etcd.conf.yml'), 'utf8')

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { describeProblem } from '../../lib/config.ts'
-import { loadMemberConfig } from '../../member/src/config.ts'
-import { closeServer, listening } from '../../member/src/listening.ts'
+import { loadMemberConfig } from '../../member/src/config/config.ts'
+import { closeServer, listening } from '../../member/src/boot/listening.ts'
 
 function problemsOf(flags: string): string[] {
   const loaded = loadMemberConfig({

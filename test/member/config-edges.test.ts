@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { loadMemberConfig, type MemberConfig } from '../../member/src/config.ts'
+import { loadMemberConfig, type MemberConfig } from '../../member/src/config/config.ts'
 import { authority, leaf, revocationList } from '../support/certificates.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-edges-'))

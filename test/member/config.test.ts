@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { describeProblem } from '../../lib/config.ts'
-import { loadMemberConfig, type MemberConfig } from '../../member/src/config.ts'
-import { ENVIRONMENT_PREFIX } from '../../member/src/settings.ts'
+import { loadMemberConfig, type MemberConfig } from '../../member/src/config/config.ts'
+import { ENVIRONMENT_PREFIX } from '../../member/src/config/settings.ts'
 
 interface Given {
   readonly environment?: Record<string, string>

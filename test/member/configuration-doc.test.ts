@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { MEMBER_SETTINGS, type Setting } from '../../member/src/settings.ts'
+import { MEMBER_SETTINGS, type Setting } from '../../member/src/config/settings.ts'
 
 const PATH = new URL('../../docs/configuration.md', import.meta.url)
 const SETTINGS: readonly Setting[] = MEMBER_SETTINGS

@@ -4,7 +4,7 @@ import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { DiskSpace, roomIn, roomOf } from '../../member/src/disk-space.ts'
+import { DiskSpace, roomIn, roomOf } from '../../member/src/boot/disk-space.ts'
 import type { DiskRoom } from '../../member/src/node/member-node.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
 

@@ -1,7 +1,7 @@
 // What becomes of the variables that a unit for etcd sets.
 
 import { expect, test } from 'vitest'
-import { loadMemberConfig } from '../../member/src/config.ts'
+import { loadMemberConfig } from '../../member/src/config/config.ts'
 
 test('a variable of etcd earns a warning with the name that it has here, unless the setting is given', () => {
   const environment = {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 
 test('a member loads nothing of what Node.js has for programs that are browsers', () => {
-  const server = join(import.meta.dirname, '../../member/src/server.ts')
+  const server = join(import.meta.dirname, '../../member/src/boot/server.ts')
   const program = `await import(${JSON.stringify(server)}); console.log(process.moduleLoadList.join('\\n'))`
   const loaded = execFileSync(process.execPath, ['--input-type=module', '-e', program], {
     encoding: 'utf8',

@@ -11,8 +11,8 @@ import { connect as connectSecurely } from 'node:tls'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { createLogger } from '../../lib/logger.ts'
 import { Registry } from '../../lib/metrics.ts'
-import { loadMemberConfig } from '../../member/src/config.ts'
-import { openSecurity } from '../../member/src/security.ts'
+import { loadMemberConfig } from '../../member/src/config/config.ts'
+import { openSecurity } from '../../member/src/boot/security.ts'
 import { authority, leaf, VALID } from '../support/certificates.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-security-'))

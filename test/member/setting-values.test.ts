@@ -1,8 +1,8 @@
 // The names of settings, and values that are lists of pages and of hosts.
 
 import { expect, test } from 'vitest'
-import { parseHosts, parseOrigins } from '../../member/src/setting-values.ts'
-import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../member/src/settings.ts'
+import { parseHosts, parseOrigins } from '../../member/src/config/setting-values.ts'
+import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../member/src/config/settings.ts'
 
 test('pages are kept as browsers write them, and hosts in lower case', () => {
   expect(parseOrigins('HTTP://Page.example:80/, https://b.example:8443')).toEqual({

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { loadMemberConfig, type MemberConfig } from '../../member/src/config.ts'
-import { plainClientUrls } from '../../member/src/tls-config.ts'
+import { loadMemberConfig, type MemberConfig } from '../../member/src/config/config.ts'
+import { plainClientUrls } from '../../member/src/config/tls-config.ts'
 import { authority, leaf } from '../support/certificates.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-tls-config-'))

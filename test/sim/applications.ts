@@ -10,10 +10,10 @@ import type { ApplyOutcome } from '../../member/src/apply/state-machine.ts'
 import type { RangeQuery } from '../../member/src/mvcc/store.ts'
 import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
-import { CheckFailure } from './checkers/checker.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { Ask, Call, Row, Told } from './checkers/applications.ts'
-import type { SimMember } from './member.ts'
-import type { World } from './world.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 
 const TIMEOUT_MS = 2000
 /** How far back old revisions are read. */

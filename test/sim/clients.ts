@@ -6,14 +6,14 @@ import { Alarms } from './alarms.ts'
 import { Applications } from './applications.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
 import type { UsersObeyed } from './checkers/users-obeyed.ts'
-import type { SimCluster } from './cluster.ts'
+import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { Compactions } from './compactions.ts'
-import { FrontEnd } from './front-end.ts'
+import { FrontEnd } from '../../member/src/simulator/front-end.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { OddRequests } from './odd-requests.ts'
 import { Users } from './users.ts'
 import { Watchers } from './watchers.ts'
-import { Workload } from './workload.ts'
+import { Workload } from '../../member/src/simulator/workload.ts'
 
 interface Client {
   start(): void

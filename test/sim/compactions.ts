@@ -5,9 +5,9 @@ import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
 import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
-import type { SimMember } from './member.ts'
-import type { SimProcess } from './process.ts'
-import type { World } from './world.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { SimProcess } from '../../member/src/simulator/process.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 
 const REST_MS_MAX = 6000
 const TIMEOUT_MS = 3000

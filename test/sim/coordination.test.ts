@@ -7,8 +7,8 @@ import { CODES, type Status } from '../../member/src/grpc/status.ts'
 import * as election from '../../member/src/wire/election.gen.ts'
 import * as leases from '../../member/src/wire/lease.gen.ts'
 import * as locks from '../../member/src/wire/lock.gen.ts'
-import type { ProgramChannel } from './program-channel.ts'
-import { Programs } from './programs.ts'
+import type { ProgramChannel } from '../../member/src/simulator/program-channel.ts'
+import { Programs } from '../../member/src/simulator/programs.ts'
 
 const CLIENTS = 4
 /** Longer than a client waits and holds on, so that its lease is certainly there all that time. */

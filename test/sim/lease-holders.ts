@@ -3,10 +3,10 @@
 
 import type { Prng } from '../../lib/prng.ts'
 import { toLease } from '../../member/src/apply/request.ts'
-import { keepAlive } from '../../member/src/grpc/keep-alive.ts'
-import { put } from '../../member/src/grpc/kv.ts'
-import { leaseGrant, leaseRevoke } from '../../member/src/grpc/lease.ts'
-import type { Method } from '../../member/src/grpc/services.ts'
+import { keepAlive } from '../../member/src/etcd-api/services/keep-alive.ts'
+import { put } from '../../member/src/etcd-api/services/kv.ts'
+import { leaseGrant, leaseRevoke } from '../../member/src/etcd-api/services/lease.ts'
+import type { Method } from '../../member/src/etcd-api/service-context.ts'
 import { encodePutRequest, newPutRequest } from '../../member/src/wire/kv.gen.ts'
 import {
   decodeLeaseGrantResponse,
@@ -15,10 +15,10 @@ import {
   encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeRequest,
 } from '../../member/src/wire/lease.gen.ts'
-import type { LeaseNews } from './checkers/checker.ts'
-import type { Answered, FrontEnd } from './front-end.ts'
-import type { SimMember } from './member.ts'
-import type { World } from './world.ts'
+import type { LeaseNews } from '../../member/src/simulator/checkers/checker.ts'
+import type { Answered, FrontEnd } from '../../member/src/simulator/front-end.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 
 const HOLDERS = 3
 const TTL_SECONDS_MAX = 6

@@ -5,7 +5,7 @@ import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { Cluster } from '../../member/src/client/cluster.ts'
 import type { Held } from '../../member/src/client/tenure.ts'
-import { Programs } from './programs.ts'
+import { Programs } from '../../member/src/simulator/programs.ts'
 
 const PROGRAMS = 3
 const TTL_SECONDS = 2

@@ -2,7 +2,7 @@
 // it hears the leader that it had acknowledged more to, takes no further part, and is rebuilt from the others.
 
 import { expect, test } from 'vitest'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import { joinAs } from './stories.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 

@@ -2,7 +2,7 @@
 // the one that has everything: what was acknowledged is served again as soon as two whole disks are back, and never missing.
 
 import { expect, test } from 'vitest'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 
 const BACK_MS = 5 * ELECTION_MS

@@ -12,8 +12,8 @@ import { execFileSync, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { systemPrng } from '../../lib/prng.ts'
-import { describeFault } from './fault-plan.ts'
-import { planOf } from './plan.ts'
+import { describeFault } from '../../member/src/simulator/fault-plan.ts'
+import { planOf } from '../../member/src/simulator/plan.ts'
 import type { RunCounts, RunFailure, RunOptions, RunResult } from './run.ts'
 
 const { env } = process

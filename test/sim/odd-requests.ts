@@ -6,8 +6,8 @@ import type { Prng } from '../../lib/prng.ts'
 import type { RequestBody } from '../../member/src/apply/request.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../../member/src/mvcc/store.ts'
 import { randomBody } from '../member/apply/random-requests.ts'
-import type { SimMember } from './member.ts'
-import type { World } from './world.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 
 const REST_MS_MAX = 800
 const TIMEOUT_MS = 2000

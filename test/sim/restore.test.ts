@@ -3,10 +3,10 @@
 
 import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
-import { MemoryFileSystem } from '../support/memory-file-system.ts'
+import { MemoryFileSystem } from '../../member/src/simulator/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
-import { foundersOf, TOKEN } from './cluster.ts'
-import type { SimMember } from './member.ts'
+import { foundersOf, TOKEN } from '../../member/src/simulator/cluster.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import { Scenario } from './scenario.ts'
 
 const FILE = '/backups/a.snap'

@@ -1,23 +1,23 @@
 // One run: a cluster lives through the faults of its plan under load, then a majority of it must make progress while
 // everything else stays broken, then all of it must agree. Nothing is ever acknowledged and lost on the way.
 
-import type { Checker } from './checkers/checker.ts'
-import { CheckFailure } from './checkers/checker.ts'
-import { allCheckers } from './checkers/all.ts'
+import type { Checker } from '../../member/src/simulator/checkers/checker.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
+import { allCheckers } from '../../member/src/simulator/checkers/all.ts'
 import { ElectionSafety } from './checkers/election-safety.ts'
 import { LeasedKeys } from './checkers/leased-keys.ts'
 import { LeaseTimes } from './checkers/lease-times.ts'
 import { Chronicle } from './checkers/chronicle.ts'
 import { SameResults } from './checkers/same-results.ts'
 import { UsersObeyed } from './checkers/users-obeyed.ts'
-import { SimCluster } from './cluster.ts'
+import { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { KEYS } from './applications.ts'
 import { checkApplications } from './checkers/applications.ts'
 import { Clients } from './clients.ts'
-import { FaultInjector, someMajority } from './faults.ts'
-import type { SimMember } from './member.ts'
-import type { Plan } from './plan.ts'
-import type { TraceLevel } from './trace.ts'
+import { FaultInjector, someMajority } from '../../member/src/simulator/faults.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { Plan } from '../../member/src/simulator/plan.ts'
+import type { TraceLevel } from '../../member/src/simulator/trace.ts'
 
 export interface RunOptions {
   readonly plan: Plan

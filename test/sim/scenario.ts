@@ -4,14 +4,14 @@
 import { SeededPrng } from '../../lib/prng.ts'
 import { type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
 import type { PeerMessage } from '../../member/src/raft/message.ts'
-import type { Outcome } from './checkers/history.ts'
-import { allCheckers } from './checkers/all.ts'
-import { CheckFailure, type Checker } from './checkers/checker.ts'
+import type { Outcome } from '../../member/src/simulator/checkers/history.ts'
+import { allCheckers } from '../../member/src/simulator/checkers/all.ts'
+import { CheckFailure, type Checker } from '../../member/src/simulator/checkers/checker.ts'
 import { ElectionSafety } from './checkers/election-safety.ts'
-import { type ClusterOptions, SimCluster } from './cluster.ts'
-import type { SimMember } from './member.ts'
-import type { Plan } from './plan.ts'
-import { Workload } from './workload.ts'
+import { type ClusterOptions, SimCluster } from '../../member/src/simulator/cluster.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { Plan } from '../../member/src/simulator/plan.ts'
+import { Workload } from '../../member/src/simulator/workload.ts'
 
 export const ELECTION_MS = 1000
 

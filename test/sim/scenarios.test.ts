@@ -2,7 +2,7 @@
 // that are cut off, crashes around flushes and files. Each for several seeds; limits are those of docs/testing.md.
 
 import { expect, test } from 'vitest'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import { cutOffAndBack, joinAs, splitWhileJoint } from './stories.ts'
 import { ELECTION_MS, Scenario, type ScenarioOptions } from './scenario.ts'
 

@@ -1,7 +1,7 @@
 // Finds the fewest faults that still make a run fail in the same way: takes away halves, quarters, … down to single ones
 // (delta debugging), as long as there is patience left. The cluster and its clients stay those of the seed.
 
-import type { Plan } from './plan.ts'
+import type { Plan } from '../../member/src/simulator/plan.ts'
 import { type RunFailure, runPlan } from './run.ts'
 
 export interface Shrunk {

@@ -2,7 +2,7 @@
 // one run. `make sim` goes on from here with fresh seeds.
 
 import { expect, test } from 'vitest'
-import { planOf } from './plan.ts'
+import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 import { knownSeeds } from './seeds.ts'
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { MachineDefinition } from '../../member/src/client/machine-definition.ts'
-import { simulateMachine } from './simulate-machine.ts'
+import { simulateMachine } from '../../member/src/simulator/simulate-machine.ts'
 
 interface Account {
   balance: number

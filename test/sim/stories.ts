@@ -1,7 +1,7 @@
 // Stories that a test tells and a broken build must fail (mutants.ts).
 
-import { CheckFailure } from './checkers/checker.ts'
-import type { SimMember } from './member.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Scenario } from './scenario.ts'
 
 /** F13: who was cut off for a minute deposes nobody when it is back. */

@@ -3,9 +3,9 @@
 import type { Prng } from '../../lib/prng.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
 import type { WatchedRange } from './checkers/watched.ts'
-import type { FrontEnd } from './front-end.ts'
-import type { SimMember } from './member.ts'
-import type { World } from './world.ts'
+import type { FrontEnd } from '../../member/src/simulator/front-end.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 
 export interface WatchContext {
   readonly world: World

@@ -4,7 +4,7 @@
 import { runSeed } from '../transport-sim/run.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
-import { type Plan, planOf } from './plan.ts'
+import { type Plan, planOf } from '../../member/src/simulator/plan.ts'
 import { describeFailure, type RunFailure, runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
 import { STORIES } from './stories.ts'

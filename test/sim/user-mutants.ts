@@ -18,7 +18,7 @@ export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'watcher-keeps-lost-right',
     what: 'a watcher goes on after its user has lost the right',
-    file: 'member/src/grpc/watch.ts',
+    file: 'member/src/etcd-api/services/watch.ts',
     from: 'if (refusal !== undefined) this.#cancel(id, refusal)',
     to: '',
     caughtBy: ['users'],

@@ -1,7 +1,7 @@
 // Users and their rights under random faults. sim.test.ts draws such runs by chance.
 
 import { expect, test } from 'vitest'
-import { planOf } from './plan.ts'
+import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 
 test('nobody writes, reads or watches without the right, whatever fails (X10, X11)', async () => {

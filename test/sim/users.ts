@@ -2,17 +2,17 @@
 // come and go; and users who log in and put, read and watch meanwhile. All other clients of such a run may do everything.
 
 import type { Prng } from '../../lib/prng.ts'
-import { AUTH_METHODS } from '../../member/src/grpc/auth.ts'
-import { put, range } from '../../member/src/grpc/kv.ts'
-import type { Method } from '../../member/src/grpc/services.ts'
-import { watch } from '../../member/src/grpc/watch.ts'
+import { AUTH_METHODS } from '../../member/src/etcd-api/services/auth.ts'
+import { put, range } from '../../member/src/etcd-api/services/kv.ts'
+import type { Method } from '../../member/src/etcd-api/service-context.ts'
+import { watch } from '../../member/src/etcd-api/services/watch.ts'
 import * as auth from '../../member/src/wire/auth.gen.ts'
 import * as kv from '../../member/src/wire/kv.gen.ts'
 import * as watching from '../../member/src/wire/watch.gen.ts'
 import { USER_KEYS, type UsersObeyed } from './checkers/users-obeyed.ts'
-import type { SimCluster } from './cluster.ts'
-import type { FrontEnd } from './front-end.ts'
-import type { SimMember } from './member.ts'
+import type { SimCluster } from '../../member/src/simulator/cluster.ts'
+import type { FrontEnd } from '../../member/src/simulator/front-end.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 
 const NAMES = ['ann', 'bob']
 const WATCH_MS = 4000

@@ -1,7 +1,7 @@
 // A client of etcd's Watch service with several watchers on one stream. It asks for progress now and then.
 
 import { toLease } from '../../member/src/apply/request.ts'
-import { watch } from '../../member/src/grpc/watch.ts'
+import { watch } from '../../member/src/etcd-api/services/watch.ts'
 import type { Event, KeyValue } from '../../member/src/wire/mvcc.gen.ts'
 import {
   decodeWatchResponse,
@@ -10,11 +10,11 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../../member/src/wire/watch.gen.ts'
-import { CheckFailure } from './checkers/checker.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { KeyState } from './checkers/chronicle.ts'
 import { type ToldEvent, Watched } from './checkers/watched.ts'
-import type { SimCall } from './front-end.ts'
-import type { SimMember } from './member.ts'
+import type { SimCall } from '../../member/src/simulator/front-end.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 
 /** Between two questions for progress. */

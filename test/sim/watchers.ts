@@ -2,7 +2,7 @@
 // or the future. When their member goes, they go on elsewhere from where they were. checkers/watched.ts judges what they hear.
 
 import { KeyStream } from './key-stream.ts'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 import { WatchStream } from './watch-stream.ts'
 

@@ -5,7 +5,7 @@
 import { FRAME_HEADER_BYTES } from '../../member/src/transport/frame.ts'
 import type { TransportLimits } from '../../member/src/transport/options.ts'
 import type { DropReason } from '../../member/src/transport/transport.ts'
-import { CheckFailure } from '../sim/checkers/checker.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { Connection } from './connection.ts'
 import { type AnyMessage, encodedOf, type Stamp, stampOf } from './messages.ts'
 import type { WireProfile } from './pipe.ts'

@@ -10,9 +10,9 @@ import type {
   NodeMessage,
   TransportHandler,
 } from '../../member/src/transport/transport.ts'
-import { CheckFailure } from '../sim/checkers/checker.ts'
-import { SimProcess } from '../sim/process.ts'
-import type { World } from '../sim/world.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
+import { SimProcess } from '../../member/src/simulator/process.ts'
+import type { World } from '../../member/src/simulator/world.ts'
 import type { Deliveries } from './deliveries.ts'
 import { appendsOf, drawBytes, forwardOf, heartbeatOf } from './messages.ts'
 import type { SimNetwork } from './network.ts'

@@ -2,9 +2,9 @@
 // each other again and pass its bounds many times over, then all stop and leave nothing behind.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import { CheckFailure } from '../sim/checkers/checker.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import { describeFailure, type RunFailure } from '../sim/run.ts'
-import { World } from '../sim/world.ts'
+import { World } from '../../member/src/simulator/world.ts'
 import type { Connection, Side } from './connection.ts'
 import { Deliveries } from './deliveries.ts'
 import { FaultInjector } from './faults.ts'

@@ -2,8 +2,8 @@
 // and who hears that it was taken can rely on it. Sources fail and are given up; receivers refuse and are slow.
 
 import type { Prng } from '../../lib/prng.ts'
-import { CheckFailure } from '../sim/checkers/checker.ts'
-import type { Owner } from '../sim/world.ts'
+import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
+import type { Owner } from '../../member/src/simulator/world.ts'
 
 export interface StreamPlan {
   readonly id: number

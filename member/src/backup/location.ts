@@ -1,7 +1,7 @@
 // Where a backup lies, as it is typed: an object in S3, a file, or a URL. Pure. A URL may hold a secret, so no reason quotes it.
 
 import type { Parsed } from '../../../lib/typed-text.ts'
-import { parsePath } from '../setting-values.ts'
+import { parsePath } from '../config/setting-values.ts'
 
 /** How an object is addressed, and how it is encrypted. */
 export const ADDRESSINGS = ['auto', 'path', 'virtual'] as const

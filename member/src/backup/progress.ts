@@ -6,7 +6,7 @@ import { answeringServer } from '../../../lib/answering-server.ts'
 import type { BackupProgress } from '../../../lib/backup-result.ts'
 import { systemTimers } from '../../../lib/clock.ts'
 import { listenError, listenHost } from '../../../lib/listen.ts'
-import type { HostPort } from '../address.ts'
+import type { HostPort } from '../config/address.ts'
 import { BackupFailure } from './failure.ts'
 
 const PERIOD_MS = 5000

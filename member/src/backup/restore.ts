@@ -4,7 +4,7 @@
 import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import type { RestoreTarget } from '../cli/restore.ts'
-import { roomOf } from '../disk-space.ts'
+import { roomOf } from '../boot/disk-space.ts'
 import { isMembersOwn, restoreDirectory } from '../node/snapshots/restore.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { readMetadata, RESTORED_FILE } from '../wal/metadata.ts'

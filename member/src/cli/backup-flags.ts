@@ -10,7 +10,7 @@ import {
   type StoreLocation,
 } from '../backup/location.ts'
 import type { StorageSettings } from '../backup/open-storage.ts'
-import { oneOf, parsePath } from '../setting-values.ts'
+import { oneOf, parsePath } from '../config/setting-values.ts'
 import type { CommandFlags } from './command-flags.ts'
 
 const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'

@@ -4,8 +4,8 @@
 import { variable } from '../../../lib/config.ts'
 import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
 import type { Parsed } from '../../../lib/typed-text.ts'
-import { parsePath } from '../setting-values.ts'
-import { ENVIRONMENT_PREFIX } from '../settings.ts'
+import { parsePath } from '../config/setting-values.ts'
+import { ENVIRONMENT_PREFIX } from '../config/settings.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
 

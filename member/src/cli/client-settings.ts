@@ -1,8 +1,8 @@
 // The flags of every command that talks to a running cluster, and what they say.
 
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
-import { parseAdvertiseUrl } from '../address.ts'
-import { listOf, oneOf } from '../setting-values.ts'
+import { parseAdvertiseUrl } from '../config/address.ts'
+import { listOf, oneOf } from '../config/setting-values.ts'
 import { type ClientLogin, LOGIN_SETTINGS, readClientLogin } from './client-login.ts'
 import { type ClientTls, readClientTls, TLS_CLIENT_SETTINGS } from './client-tls.ts'
 import type { CommandFlags } from './command-flags.ts'

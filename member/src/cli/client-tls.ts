@@ -7,7 +7,7 @@ import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
 import { SPEAKS_NO_TLS, troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 import type { FileContent } from '../../../lib/watched-files.ts'
-import { parsePath } from '../setting-values.ts'
+import { parsePath } from '../config/setting-values.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
 

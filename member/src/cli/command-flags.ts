@@ -10,8 +10,8 @@ import {
 } from '../../../lib/config.ts'
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { parseAsMeant, type Parsed, unwrap } from '../../../lib/typed-text.ts'
-import { parsePath } from '../setting-values.ts'
-import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../settings.ts'
+import { parsePath } from '../config/setting-values.ts'
+import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import type { Command } from './command.ts'
 import { commandHelp } from './help.ts'
 

@@ -1,7 +1,7 @@
 // What a command is: how it is found, what it accepts, and what `--help` and completion say about it. The table is
 // commands.ts; what a command does is loaded when it runs.
 
-import type { Setting } from '../settings.ts'
+import type { Setting } from '../config/settings.ts'
 
 export interface CommandSetting extends Setting {
   /** Whether the environment may give it too, as RAFTBASE_ENDPOINTS gives `endpoints`. */

@@ -1,7 +1,7 @@
 // The commands: the only list of them. Finding one, help and completion are made from it.
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
-import { DEV_SETTINGS } from '../settings.ts'
+import { DEV_SETTINGS } from '../config/settings.ts'
 import { BACKUP_COMMANDS } from './backup-commands.ts'
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
@@ -30,7 +30,7 @@ members when they have a leader, and again when the leader changes. Ctrl-C stops
 data stays for the next start. With --tls it makes certificates in the data directory, anew at each
 start, and shows how to connect with them.`,
     exitCodes: '0 stopped in order, 1 refused or failed, 2 malformed command line',
-    run: async (command, argv) => (await import('./dev.ts')).runDev(command, argv),
+    run: async (command, argv) => (await import('./dev/dev.ts')).runDev(command, argv),
   },
   ETCD_COMMAND,
   {

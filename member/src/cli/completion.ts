@@ -1,7 +1,7 @@
 // `raftbase completion`: scripts for shells, made from the table of commands.
 
 import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
-import { HELP_SWITCH, MEMBER_SETTINGS, MEMBER_SWITCHES, type Setting } from '../settings.ts'
+import { HELP_SWITCH, MEMBER_SETTINGS, MEMBER_SWITCHES, type Setting } from '../config/settings.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command, CommandSetting, CommandTable } from './command.ts'
 import { commandsOf, topLevelNames } from './find-command.ts'

@@ -1,7 +1,7 @@
 // What `--help` says of one command: made from its entry in the table, so that it cannot differ from what is accepted.
 
 import { variable } from '../../../lib/config.ts'
-import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../settings.ts'
+import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import { type Command, type CommandSetting, describeArguments } from './command.ts'
 
 const WIDTH = 100

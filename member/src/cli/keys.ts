@@ -2,7 +2,7 @@
 // the key meanwhile.
 
 import { reasonOf } from '../../../lib/connection-reason.ts'
-import { REQUEST_BYTES_MAX } from '../limits.ts'
+import { REQUEST_BYTES_MAX } from '../config/limits.ts'
 import type { KeyList } from '../rest/contract.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
 import { type ClusterClient, describeFailed, type Failed, GaveUpError } from './cluster-client.ts'

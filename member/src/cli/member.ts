@@ -8,10 +8,10 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import { readTextFile } from '../../../lib/text-file.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { loadMemberConfig, type MemberConfig } from '../config.ts'
-import { CONFIG_BYTES_MAX } from '../limits.ts'
-import { LiveConfig } from '../live-config.ts'
-import { MEMBER_SETTINGS } from '../settings.ts'
+import { loadMemberConfig, type MemberConfig } from '../config/config.ts'
+import { CONFIG_BYTES_MAX } from '../config/limits.ts'
+import { LiveConfig } from '../boot/live-config.ts'
+import { MEMBER_SETTINGS } from '../config/settings.ts'
 import { VERSION } from '../version.ts'
 import { serveMember } from './serve-member.ts'
 
@@ -43,7 +43,7 @@ export async function runMember(argv: readonly string[]): Promise<number> {
   }
   logConfig(log, config)
   return serveMember(config, log, async (signal) => {
-    const { startMember } = await import('../server.ts')
+    const { startMember } = await import('../boot/server.ts')
     const live = new LiveConfig({
       ...sources,
       loaded,

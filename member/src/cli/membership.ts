@@ -1,9 +1,9 @@
 // `raftbase member …`. Members are named as people name them; what is sent has ids, and the epoch of the membership in which
 // the names were looked up, so that a change never meets another member than the one that was meant.
 
-import { parsePeerUrl } from '../address.ts'
+import { parsePeerUrl } from '../config/address.ts'
 import type { ConfiguredMember, Membership } from '../rest/contract.ts'
-import { integerIn, listOf, parseName } from '../setting-values.ts'
+import { integerIn, listOf, parseName } from '../config/setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
 import { type Change, type ClusterClient, isUnheard } from './cluster-client.ts'
 import type { CommandFlags } from './command-flags.ts'

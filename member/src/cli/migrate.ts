@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../../lib/clock.ts'
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
-import { parseAdvertiseUrl } from '../address.ts'
+import { parseAdvertiseUrl } from '../config/address.ts'
 import {
   type MigrationOptions,
   migrate,
@@ -10,7 +10,7 @@ import {
   type Switched,
   TakenOver,
 } from '../migrate/migration.ts'
-import { listOf } from '../setting-values.ts'
+import { listOf } from '../config/setting-values.ts'
 import { CommandError, type Printed } from './client-command.ts'
 import { readClientLogin } from './client-login.ts'
 import { readClientTls } from './client-tls.ts'

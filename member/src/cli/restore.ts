@@ -3,8 +3,8 @@
 import type { InitialMember } from '../../../lib/identity.ts'
 import { resolve } from 'node:path'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
-import { parsePeerUrl, parsePeerListenUrl } from '../address.ts'
-import { roomOf } from '../disk-space.ts'
+import { parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
+import { roomOf } from '../boot/disk-space.ts'
 import {
   integerIn,
   listOf,
@@ -12,7 +12,7 @@ import {
   parseInitialCluster,
   parseName,
   parseToken,
-} from '../setting-values.ts'
+} from '../config/setting-values.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import type { Printed } from './client-command.ts'
 import type { CommandFlags } from './command-flags.ts'

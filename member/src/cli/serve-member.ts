@@ -9,8 +9,8 @@ import type { Logger } from '../../../lib/logger.ts'
 import { collectWhenQuiet, systemHeap } from '../../../lib/quiet-collection.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import { postponeCollection } from '../../../lib/v8-settings.ts'
-import type { MemberConfig } from '../config.ts'
-import { STOP_TIMEOUT_MS } from '../limits.ts'
+import type { MemberConfig } from '../config/config.ts'
+import { STOP_TIMEOUT_MS } from '../config/limits.ts'
 import { lifelineCut } from './lifeline.ts'
 
 /** Runs the member that `start` opens until it is told to stop, or fails. Returns the exit code. */

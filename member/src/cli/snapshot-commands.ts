@@ -1,6 +1,6 @@
 // The entries of `raftbase snapshot …` in the table of commands.
 
-import { MEMBER_SETTINGS, type MemberSettingName } from '../settings.ts'
+import { MEMBER_SETTINGS, type MemberSettingName } from '../config/settings.ts'
 import { CLIENT_SETTINGS, OUTPUT_SETTING } from './client-settings.ts'
 import type { Command, CommandSetting } from './command.ts'
 

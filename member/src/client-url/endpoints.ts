@@ -3,7 +3,7 @@
 import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../lib/etcd-version.ts'
 import type { Registry } from '../../../lib/metrics.ts'
-import { failureStatus } from '../grpc/server.ts'
+import { failureStatus } from '../etcd-api/server.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
 import type { Consistency, MemberNode, NodeStatus } from '../node/member-node.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'

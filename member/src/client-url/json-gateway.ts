@@ -2,7 +2,7 @@
 
 import { hasCode } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import type { GrpcServer } from '../grpc/server.ts'
+import type { GrpcServer } from '../etcd-api/server.ts'
 import { status } from '../grpc/status.ts'
 import { answerError, type Exchange, serveJson } from './json-call.ts'
 import { isJsonPath, type JsonTarget, refusalOf, routeOf } from './json-routes.ts'

@@ -1,6 +1,6 @@
 // Settings as a program writes them, where a member speaks of the flags of its command line.
 
-import { MEMBER_SETTINGS, type Setting } from '../settings.ts'
+import { MEMBER_SETTINGS, type Setting } from '../config/settings.ts'
 
 const NAMES: ReadonlyMap<string, string> = new Map(
   (MEMBER_SETTINGS as readonly Setting[]).flatMap(({ name, aliases }) =>

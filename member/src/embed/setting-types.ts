@@ -2,8 +2,8 @@
 // settings.gen.ts from this table.
 
 import { LOG_LEVELS } from '../../../lib/log-level.ts'
-import { MEMBER_SETTINGS, type MemberSettingName } from '../settings.ts'
-import { TLS_VERSIONS } from '../tls-settings.ts'
+import { MEMBER_SETTINGS, type MemberSettingName } from '../config/settings.ts'
+import { TLS_VERSIONS } from '../config/tls-settings.ts'
 import { withoutFlags } from './setting-names.ts'
 
 /** For a process of its own, or for an operator. */

@@ -2,8 +2,8 @@
 // another name for the member's entry in --initial-cluster. Changes the settings so that the member's own rules give the same.
 
 import { splitList } from '../../../lib/typed-text.ts'
-import { isSecureUrl, parsePeerUrl } from '../address.ts'
-import { parseExistingCluster } from '../cluster-config.ts'
+import { isSecureUrl, parsePeerUrl } from '../config/address.ts'
+import { parseExistingCluster } from '../config/cluster-config.ts'
 import type { Findings } from './given.ts'
 import type { Settings } from './translation.ts'
 

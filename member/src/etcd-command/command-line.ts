@@ -4,7 +4,7 @@
 import { escapeControls, quoteGiven, variable } from '../../../lib/config.ts'
 import { suggest } from '../../../lib/suggest.ts'
 import { plainArguments, unwrap } from '../../../lib/typed-text.ts'
-import { ENVIRONMENT_PREFIX } from '../settings.ts'
+import { ENVIRONMENT_PREFIX } from '../config/settings.ts'
 import { FLAGS, findFlag } from './flags.ts'
 import { type Findings, type Given, type GivenFlag, invalidValue, whyMalformed } from './given.ts'
 

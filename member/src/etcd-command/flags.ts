@@ -1,7 +1,7 @@
 // Every flag of etcd 3.7, and what becomes of it here: it is served, ignored with a line in the log, or refused with the cure.
 // Help, docs/etcd-command.md and the tests follow this table. translation.ts makes the member's settings of it.
 
-import { MEMBER_SETTINGS } from '../settings.ts'
+import { MEMBER_SETTINGS } from '../config/settings.ts'
 
 /** What a value has to look like. Its range is for the member's setting to judge. */
 export type FlagType = 'text' | 'boolean' | 'integer' | 'duration' | 'urls' | 'state' | 'gates'

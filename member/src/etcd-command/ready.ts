@@ -3,8 +3,8 @@
 
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import { httpUrl, type ListenAddress, withoutPlainTwins } from '../address.ts'
-import type { MemberConfig } from '../config.ts'
+import { httpUrl, type ListenAddress, withoutPlainTwins } from '../config/address.ts'
+import type { MemberConfig } from '../config/config.ts'
 import type { MemberView } from '../node/member-node.ts'
 
 /** The member does not tell its listeners when its client URLs are recorded. */

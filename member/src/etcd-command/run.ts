@@ -9,7 +9,7 @@ import type { Running } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import { serveMember } from '../cli/serve-member.ts'
-import type { MemberConfig } from '../config.ts'
+import type { MemberConfig } from '../config/config.ts'
 import { VERSION } from '../version.ts'
 import { readCommandLine } from './command-line.ts'
 import { configure, gather } from './configure.ts'
@@ -82,7 +82,7 @@ async function serve(
 }
 
 async function open(config: MemberConfig, log: Logger, signal: AbortSignal): Promise<Running> {
-  const { startMember } = await import('../server.ts')
+  const { startMember } = await import('../boot/server.ts')
   try {
     const member = await startMember(config, { log, signal })
     const ready = whenReady(member.node, config)

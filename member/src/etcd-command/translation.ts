@@ -2,8 +2,8 @@
 // one that the member does not. The member judges the result (config.ts). Pure.
 
 import { parseBoolean, parseDuration, splitList } from '../../../lib/typed-text.ts'
-import { STREAMS_MAX, WATCH_PROGRESS_MS_MIN } from '../limits.ts'
-import { CIPHER_SUITES } from '../tls-settings.ts'
+import { STREAMS_MAX, WATCH_PROGRESS_MS_MIN } from '../config/limits.ts'
+import { CIPHER_SUITES } from '../config/tls-settings.ts'
 import type { Findings, Given, GivenFlag } from './given.ts'
 
 /** Texts by the names of etcd's flags, which the member knows too. */

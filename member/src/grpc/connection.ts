@@ -4,7 +4,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Room } from './room.ts'
+import type { Room } from './byte-budget.ts'
 import type { Code, Status } from './status.ts'
 
 /** One call of a client. */

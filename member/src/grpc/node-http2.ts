@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
+import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
   AnswerPlainly,

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { InvariantViolation } from '../../../lib/assert.ts'
-import { TOO_MANY_REQUESTS } from './error-map.ts'
+import { TOO_MANY_REQUESTS } from '../etcd-api/error-map.ts'
 import { PREFIX_BYTES, type Unreadable } from './message-reader.ts'
 import { type Status, status, tooLarge } from './status.ts'
 

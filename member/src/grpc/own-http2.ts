@@ -3,7 +3,7 @@
 
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
-import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
+import { verifiedCommonName } from '../tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'
 import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
 import { headersOf, PlainStream } from '../http2/plain-stream.ts'

@@ -5,7 +5,7 @@ import { Buffer } from 'node:buffer'
 import { constants, createHmac, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Caller, SignedTokens } from '../node/auth-node.ts'
-import type { JwtConfig } from './auth-settings.ts'
+import type { JwtConfig } from '../config/auth-config.ts'
 
 /** Tokens whose signature is not checked again; the oldest is forgotten first. */
 const VERIFIED_MAX = 10_000

@@ -4,7 +4,7 @@
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { randomLetters } from '../../../lib/prng.ts'
 import type { LoginOptions, SignedTokens } from '../node/auth-node.ts'
-import type { AuthConfig, JwtConfig } from './auth-settings.ts'
+import type { AuthConfig, JwtConfig } from '../config/auth-config.ts'
 import { BcryptPasswords } from './passwords.ts'
 
 export interface Logins extends LoginOptions {
@@ -20,6 +20,9 @@ export async function openLogins(config: AuthConfig): Promise<Logins> {
 }
 
 async function openJwt(config: JwtConfig): Promise<SignedTokens> {
-  const [{ Jwt }, { readJwtKey }] = await Promise.all([import('./jwt.ts'), import('./jwt-key.ts')])
+  const [{ Jwt }, { readJwtKey }] = await Promise.all([
+    import('./jwt.ts'),
+    import('../config/jwt-key.ts'),
+  ])
   return new Jwt({ ...config, key: readJwtKey(config), clock: systemClock })
 }

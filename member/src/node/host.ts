@@ -3,7 +3,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { admissionLimits } from '../limits.ts'
+import { admissionLimits } from '../config/limits.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import { STORAGE_FORMAT_VERSION } from '../wal/metadata.ts'
 import { Admission } from './requests/admission.ts'

@@ -1,7 +1,7 @@
 // What the REST API and the probes see of a member: requests with a deadline, reads, membership and status. Lists, conditions
 // and watches are in key-node.ts; etcd's services see a member through serving-member.ts.
 
-import type { TlsStatus } from '../../../lib/tls/holder.ts'
+import type { TlsStatus } from '../tls/holder.ts'
 import type { Caller } from '../auth/auth-store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 

@@ -23,7 +23,7 @@ import type {
 } from './ready.ts'
 import { appendBatch, broadcastHeartbeat, countOwnFlush, flushAppends } from './replication.ts'
 import { becomeFollower, expectLeaderSoon } from './roles.ts'
-import type { Seen } from './witness.ts'
+import type { Seen } from './peer-watermarks.ts'
 import { RaftState, emptyOutbox } from './state.ts'
 import type { InitialState } from './state.ts'
 import type {
@@ -37,7 +37,7 @@ import type {
   Term,
 } from './types.ts'
 
-export type { Seen } from './witness.ts'
+export type { Seen } from './peer-watermarks.ts'
 export { applyConfChange } from './conf-change.ts'
 export type { InitialState } from './state.ts'
 

@@ -11,7 +11,7 @@ import { ReadRounds } from './read-rounds.ts'
 import type { ReadState } from './ready.ts'
 import type { TraceEvent } from './trace.ts'
 import { Tracker } from './tracker.ts'
-import { Witness } from './witness.ts'
+import { Witness } from './peer-watermarks.ts'
 import type {
   ConfState,
   Entry,

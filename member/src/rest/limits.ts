@@ -1,7 +1,7 @@
 // Every bound of the REST API. The timeouts relate to each other: a request may wait 60 s for the cluster, so a connection
 // is called idle only after that.
 
-import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../limits.ts'
+import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../config/limits.ts'
 
 import { invariant } from '../../../lib/assert.ts'
 

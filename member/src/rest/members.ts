@@ -4,7 +4,7 @@
 import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { MembershipRequest, NodeInfo } from '../node/member-node.ts'
-import { parsePeerUrl } from '../address.ts'
+import { parsePeerUrl } from '../config/address.ts'
 import { expectedEpochOf, notLeader } from './cluster.ts'
 import type { Membership } from './contract.ts'
 import { memberIn } from './endpoints.ts'

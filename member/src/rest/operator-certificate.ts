@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { verifiedCommonName } from '../../../lib/tls/common-name.ts'
-import { type CertificateNames, verifiedNames } from '../../../lib/tls/verified-names.ts'
+import { verifiedCommonName } from '../tls/common-name.ts'
+import { type CertificateNames, verifiedNames } from '../tls/verified-names.ts'
 import type { MemberNode } from '../node/member-node.ts'
 
 /** Of the certificate that the operator signs for itself. */

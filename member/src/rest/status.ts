@@ -1,7 +1,7 @@
 // /v1/status: everything about this member. Memory only, so it is answered at once whatever else hangs.
 
 import { defined } from '../../../lib/defined.ts'
-import type { TlsStatus } from '../../../lib/tls/holder.ts'
+import type { TlsStatus } from '../tls/holder.ts'
 import type { DiskRoom, NodeStatus, TlsReport } from '../node/member-node.ts'
 import type { Status } from './contract.ts'
 import { type Answer, jsonAnswer } from './errors.ts'

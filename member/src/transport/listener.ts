@@ -7,7 +7,7 @@ import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
-import type { HandshakeFailure, RefusedCaller } from '../../../lib/tls/secure-server.ts'
+import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import type { OpenedLink } from './dialer.ts'
 import {
   type Judgement,

@@ -4,7 +4,7 @@
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Prng } from '../../../lib/prng.ts'
-import { MESSAGE_BYTES_MAX } from '../limits.ts'
+import { MESSAGE_BYTES_MAX } from '../config/limits.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { Evidence } from './evidence.ts'
 import type { PeerIdentity } from './peer-identity.ts'

@@ -14,7 +14,7 @@ import type {
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
 import { createServer, request } from '../../../lib/node-http.ts'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
-import type { HandshakeFailure, RefusedCaller } from '../../../lib/tls/secure-server.ts'
+import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import { AddressOrder } from './address-order.ts'
 
 export type { ClientRequest, IncomingHttpHeaders, IncomingMessage, Server, ServerResponse, Socket }

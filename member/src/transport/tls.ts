@@ -4,16 +4,11 @@
 import { isIP } from 'node:net'
 import { connect, type SecureContext, TLSSocket } from 'node:tls'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import {
-  clientContext,
-  serverChecks,
-  serverOptions,
-  type TlsVersions,
-} from '../../../lib/tls/context.ts'
-import { CertificateGate } from '../../../lib/tls/gate.ts'
-import type { TlsHolder } from '../../../lib/tls/holder.ts'
+import { clientContext, serverChecks, serverOptions, type TlsVersions } from '../tls/context.ts'
+import { CertificateGate } from '../tls/gate.ts'
+import type { TlsHolder } from '../tls/holder.ts'
 import { type AllowedCertificates, judgeHosts, serverName } from '../../../lib/tls/judge.ts'
-import { type SecureServer, secureServer } from '../../../lib/tls/secure-server.ts'
+import { type SecureServer, secureServer } from '../tls/secure-server.ts'
 import type { TransportLog } from './options.ts'
 import { certifiedHost, type PeerSecurity } from './socket.ts'
 

@@ -28,7 +28,7 @@ import { observeData } from './observe-data.ts'
 import { observeNodes, withStranded } from './observe-nodes.ts'
 import type { ClaimFacts, Observed, PodFacts, Refusal, Rejection, TlsObserved } from './observed.ts'
 import { readClaim, readPod } from './pod-facts.ts'
-import type { Sightings } from './sightings.ts'
+import type { Sightings } from './member-status-cache.ts'
 
 /** Members of a cluster are few; more pods or volumes under its label are somebody else's, and are not looked at. */
 const LIST_LIMIT = 500

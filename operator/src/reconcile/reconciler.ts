@@ -42,7 +42,7 @@ import type { Observed, Refusal, Rejection } from './observed.ts'
 import type { PassObserver } from './pass-observer.ts'
 import { plan } from './plan.ts'
 import { describeRefusal } from './refusals.ts'
-import { Sightings } from './sightings.ts'
+import { Sightings } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type Told } from './status-renewal.ts'
 

@@ -2,7 +2,7 @@
 // `node test/bench/compare/quick.ts --help`
 
 import { parseArgs } from 'node:util'
-import { NODE_FLAGS } from '../../../member/src/cli/dev-members.ts'
+import { NODE_FLAGS } from '../../../member/src/cli/dev/members.ts'
 import { checkHashes } from './cluster/checks.ts'
 import { Cluster } from './cluster/cluster.ts'
 import { observe, type Run, USUAL_LOAD } from './cluster/observe.ts'

@@ -2,7 +2,11 @@
 // delete and read a few keys, in rounds. Everything is recorded in one history.
 
 import { SeededPrng } from '../../../lib/prng.ts'
-import { History, type Operation, type Request } from '../../sim/checkers/history.ts'
+import {
+  History,
+  type Operation,
+  type Request,
+} from '../../../member/src/simulator/checkers/history.ts'
 import { RestClient } from './rest-client.ts'
 
 export interface LoadOptions {

@@ -1,6 +1,6 @@
 // One operation through the REST API, with its outcome as honest as the API is: done, certainly not done, or unknown.
 
-import type { Outcome, ReadValue, Request } from '../../sim/checkers/history.ts'
+import type { Outcome, ReadValue, Request } from '../../../member/src/simulator/checkers/history.ts'
 import { headerOf, type PlainAnswer, PlainHttp } from '../../support/plain-http.ts'
 
 /** Longer than any deadline that the member keeps. */

@@ -3,8 +3,11 @@
 // disk), and the others not once the member says it is ready (a commit index is made durable lazily). The epoch of its
 // configuration file never goes down in one life. ELEC: how many leaders there were.
 
-import { type AcknowledgedChange, CheckFailure } from '../../sim/checkers/checker.ts'
-import { OneClusterRecord } from '../../sim/checkers/one-cluster.ts'
+import {
+  type AcknowledgedChange,
+  CheckFailure,
+} from '../../../member/src/simulator/checkers/checker.ts'
+import { OneClusterRecord } from '../../../member/src/simulator/checkers/one-cluster.ts'
 import { pollJson } from '../../support/poll.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 

@@ -6,8 +6,8 @@ import { answerEndpoint } from '../../../member/src/client-url/endpoints.ts'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
-import { NO_LEADER } from '../../../member/src/grpc/error-map.ts'
-import { Room } from '../../../member/src/grpc/room.ts'
+import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { Room } from '../../../member/src/grpc/byte-budget.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 function begin(path: string) {

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import type { Held, TenureOptions } from '../../../member/src/client/tenure.ts'
-import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/grpc/error-map.ts'
+import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Work that lasts until its signal aborts or `finish` is called; `terms` has each time that it began. */

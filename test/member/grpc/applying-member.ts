@@ -6,7 +6,7 @@ import { encodeRequest, type RequestBody } from '../../../member/src/apply/reque
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { AuthChange } from '../../../member/src/auth/records.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import { GrpcServer } from '../../../member/src/grpc/server.ts'
+import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { Access } from '../../../member/src/node/auth/access.ts'

@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { GrpcServer, type PingTimes } from '../../../member/src/grpc/server.ts'
+import { GrpcServer, type PingTimes } from '../../../member/src/etcd-api/server.ts'
 import { packPlain } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'

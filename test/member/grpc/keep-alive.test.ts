@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
-import { keepAlive } from '../../../member/src/grpc/keep-alive.ts'
+import { keepAlive } from '../../../member/src/etcd-api/services/keep-alive.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'

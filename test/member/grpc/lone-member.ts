@@ -1,6 +1,6 @@
 // Services of a member that is nothing but a key space: a test writes to that directly, and no request is refused.
 
-import { Services } from '../../../member/src/grpc/services.ts'
+import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import type { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/serving-member.ts'

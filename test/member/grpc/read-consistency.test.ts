@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
-import { range, txn } from '../../../member/src/grpc/kv.ts'
-import type { Method } from '../../../member/src/grpc/services.ts'
+import { range, txn } from '../../../member/src/etcd-api/services/kv.ts'
+import type { Method } from '../../../member/src/etcd-api/service-context.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { WaitingRead } from '../../../member/src/node/requests/reads.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
-import { watch } from '../../../member/src/grpc/watch.ts'
+import { watch } from '../../../member/src/etcd-api/services/watch.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import {
   decodeWatchResponse,

@@ -2,7 +2,7 @@
 // (docs/testing.md, F43).
 
 import { describe, expect, test } from 'vitest'
-import type { AdmissionLimits } from '../../../member/src/limits.ts'
+import type { AdmissionLimits } from '../../../member/src/config/limits.ts'
 import { Admission, type NotBegun } from '../../../member/src/node/requests/admission.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

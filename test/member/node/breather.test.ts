@@ -3,7 +3,7 @@
 import { stat } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { type Clock, systemTimers, type Timers } from '../../../lib/clock.ts'
-import { Breather } from '../../../member/src/node/breather.ts'
+import { Breather } from '../../../member/src/node/yielder.ts'
 
 /** Every look at the clock is a millisecond of work. */
 class WorkingClock implements Clock, Timers {

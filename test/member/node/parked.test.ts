@@ -12,7 +12,7 @@ import { MembershipSource } from '../../../member/src/node/start/membership-sour
 import { type OpenMemberOptions, Starter } from '../../../member/src/node/start/starter.ts'
 import type { Survivor } from '../../../member/src/node/start/survivor.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { MemoryFileSystem } from '../../support/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
 
 const FOUNDERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const of = (name: string) => identityOf({ token: 'parked', name, members: FOUNDERS })

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { admissionLimits, SNAPSHOT_EXPORTS_MAX } from '../../../member/src/limits.ts'
+import { admissionLimits, SNAPSHOT_EXPORTS_MAX } from '../../../member/src/config/limits.ts'
 import { REST_LIMITS as LIMITS } from '../../../member/src/rest/limits.ts'
 
 function count(value: number): string {

@@ -18,7 +18,10 @@ import {
   writeTombstone,
 } from '../../../member/src/wal/metadata.ts'
 import { IDENTITY } from '../../support/log-harness.ts'
-import { MemoryFileSystem, SimulatedCrash } from '../../support/memory-file-system.ts'
+import {
+  MemoryFileSystem,
+  SimulatedCrash,
+} from '../../../member/src/simulator/memory-file-system.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 
 const DIRECTORY = '/data'

@@ -18,7 +18,10 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { MemoryFileSystem, type Operation } from '../../support/memory-file-system.ts'
+import {
+  MemoryFileSystem,
+  type Operation,
+} from '../../../member/src/simulator/memory-file-system.ts'
 import { fileOf, stateOf } from '../../support/snapshot-files.ts'
 
 const DIRECTORY = '/data'

@@ -3,7 +3,10 @@
 import { describe, expect, test } from 'vitest'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
 import { IDENTITY, snapshotAt } from '../../support/log-harness.ts'
-import { MemoryFileSystem, type OperationKind } from '../../support/memory-file-system.ts'
+import {
+  MemoryFileSystem,
+  type OperationKind,
+} from '../../../member/src/simulator/memory-file-system.ts'
 
 const { clusterId } = IDENTITY
 const HEADER = { clusterId, meta: snapshotAt(5, 3) }

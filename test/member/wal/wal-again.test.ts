@@ -18,7 +18,10 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { MemoryFileSystem, SimulatedCrash } from '../../support/memory-file-system.ts'
+import {
+  MemoryFileSystem,
+  SimulatedCrash,
+} from '../../../member/src/simulator/memory-file-system.ts'
 
 const MIB = 1024 * 1024
 /** Of an entry that needs a segment of its own. */

@@ -12,7 +12,10 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { MemoryFileSystem, type Operation } from '../../support/memory-file-system.ts'
+import {
+  MemoryFileSystem,
+  type Operation,
+} from '../../../member/src/simulator/memory-file-system.ts'
 
 const DISK_FAILED = { type: 'error', code: 'DISK_FAILED' } as const
 const MIB = 1024 * 1024

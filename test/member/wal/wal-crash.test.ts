@@ -22,8 +22,8 @@ import {
   MemoryFileSystem,
   type Operation,
   SimulatedCrash,
-} from '../../support/memory-file-system.ts'
-import type { Survival } from '../../support/memory-inode.ts'
+} from '../../../member/src/simulator/memory-file-system.ts'
+import type { Survival } from '../../../member/src/simulator/memory-inode.ts'
 
 /** Everything a run has done so far, as seen from outside. */
 interface Run {

@@ -11,7 +11,7 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { isChange, MemoryFileSystem } from '../../support/memory-file-system.ts'
+import { isChange, MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
 
 const FIRST = `${LOG_DIRECTORY}/0000000000000001.wal`
 const RECORDS_AT = 3 * 4096

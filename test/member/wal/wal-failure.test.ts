@@ -11,7 +11,11 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { type Fault, MemoryFileSystem, type Operation } from '../../support/memory-file-system.ts'
+import {
+  type Fault,
+  MemoryFileSystem,
+  type Operation,
+} from '../../../member/src/simulator/memory-file-system.ts'
 
 const DISK_FAILED = { type: 'error', code: 'DISK_FAILED' } as const
 

@@ -7,7 +7,7 @@ import type {
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { PodFacts } from '../../../operator/src/reconcile/observed.ts'
-import { Sightings } from '../../../operator/src/reconcile/sightings.ts'
+import { Sightings } from '../../../operator/src/reconcile/member-status-cache.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const POD: PodFacts = {

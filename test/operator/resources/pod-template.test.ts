@@ -2,7 +2,7 @@
 // full is in testdata/bootstrap-*/applied.yaml.
 
 import { describe, expect, test } from 'vitest'
-import { loadMemberConfig } from '../../../member/src/config.ts'
+import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import { canonicalJson } from '../../../operator/src/api/canonical.ts'
 import {
   memberArguments,

@@ -4,7 +4,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
-import { CheckFailure } from './checker.ts'
+import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 
 type Store = Pick<WholeStore, 'get' | 'compactRevision'>
 

@@ -1,7 +1,12 @@
 // Linearizability by trying every order on a concrete store of all keys with one revision: slow, obvious, for the checker's
 // own test. Others may write between two revisions (the checker allows it too), so revisions may leave gaps.
 
-import { mayWrite, type Operation, type ReadValue, type Response } from './history.ts'
+import {
+  mayWrite,
+  type Operation,
+  type ReadValue,
+  type Response,
+} from '../../../member/src/simulator/checkers/history.ts'
 
 interface Store {
   readonly revision: number

@@ -2,8 +2,8 @@
 // the keys are after each entry, and not by the history that watchers are served from.
 
 import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
-import type { SimMember } from '../member.ts'
-import type { AppliedEntry, Checker } from './checker.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
+import type { AppliedEntry, Checker } from '../../../member/src/simulator/checkers/checker.ts'
 
 type Store = Pick<WholeStore, 'range' | 'get' | 'revision' | 'keyCount'>
 

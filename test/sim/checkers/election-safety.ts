@@ -3,8 +3,12 @@
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import type { SimMember } from '../member.ts'
-import { CheckFailure, type Checker, type View } from './checker.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
+import {
+  CheckFailure,
+  type Checker,
+  type View,
+} from '../../../member/src/simulator/checkers/checker.ts'
 
 export class ElectionSafety implements Checker {
   readonly name = 'election safety'

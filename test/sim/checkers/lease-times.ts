@@ -3,14 +3,14 @@
 // clocks of members may run faster, and then a lease ends as much earlier.
 
 import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
-import type { SimMember } from '../member.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
 import {
   type AppliedEntry,
   CheckFailure,
   type Checker,
   type LeaseNews,
   type View,
-} from './checker.ts'
+} from '../../../member/src/simulator/checkers/checker.ts'
 
 interface Lease {
   readonly ttlMs: number

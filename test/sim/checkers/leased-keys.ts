@@ -1,9 +1,13 @@
 // What hangs on a lease goes with it, all of it in one revision and nothing else (F49): compared with the chronicle, which has
 // to be told of each entry first.
 
-import type { SimMember } from '../member.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
 import type { Chronicle } from './chronicle.ts'
-import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'
+import {
+  type AppliedEntry,
+  CheckFailure,
+  type Checker,
+} from '../../../member/src/simulator/checkers/checker.ts'
 
 export class LeasedKeys implements Checker {
   readonly name = 'leased keys'

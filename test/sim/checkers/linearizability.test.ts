@@ -11,8 +11,8 @@ import {
   type Outcome,
   type Request,
   type Response,
-} from './history.ts'
-import { checkLinearizable } from './linearizability.ts'
+} from '../../../member/src/simulator/checkers/history.ts'
+import { checkLinearizable } from '../../../member/src/simulator/checkers/linearizability.ts'
 import { PERTURBATIONS, type Perturbation, randomHistory } from './random-history.ts'
 
 /** One random small history, the same for the same seed. */

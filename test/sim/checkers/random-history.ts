@@ -2,7 +2,13 @@
 // and for measuring its speed.
 
 import type { Prng } from '../../../lib/prng.ts'
-import { History, type Operation, type ReadValue, type Request, type Response } from './history.ts'
+import {
+  History,
+  type Operation,
+  type ReadValue,
+  type Request,
+  type Response,
+} from '../../../member/src/simulator/checkers/history.ts'
 
 export const PERTURBATIONS = [
   /** Behaves. */

@@ -3,8 +3,12 @@
 
 import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
 import { Records } from '../../../member/src/mvcc/records.ts'
-import type { SimMember } from '../member.ts'
-import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
+import {
+  type AppliedEntry,
+  CheckFailure,
+  type Checker,
+} from '../../../member/src/simulator/checkers/checker.ts'
 
 interface Seen {
   readonly text: string

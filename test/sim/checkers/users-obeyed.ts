@@ -3,8 +3,12 @@
 // users is part of the hash of their states.
 
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import type { SimMember } from '../member.ts'
-import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'
+import type { SimMember } from '../../../member/src/simulator/member.ts'
+import {
+  type AppliedEntry,
+  CheckFailure,
+  type Checker,
+} from '../../../member/src/simulator/checkers/checker.ts'
 
 /** In their order; no other client has them. */
 export const USER_KEYS = ['user-a', 'user-b', 'user-c']

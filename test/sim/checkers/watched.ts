@@ -3,7 +3,7 @@
 // only where some of that is compacted. Compared with the chronicle after each message.
 
 import type { Change, Chronicle, KeyState } from './chronicle.ts'
-import { CheckFailure } from './checker.ts'
+import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 
 export interface WatchedRange {
   /** The first key, and the one behind the last. */

@@ -40,7 +40,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   { path: 'lib/identity.ts' },
   { path: 'lib/membership-file.ts' },
 ]
-const LIMITS: AllowedImport = { path: 'member/src/limits.ts' }
+const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const RAFT_TYPES: readonly AllowedImport[] = [
@@ -147,7 +147,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       LIMITS,
-      { path: 'member/src/address.ts' },
+      { path: 'member/src/config/address.ts' },
       WIRE,
       { path: 'member/src/node/' },
       { path: 'member/src/console/' },
@@ -186,7 +186,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       LIMITS,
       WIRE,
-      { path: 'member/src/address.ts' },
+      { path: 'member/src/config/address.ts' },
       { path: 'member/src/node/' },
       { path: 'member/src/apply/' },
       { path: 'member/src/mvcc/' },
@@ -216,7 +216,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     facade: ['migration.ts'],
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
-  { root: 'member/src/limits.ts', imports: [LIB] },
+  { root: 'member/src/config/limits.ts', imports: [LIB] },
   { root: 'member/src/' },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
   {
@@ -379,7 +379,7 @@ const SIMULATOR_HOMES = [
   'test/sim/main.ts',
   'test/sim/mutate.ts',
   'test/sim/teeth.ts',
-  'test/sim/drain.ts',
+  'member/src/simulator/drain.ts',
   'test/sim/seeds.ts',
   'test/sim/checkers/linearizability.test.ts',
 ] as const

@@ -89,8 +89,10 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a module imports only',
     shows: 'lib that imports one of its users',
-    files: { 'lib/config.ts': "export type { MemberConfig } from '../member/src/config.ts'" },
-    violation: ['lib/ may not import member/src/config.ts'],
+    files: {
+      'lib/config.ts': "export type { MemberConfig } from '../member/src/config/config.ts'",
+    },
+    violation: ['lib/ may not import member/src/config/config.ts'],
   },
   {
     rule: 'another module is imported',
@@ -101,7 +103,7 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'another module is imported',
     shows: 'the composition root that constructs the real disk',
-    files: { 'member/src/server.ts': "import { Disk } from './wal/disk.ts'" },
+    files: { 'member/src/boot/server.ts': "import { Disk } from './wal/disk.ts'" },
     violation: [],
   },
   {
@@ -121,7 +123,7 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a package is imported',
     shows: 'the HTTP framework beside rest/',
-    files: { 'member/src/server.ts': "import { fastify } from 'fastify'" },
+    files: { 'member/src/boot/server.ts': "import { fastify } from 'fastify'" },
     violation: ["'fastify' is imported in member/src/rest/ only"],
   },
   {
@@ -175,7 +177,7 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'time, randomness',
     shows: 'a line on the console',
-    files: { 'member/src/server.ts': "console.log('hello')" },
+    files: { 'member/src/boot/server.ts': "console.log('hello')" },
     violation: ['console. reaches the console'],
   },
   {

@@ -155,7 +155,7 @@ function checkFacades(sources: readonly SourceFile[]): string[] {
 
 /** The one place that constructs every module, real seams included; it decides nothing. */
 function isCompositionRoot(path: string): boolean {
-  return path === 'member/src/server.ts' || path === 'member/src/front-ends.ts'
+  return path === 'member/src/boot/server.ts' || path === 'member/src/boot/front-ends.ts'
 }
 
 function checkPackageHomes(sources: readonly SourceFile[]): string[] {

@@ -4,7 +4,7 @@
 import { unreachable } from '../../../../lib/assert.ts'
 import { addedAs } from '../../../../lib/identity.ts'
 import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
-import { CLUSTER_MEMBERS_MAX } from '../../limits.ts'
+import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
 import type { MemberId } from '../../raft/types.ts'
 
 /** What a client of etcd asks for. */

@@ -12,7 +12,7 @@ import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
 import { type Caller, ROOT } from '../auth-node.ts'
 import type { CallOptions } from '../member-node.ts'
-import { ChangeDesk, type ChangeDeskOptions } from './change-desk.ts'
+import { ChangeDesk, type ChangeDeskOptions } from './membership-coordinator.ts'
 import {
   type ChangeRefusal,
   type ClusterRequest,

@@ -6,7 +6,7 @@
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { CLUSTER_MEMBERS_MAX } from '../../limits.ts'
+import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
 import { encodeConfChangeContext, type MemberRecord } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { ProposeRefusal } from '../../raft/ready.ts'

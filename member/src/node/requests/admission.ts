@@ -6,7 +6,7 @@
 // being any work, and fewer of them would not make it faster.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
-import type { AdmissionLimits } from '../../limits.ts'
+import type { AdmissionLimits } from '../../config/limits.ts'
 
 /** How often those that wait are looked at. */
 const SWEEP_MS = 20

@@ -3,7 +3,7 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberRecord } from '../../apply/request.ts'
-import { REQUEST_BYTES_MAX } from '../../limits.ts'
+import { REQUEST_BYTES_MAX } from '../../config/limits.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { NodeSettings } from '../settings.ts'
 

@@ -5,7 +5,7 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { SNAPSHOT_EXPORTS_MAX } from '../../limits.ts'
+import { SNAPSHOT_EXPORTS_MAX } from '../../config/limits.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { HashResult, Refusal } from '../../mvcc/store.ts'
 import { bytesBeforeDigest, sealSnapshot } from '../../wal/portable-snapshot.ts'

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev-members.ts'
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev/members.ts'
 import { Client, type Witness } from '../generator/client.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '../../../..')

@@ -1,0 +1,404 @@
+// The composition root: builds every module of a member from its configuration and owns the order in which they start and
+// stop. The front ends come first, so that a member tells how it is while it reads its disk, or waits for an operator; at a
+// stop leadership goes first, then the front ends, then the member itself, and the probes last.
+
+import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { Lifecycle } from '../../../lib/lifecycle.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { MEMBERSHIP_BYTES_MAX } from '../../../lib/membership-file.ts'
+import { Registry } from '../../../lib/metrics.ts'
+import { randomId, systemPrng } from '../../../lib/prng.ts'
+import { registerProcessMetrics } from '../../../lib/process-metrics.ts'
+import { readRegularText, UnreadableFile } from '../../../lib/text-file.ts'
+import { hasSocket, type ListenAddress } from '../config/address.ts'
+import { logAlarms } from './alarm-log.ts'
+import { registerProbeMetrics } from '../client-url/probe-metrics.ts'
+import type { MemberConfig } from '../config/config.ts'
+import { ClusterView } from '../console/cluster-view.ts'
+import { DiskSpace } from './disk-space.ts'
+import { refuseEtcdData } from './etcd-data.ts'
+import { openClients, openProbes, openRest } from './front-ends.ts'
+import type { Accept } from '../grpc/connection.ts'
+import { LastContact } from './last-contact.ts'
+import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
+import { closeServer, removeAbandoned } from './listening.ts'
+import type { DynamicSettings, LiveConfig } from './live-config.ts'
+import { type Logins, openLogins } from '../login/logins.ts'
+import { MemberHost } from '../node/host.ts'
+import { identityOf, isIdOf } from '../node/identity.ts'
+import { describeCluster } from '../node/start/join-plan.ts'
+import { Member } from '../node/member.ts'
+import type { MemberView } from '../node/member-node.ts'
+import { MembershipSource } from '../node/start/membership-source.ts'
+import { refuseMisplaced } from '../node/start/misplaced.ts'
+import { NodeMetrics } from '../metrics/member-metrics.ts'
+import { nodeSettings, type UserSettings } from '../node/settings.ts'
+import { type OpenMemberOptions, Starter } from '../node/start/starter.ts'
+import { Survivor } from '../node/start/survivor.ts'
+import { askForCluster, askPeers } from './questions.ts'
+import { type MemberSecurity, openSecurity } from './security.ts'
+import {
+  DEFAULT_TRANSPORT_LIMITS,
+  PEER_PROTOCOL_VERSION,
+  type PeerNetwork,
+  PeerTransport,
+  tcpNetwork,
+  unixNetwork,
+} from '../transport/peer-transport.ts'
+import { VERSION } from '../version.ts'
+import { DiskFileSystem } from '../wal/disk.ts'
+
+/** How long frames already accepted may take to leave at a stop. */
+const TRANSPORT_GRACE_MS = 200
+/** How many election timeouts without a word from a peer close its connections. */
+const SILENT_ELECTIONS = 2
+
+export interface RunningMember {
+  stop(): Promise<void>
+  /** Resolves when the member must end by itself: the disk failed or an invariant broke. Never rejects. */
+  readonly failed: Promise<Error>
+  /** Resolves when it is ready for the first time. */
+  readonly serving: Promise<void>
+  /** What is known of it. */
+  readonly node: MemberView
+  /** Serves a call of etcd's services that does not come over the network. */
+  readonly accept: Accept
+  /** The port of each listener for clients, which the kernel may have chosen. */
+  readonly clientPorts: ReadonlyMap<ListenAddress, number>
+}
+
+/** Rejects, with everything that was opened closed again, when the member cannot start or `signal` aborts. */
+export async function startMember(
+  config: MemberConfig,
+  deps: { readonly log: Logger; readonly signal?: AbortSignal; readonly live?: LiveConfig },
+): Promise<RunningMember> {
+  checkLimits()
+  refuseEtcdData(config.dataDir)
+  const failed = Promise.withResolvers<Error>()
+  const serving = Promise.withResolvers<void>()
+  const lifecycle = new Lifecycle({ log: deps.log })
+  try {
+    const { log, live } = deps
+    const opened = openAll({
+      config,
+      live,
+      log,
+      lifecycle,
+      onFailure: failed.resolve,
+      onServing: serving.resolve,
+    })
+    const fronts = await Promise.race([opened, aborted(deps.signal)])
+    const stop = (): Promise<void> => lifecycle.stop()
+    return { ...fronts, stop, failed: failed.promise, serving: serving.promise }
+  } catch (error) {
+    await lifecycle.stop()
+    throw error
+  }
+}
+
+interface OpenOptions {
+  readonly config: MemberConfig
+  /** Absent: nothing changes. */
+  readonly live: LiveConfig | undefined
+  readonly log: Logger
+  readonly lifecycle: Lifecycle
+  readonly onFailure: (error: Error) => void
+  readonly onServing: () => void
+}
+
+/** Who asks is answered from the first moment: only the member itself waits for its disk. */
+async function openAll(
+  options: OpenOptions,
+): Promise<Pick<RunningMember, 'node' | 'accept' | 'clientPorts'>> {
+  const { config, live, log, lifecycle } = options
+  const registry = new Registry()
+  const startedAtMs = systemClock.wallMs() - process.uptime() * 1000
+  await lifecycle.start({
+    name: 'process metrics',
+    open: async () => registerProcessMetrics(registry, { version: VERSION, startedAtMs }),
+    close: async (stopSampling) => stopSampling(),
+  })
+  const { name, electionMs } = config
+  const times = { clock: systemClock, timers: systemTimers }
+  const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
+  const view = new ClusterView({ node: host, electionMs, ...times })
+  const unsubscribe = host.onChange(() => {
+    if (!host.isReady()) return
+    unsubscribe()
+    options.onServing()
+  })
+  if (live !== undefined) await followConfig(live, host, lifecycle)
+  await followDisk(config, host, lifecycle)
+  const metrics = new NodeMetrics(registry)
+  metrics.observe(host)
+  logAlarms(host, log)
+  const security = await lifecycle.start({
+    name: 'certificates',
+    open: () => openSecurity({ config, log, registry }),
+    close: async (opened) => opened.stop(),
+  })
+  if (security.status !== undefined) host.reportTls(security.status)
+  const logins = await startLogins(config, lifecycle)
+  const starter = createStarter({ ...options, host, metrics, security, logins, view })
+  const probeMetrics = registerProbeMetrics(registry)
+  const opening = { config, live, host, log, registry, security, probeMetrics, view }
+  for (const address of config.listenMetrics) {
+    await lifecycle.start({
+      name: 'probes',
+      open: () => openProbes(opening, address),
+      close: closeServer,
+    })
+  }
+  await lifecycle.start({
+    name: 'member',
+    open: () => Promise.resolve(),
+    close: () => starter.stop(),
+  })
+  await lifecycle.start({
+    name: 'rest',
+    open: () => openRest(opening),
+    close: async (app) => app?.close(),
+  })
+  const { grpc, clientPorts } = await openClients(opening, lifecycle)
+  await lifecycle.start({
+    name: 'peers',
+    open: async () => {
+      await checkPlace(config)
+      for (const address of config.listenPeer) await removeAbandoned(address, 'peer-url')
+      await followAge(config, host)
+      await starter.start()
+    },
+    close: async () => {
+      host.stopping()
+      await host.member?.handOver(HAND_OVER_TIMEOUT_MS)
+    },
+  })
+  return { node: host, accept: (call) => grpc.accept(call), clientPorts }
+}
+
+/** Where a new cluster is to be made, the member's own data may lie beside the directory that it was given. */
+async function checkPlace(config: MemberConfig): Promise<void> {
+  const { name, dataDir, initialCluster: members, initialClusterToken: token } = config
+  if (config.membershipFile !== undefined || config.initialClusterState !== 'new') return
+  await refuseMisplaced(new DiskFileSystem(), dataDir, identityOf({ token, name, members }))
+}
+
+function startLogins({ auth }: MemberConfig, lifecycle: Lifecycle): Promise<Logins> {
+  const open = (): Promise<Logins> => openLogins(auth)
+  return lifecycle.start({ name: 'logins', open, close: (opened) => opened.close() })
+}
+
+function followConfig(live: LiveConfig, host: MemberHost, lifecycle: Lifecycle): Promise<void> {
+  host.reportConfigFile(() => live.status)
+  live.onStatus(() => host.changed())
+  return lifecycle.start({
+    name: 'configuration',
+    open: () => live.start(),
+    close: async () => live.stop(),
+  })
+}
+
+function followAge({ dataDir }: MemberConfig, host: MemberHost): Promise<void> {
+  const contact = new LastContact(systemClock)
+  host.reportAge(() => contact.ageSeconds)
+  host.onChange(() => contact.saw({ hasLeader: host.member?.leader !== undefined }))
+  return contact.readLog(dataDir)
+}
+
+function followDisk(
+  { dataDir }: MemberConfig,
+  host: MemberHost,
+  lifecycle: Lifecycle,
+): Promise<DiskSpace> {
+  const disk = new DiskSpace({ directory: dataDir, timers: systemTimers })
+  host.reportDisk(() => disk.room)
+  return lifecycle.start({
+    name: 'disk space',
+    open: async () => {
+      disk.start()
+      return disk
+    },
+    close: async () => disk.stop(),
+  })
+}
+
+function createStarter(
+  options: OpenOptions & {
+    readonly host: MemberHost
+    readonly metrics: NodeMetrics
+    readonly security: MemberSecurity
+    readonly logins: Logins
+    readonly view: ClusterView
+  },
+): Starter {
+  const { config, log, host } = options
+  const onFailure = (error: unknown): void => options.onFailure(asError(error))
+  const membership = membershipSource(config, { log, host })
+  // One for everything that resolves names: each name is looked up once at a time.
+  const open = hasSocket(config.listenPeer) ? unixNetwork : tcpNetwork
+  const network = open(options.security.peer)
+  const fs = new DiskFileSystem()
+  return new Starter({
+    host,
+    configured: {
+      name: config.name,
+      token: config.initialClusterToken,
+      advertisePeerUrls: config.advertisePeerUrls,
+      initialCluster: config.initialCluster,
+      initialClusterState: config.initialClusterState,
+      ...config.cluster,
+    },
+    dataDir: config.dataDir,
+    fs,
+    timers: systemTimers,
+    log,
+    membership,
+    survivor: new Survivor({ fs, clock: systemClock, timers: systemTimers, prng: systemPrng() }),
+    askPeers: (identity, members) => askPeers(network, identity, members),
+    askForCluster: (members) => askForCluster(network, members),
+    openMember: (opening) => openMember({ ...options, ...opening, network }),
+    onFailure,
+    graceMs: TRANSPORT_GRACE_MS,
+  })
+}
+
+function membershipSource(
+  { name, membershipFile }: MemberConfig,
+  { log, host }: { log: Logger; host: MemberHost },
+): MembershipSource | undefined {
+  if (membershipFile === undefined) return undefined
+  const source = new MembershipSource({
+    name,
+    read: () => readMembership(membershipFile),
+    timers: systemTimers,
+    log: log.child({ file: membershipFile }),
+    onChange: () => host.changed(),
+  })
+  host.reportMembershipFile(() => source.status)
+  return source
+}
+
+async function readMembership(path: string): Promise<string> {
+  try {
+    return await readRegularText(path, MEMBERSHIP_BYTES_MAX)
+  } catch (error) {
+    throw new UnreadableFile(`${path} ${(error as UnreadableFile).message}`)
+  }
+}
+
+async function openMember(
+  options: OpenMemberOptions & {
+    readonly config: MemberConfig
+    readonly live: LiveConfig | undefined
+    readonly log: Logger
+    readonly metrics: NodeMetrics
+    readonly network: PeerNetwork
+    readonly logins: Logins
+    readonly view: ClusterView
+  },
+): Promise<Member> {
+  const { config, metrics, network, live, directory, plan, view, ...told } = options
+  const { identity } = directory
+  const log = options.log.child({ memberId: identity.memberId, cluster: identity.clusterId })
+  const [clock, timers, prng] = [systemClock, systemTimers, systemPrng()]
+  let member: Member | undefined
+  const transport = new PeerTransport({
+    identity: {
+      ...identity,
+      protocolVersion: PEER_PROTOCOL_VERSION,
+      peerUrls: config.advertisePeerUrls,
+      get life() {
+        return member?.contacts.life
+      },
+    },
+    listen: config.listenPeer,
+    network,
+    clock,
+    timers,
+    prng,
+    log,
+    limits: transportLimits(config),
+    metrics: metrics.transport,
+    isRemoved: (id) => member?.stateMachine.removed.has(id) ?? false,
+    hasTakenPart: (id) => member?.hasTakenPart(id) ?? false,
+    evidenceOf: (id) => member?.contacts.evidenceOf(id),
+    onContact: (peer) => member?.contacts.admits(peer) ?? true,
+    onOtherOrigin: (peer) => member?.contacts.meetOtherOrigin(peer),
+    isBlank: () => member?.isBlank ?? false,
+    describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
+    isOneOfOurs: (peer) => isIdOf(identity.token, peer),
+    onRemoved: () => member?.removedBy(),
+    onFigures: (from, payload) => view.received(from, payload),
+  })
+  view.useLinks(transport)
+  member = await Member.open({
+    directory,
+    initialMembers: plan.members,
+    joinPeers: plan.peers,
+    electsAtOnce: true,
+    beatsAtOnce: true,
+    attributes: {
+      peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
+      clientUrls: config.advertiseClientUrls,
+      apiUrls: config.advertiseApiUrls,
+      version: VERSION,
+    },
+    settings: nodeSettings(userSettings(config, live)),
+    fs: new DiskFileSystem(),
+    transport,
+    clock,
+    timers,
+    prng,
+    metrics,
+    origin: randomId(),
+    ...told,
+    log,
+  })
+  return member
+}
+
+function transportLimits(config: MemberConfig): typeof DEFAULT_TRANSPORT_LIMITS {
+  return {
+    ...DEFAULT_TRANSPORT_LIMITS,
+    keepAliveMs: Math.ceil(config.electionMs / 2),
+    keepAliveTimeoutMs: SILENT_ELECTIONS * config.electionMs,
+  }
+}
+
+/** The limits that are in force when they are asked for. */
+function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserSettings {
+  const now = (): DynamicSettings => live?.current ?? config
+  return {
+    heartbeatMs: config.heartbeatMs,
+    electionMs: config.electionMs,
+    get requestBytesMax() {
+      return now().maxRequestBytes
+    },
+    get snapshotLogBytes() {
+      return now().snapshotLogBytes
+    },
+    hasStickyAlarms: config.hasStickyAlarms,
+    changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
+    get quotaBytes() {
+      return now().quotaBackendBytes ?? Number.POSITIVE_INFINITY
+    },
+    get autoCompaction() {
+      return now().autoCompaction
+    },
+  }
+}
+
+/** Rejects when `signal` aborts; never resolves. */
+function aborted(signal: AbortSignal | undefined): Promise<never> {
+  return new Promise((_resolve, reject) => {
+    const stop = (): void =>
+      reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
+    if (signal?.aborted === true) stop()
+    signal?.addEventListener('abort', stop, { once: true })
+  })
+}
+
+function asError(error: unknown): Error {
+  return error instanceof Error ? error : new Error('failed', { cause: error })
+}

@@ -1,0 +1,47 @@
+// The settings that say how a member joins its cluster and changes it, with their defaults.
+
+import type { InitialMember } from '../../../lib/identity.ts'
+import { type Parsed, parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import { parsePeerUrl } from './address.ts'
+import { CLUSTER_MEMBERS_MAX } from './limits.ts'
+import { integerIn, parseInitialCluster, parseName, type SettingsReader } from './setting-values.ts'
+
+export interface ClusterConfig {
+  /** Of changes that clients of etcd ask for. */
+  readonly learnersMax: number
+  readonly isStrict: boolean
+  /** Whether a member that has data goes by it, whatever its name and the -initial settings say. */
+  readonly trustsDataDir: boolean
+}
+
+export function readCluster(reader: SettingsReader): ClusterConfig {
+  return {
+    learnersMax: reader.read('max-learners', 1, integerIn(0, CLUSTER_MEMBERS_MAX)),
+    isStrict: reader.read('strict-reconfig-check', true, parseBoolean),
+    trustsDataDir: reader.read('trust-data-dir', false, parseBoolean),
+  }
+}
+
+/** The -initial-cluster of a member that joins. */
+export function parseExistingCluster(text: string): Parsed<readonly InitialMember[]> {
+  return parsePrintedCluster(text) ?? parseInitialCluster(text)
+}
+
+/**
+ * The list of a cluster that exists, as `etcdctl member add` prints it: a name stands once for each of its URLs, and other members
+ * that have not started have none. Undefined for any other text.
+ */
+function parsePrintedCluster(text: string): Parsed<readonly InitialMember[]> | undefined {
+  const urlsByName = new Map<string, string[]>()
+  const urls = new Set<string>()
+  for (const part of splitList(text)) {
+    const [, name, given] = /^([^=]*)=(.*)$/s.exec(part) ?? []
+    if (name === undefined || (name !== '' && !parseName(name).ok)) return undefined
+    const url = parsePeerUrl(given!)
+    if (!url.ok || urls.has(url.value)) return undefined
+    urls.add(url.value)
+    urlsByName.set(name, [...(urlsByName.get(name) ?? []), url.value])
+  }
+  if (urlsByName.size === 0 || urlsByName.size > CLUSTER_MEMBERS_MAX) return undefined
+  return { ok: true, value: [...urlsByName].map(([name, peerUrls]) => ({ name, peerUrls })) }
+}

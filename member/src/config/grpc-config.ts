@@ -1,0 +1,41 @@
+// The settings that bound clients of etcd's API: operations of a transaction, calls of a connection, and pings.
+
+import { type Parsed, parseDuration } from '../../../lib/typed-text.ts'
+import type { PingTimes } from '../etcd-api/server.ts'
+import {
+  PING_INTERVAL_MS_DEFAULT,
+  PING_MS_MAX,
+  PING_MS_MIN,
+  PING_TIMEOUT_MS_DEFAULT,
+  STREAMS_DEFAULT,
+  STREAMS_MAX,
+  TXN_OPS_DEFAULT,
+  TXN_OPS_MAX,
+} from './limits.ts'
+import { inRange, integerIn, type SettingsReader } from './setting-values.ts'
+
+export interface GrpcConfig {
+  readonly txnOpsMax: number
+  readonly callsMax: number
+  readonly pings: PingTimes
+}
+
+export function readGrpc(reader: SettingsReader): GrpcConfig {
+  return {
+    txnOpsMax: reader.read('max-txn-ops', TXN_OPS_DEFAULT, integerIn(1, TXN_OPS_MAX)),
+    callsMax: reader.read('max-concurrent-streams', STREAMS_DEFAULT, integerIn(1, STREAMS_MAX)),
+    pings: {
+      intervalMs: reader.read('grpc-keepalive-interval', PING_INTERVAL_MS_DEFAULT, parsePingTime),
+      timeoutMs: reader.read('grpc-keepalive-timeout', PING_TIMEOUT_MS_DEFAULT, parsePingTime),
+      // Not etcd's five seconds: our own client pings every two.
+      spacingMs: reader.read('grpc-keepalive-min-time', 0, parsePingTime),
+    },
+  }
+}
+
+/** Zero needs no unit. */
+function parsePingTime(text: string): Parsed<number> {
+  const parsed = parseDuration(text === '0' ? '0s' : text)
+  if (parsed.ok && parsed.value === 0) return parsed
+  return inRange(parseDuration, PING_MS_MIN, PING_MS_MAX)(text)
+}

@@ -1,0 +1,426 @@
+// The settings of a member as its user sees them: spellings, meaning, default, accepted range. `--help`,
+// docs/configuration.md and error messages are made from this table; `config.ts` gives the values their types.
+
+import type { SettingNames } from '../../../lib/config.ts'
+import {
+  CLUSTER_MEMBERS_MAX,
+  COMPACTION_RETENTION_REVISIONS_MAX,
+  ELECTION_HEARTBEATS_MIN,
+  ELECTION_MS_DEFAULT,
+  ELECTION_MS_MAX,
+  HEARTBEAT_MS_DEFAULT,
+  HEARTBEAT_MS_MAX,
+  HEARTBEAT_MS_MIN,
+  NAME_LENGTH_MAX,
+  QUOTA_BACKEND_BYTES_DEFAULT,
+  QUOTA_BACKEND_BYTES_MAX,
+  QUOTA_BACKEND_BYTES_MIN,
+  REQUEST_BYTES_DEFAULT,
+  REQUEST_BYTES_MAX,
+  REQUEST_BYTES_MIN,
+  SNAPSHOT_LOG_BYTES_DEFAULT,
+  SNAPSHOT_LOG_BYTES_MAX,
+  SNAPSHOT_LOG_BYTES_MIN,
+  STREAMS_DEFAULT,
+  STREAMS_MAX,
+  TOKEN_LENGTH_MAX,
+  TXN_OPS_DEFAULT,
+  TXN_OPS_MAX,
+} from './limits.ts'
+import { AUTH_SETTINGS } from './auth-settings.ts'
+import { TLS_SETTINGS } from './tls-settings.ts'
+
+export const ENVIRONMENT_PREFIX = 'RAFTBASE_'
+
+/** What a command accepts, with what `--help` says about it. */
+export interface Setting extends SettingNames {
+  /** One sentence fragment for `--help`. */
+  readonly help: string
+  /** The default in words; undefined for a switch. */
+  readonly fallback: string | undefined
+  /** The accepted range in words, as error messages give it. */
+  readonly accepted: string
+  /** Changed in the file while the member runs it takes effect at once (live-config.ts); any other at the next start. */
+  readonly isDynamic?: true
+}
+
+const LISTEN_URLS =
+  'http://IP:PORT or https://IP:PORT, several separated by commas; localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH'
+const PLAIN_LISTEN_URLS =
+  'http://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
+const ADVERTISE_URLS =
+  'http://HOST:PORT or https://HOST:PORT with a name or an IP, several separated by commas'
+const PING_TIME = '0 (off), or 100ms to 24h'
+
+export const HELP_SWITCH: Setting = {
+  name: 'help',
+  aliases: ['h'],
+  isSwitch: true,
+  help: 'show this text',
+  fallback: undefined,
+  accepted: 'no value',
+}
+
+const VERSION_SWITCH: Setting = {
+  name: 'version',
+  aliases: [],
+  isSwitch: true,
+  help: 'show the version',
+  fallback: undefined,
+  accepted: 'no value',
+}
+
+export const MEMBER_SWITCHES: readonly Setting[] = [HELP_SWITCH, VERSION_SWITCH]
+
+export const MEMBER_SETTINGS = [
+  {
+    name: 'name',
+    aliases: [],
+    help: 'name of this member, unique in its cluster',
+    fallback: 'n1',
+    accepted: `1 to ${NAME_LENGTH_MAX} letters, digits, dots, dashes, underscores; first a letter or digit`,
+  },
+  {
+    name: 'data-dir',
+    aliases: [],
+    help: 'directory of the log and snapshots of this member, and of no other',
+    fallback: './data/<name>',
+    accepted: 'a directory, or a path where one can be created',
+  },
+  {
+    name: 'client-url',
+    aliases: ['client-urls', 'listen-client-urls'],
+    help: 'URLs to listen on for clients',
+    fallback: 'http://127.0.0.1:2379',
+    accepted: LISTEN_URLS,
+  },
+  {
+    name: 'peer-url',
+    aliases: ['peer-urls', 'listen-peer-urls'],
+    help: 'URLs to listen on for the other members',
+    fallback: 'http://127.0.0.1:2380',
+    accepted: LISTEN_URLS,
+  },
+  {
+    name: 'advertise-client-url',
+    aliases: ['advertise-client-urls'],
+    help: 'client URLs to tell others',
+    fallback: '-client-url; needed when that means every address',
+    accepted: ADVERTISE_URLS,
+  },
+  {
+    name: 'advertise-peer-url',
+    aliases: ['advertise-peer-urls', 'initial-advertise-peer-urls'],
+    help: "peer URLs to tell others: this member's entry in -initial-cluster",
+    fallback: '-peer-url; needed when that means every address',
+    accepted: ADVERTISE_URLS,
+  },
+  {
+    name: 'api-addr',
+    aliases: [],
+    help: 'address of the REST API; with TLS when there is a -cert-file or -auto-tls',
+    fallback: ':8080 (every address)',
+    accepted: 'IP:PORT, or :PORT for every address',
+  },
+  {
+    name: 'listen-metrics-urls',
+    aliases: ['listen-metrics-url'],
+    help: 'URLs to serve probes and metrics on, always without TLS; -api-addr serves them as well',
+    fallback: 'none',
+    accepted: PLAIN_LISTEN_URLS,
+  },
+  {
+    name: 'advertise-api-url',
+    aliases: ['advertise-api-urls'],
+    help: 'REST API URLs to tell others',
+    fallback:
+      '-api-addr; the host of the first advertised client URL when that means every address',
+    accepted: ADVERTISE_URLS,
+  },
+  {
+    name: 'cors',
+    aliases: [],
+    help: 'pages that may use the client URLs in a browser, beside those from the same address',
+    fallback: 'none',
+    accepted: '* for all, or origins like https://HOST:PORT, several separated by commas',
+  },
+  {
+    name: 'host-whitelist',
+    aliases: [],
+    help: 'names under which the client URLs answer HTTP without TLS',
+    fallback: '*',
+    accepted: '* for all, or host names or IP addresses, several separated by commas',
+  },
+  {
+    name: 'initial-cluster',
+    aliases: [],
+    help: 'members of a new cluster',
+    fallback: '<name>=<advertise-peer-url>: this member alone',
+    accepted: `NAME=URL separated by commas, each name once, up to ${CLUSTER_MEMBERS_MAX} members`,
+  },
+  {
+    name: 'initial-cluster-state',
+    aliases: [],
+    help: 'whether the cluster is being made or joined',
+    fallback: 'new',
+    accepted: 'new or existing',
+  },
+  {
+    name: 'initial-cluster-token',
+    aliases: [],
+    help: 'tells clusters apart: no two clusters share one',
+    fallback: 'raftbase',
+    accepted: `1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces`,
+  },
+  {
+    name: 'trust-data-dir',
+    aliases: [],
+    isBoolean: true,
+    help: 'as etcd: with data, ignore -name, the -initial settings and a changed peer URL',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
+    name: 'max-learners',
+    aliases: [],
+    help: 'most learners that clients of etcd may add',
+    fallback: '1',
+    accepted: `0 to ${CLUSTER_MEMBERS_MAX}`,
+  },
+  {
+    name: 'strict-reconfig-check',
+    aliases: [],
+    isBoolean: true,
+    help: 'refuse changes of the membership by clients of etcd while too few members are well',
+    fallback: 'true',
+    accepted: 'true or false',
+  },
+  {
+    name: 'membership-file',
+    aliases: [],
+    help: 'file from which an operator tells the members of their cluster, in place of -initial-cluster',
+    fallback: 'none',
+    accepted: 'a file; it is read again when it changes',
+  },
+  {
+    name: 'termination-log',
+    aliases: [],
+    help: 'file for one line of JSON that says why the process ended',
+    fallback: '/dev/termination-log where it exists and can be written',
+    accepted: 'a file',
+  },
+  {
+    name: 'heartbeat-interval',
+    aliases: [],
+    help: 'milliseconds between heartbeats of the leader',
+    fallback: String(HEARTBEAT_MS_DEFAULT),
+    accepted: `${HEARTBEAT_MS_MIN} to ${HEARTBEAT_MS_MAX} (milliseconds)`,
+  },
+  {
+    name: 'election-timeout',
+    aliases: [],
+    help: 'milliseconds without a leader before an election; the same on every member',
+    fallback: String(ELECTION_MS_DEFAULT),
+    accepted: `${ELECTION_HEARTBEATS_MIN} times -heartbeat-interval to ${ELECTION_MS_MAX} (milliseconds)`,
+  },
+  {
+    name: 'snapshot-log-bytes',
+    aliases: [],
+    help: 'bytes of log after which a snapshot is taken; half the state if that is more',
+    fallback: String(SNAPSHOT_LOG_BYTES_DEFAULT),
+    accepted: `${SNAPSHOT_LOG_BYTES_MIN} to ${SNAPSHOT_LOG_BYTES_MAX} (bytes)`,
+    isDynamic: true,
+  },
+  {
+    name: 'quota-backend-bytes',
+    aliases: [],
+    help: 'bytes of state beyond which writes are refused; negative for no quota',
+    fallback: String(QUOTA_BACKEND_BYTES_DEFAULT),
+    accepted: `0 (the default), negative (off), or ${QUOTA_BACKEND_BYTES_MIN} to ${QUOTA_BACKEND_BYTES_MAX} (bytes)`,
+    isDynamic: true,
+  },
+  {
+    name: 'sticky-alarms',
+    aliases: [],
+    isBoolean: true,
+    help: 'keep NOSPACE until it is disarmed',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
+    name: 'auto-compaction-mode',
+    aliases: [],
+    help: 'what -auto-compaction-retention counts: time, or revisions',
+    fallback: 'periodic',
+    accepted: 'periodic or revision',
+    isDynamic: true,
+  },
+  {
+    name: 'auto-compaction-retention',
+    aliases: [],
+    help: 'how much history is kept; what is older is removed and cannot be read any more',
+    fallback: '0: all of it',
+    accepted: `0; hours, or a duration from 1s to 87600h (30m, 1h30m); with -auto-compaction-mode revision 1 to ${COMPACTION_RETENTION_REVISIONS_MAX} (revisions)`,
+    isDynamic: true,
+  },
+  {
+    name: 'max-request-bytes',
+    aliases: [],
+    help: 'largest request accepted from a client',
+    fallback: String(REQUEST_BYTES_DEFAULT),
+    accepted: `${REQUEST_BYTES_MIN} to ${REQUEST_BYTES_MAX} (bytes)`,
+    isDynamic: true,
+  },
+  {
+    name: 'watch-progress-notify-interval',
+    aliases: ['experimental-watch-progress-notify-interval'],
+    help: 'how often watchers of etcd’s API hear how far the store is, if they asked to and nothing else came',
+    fallback: '10m',
+    accepted: 'a duration from 100ms to 24h',
+  },
+  {
+    name: 'max-txn-ops',
+    aliases: [],
+    help: 'most operations in a transaction',
+    fallback: String(TXN_OPS_DEFAULT),
+    accepted: `1 to ${TXN_OPS_MAX}`,
+  },
+  {
+    name: 'max-concurrent-streams',
+    aliases: [],
+    help: 'most calls at once on a connection',
+    fallback: String(STREAMS_DEFAULT),
+    accepted: `1 to ${STREAMS_MAX}`,
+  },
+  {
+    name: 'grpc-keepalive-interval',
+    aliases: [],
+    help: 'silence before a client is pinged',
+    fallback: '2h',
+    accepted: PING_TIME,
+  },
+  {
+    name: 'grpc-keepalive-timeout',
+    aliases: [],
+    help: 'time to answer a ping',
+    fallback: '20s',
+    accepted: PING_TIME,
+  },
+  {
+    name: 'grpc-keepalive-min-time',
+    aliases: [],
+    help: 'least time between a client’s pings',
+    fallback: '0',
+    accepted: PING_TIME,
+  },
+  {
+    name: 'listen-client-http-urls',
+    aliases: [],
+    help: 'URLs for HTTP, leaving -client-url only gRPC',
+    fallback: 'none',
+    accepted: LISTEN_URLS,
+  },
+  {
+    name: 'enable-grpc-gateway',
+    aliases: [],
+    isBoolean: true,
+    help: 'serve JSON under /v3',
+    fallback: 'true',
+    accepted: 'true or false',
+  },
+  {
+    name: 'client-http2',
+    aliases: [],
+    help: 'what speaks HTTP/2 at the client URLs: raftbase itself, or Node.js, which takes more processor time',
+    fallback: 'own',
+    accepted: 'node or own',
+  },
+  {
+    name: 'log-level',
+    aliases: [],
+    help: 'least severe lines to log',
+    fallback: 'info',
+    accepted: 'debug, info, warn, error or fatal',
+    isDynamic: true,
+  },
+  {
+    name: 'log-format',
+    aliases: [],
+    help: 'format of the log on standard error',
+    fallback: 'json',
+    accepted: 'json',
+  },
+  {
+    name: 'config',
+    aliases: ['config-file'],
+    help: 'JSON file with settings; flags and environment win over it',
+    fallback: 'none',
+    accepted: 'a file with one JSON object whose keys are the names of settings',
+  },
+  ...AUTH_SETTINGS,
+  ...TLS_SETTINGS,
+] as const satisfies readonly Setting[]
+
+export type MemberSettingName = (typeof MEMBER_SETTINGS)[number]['name']
+
+/** Flags of etcd whose code does not exist here yet: each is refused by name rather than accepted and ignored. */
+export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
+  `backend-batch-interval backend-batch-limit backend-bbolt-freelist-type
+  bootstrap-defrag-threshold-megabytes client-cert-file client-key-file
+  compact-hash-check-time compaction-batch-limit compaction-sleep-interval corrupt-check-time
+  discovery discovery-cert discovery-dial-timeout discovery-endpoints
+  discovery-insecure-skip-tls-verify discovery-insecure-transport discovery-keepalive-time
+  discovery-keepalive-timeout discovery-key discovery-password discovery-request-timeout
+  discovery-srv discovery-srv-name discovery-token discovery-user distributed-tracing-address
+  distributed-tracing-instance-id distributed-tracing-sampling-rate
+  distributed-tracing-service-name downgrade-check-time enable-distributed-tracing
+  enable-log-rotation enable-pprof feature-gates
+  experimental-compact-hash-check-enabled experimental-corrupt-check-time
+  experimental-initial-corrupt-check experimental-snapshot-catchup-entries
+  experimental-warning-apply-duration
+  force-new-cluster
+  initial-election-tick-advance log-outputs
+  log-rotation-config-json logger max-snapshots
+  max-wals memory-mlock metrics pre-vote raft-read-timeout raft-write-timeout
+  snapshot-catchup-entries snapshot-count socket-reuse-address socket-reuse-port
+  unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration
+  warning-unary-request-duration`.split(/\s+/),
+)
+
+/** Cluster sizes `raftbase dev` starts. */
+export const DEV_MEMBER_COUNTS: readonly number[] = [1, 3, 5]
+
+/** The highest port without an offset is 8084. */
+export const DEV_PORT_OFFSET_MAX = 57_000
+
+export const DEV_SETTINGS: readonly Setting[] = [
+  {
+    name: 'members',
+    aliases: [],
+    help: 'how many members to start',
+    fallback: '3',
+    accepted: '1, 3 or 5',
+  },
+  {
+    name: 'data-dir',
+    aliases: [],
+    help: 'directory for the data, with one directory for each member in it',
+    fallback: './data/dev-<members>, with -<port-offset> and -tls behind it where given',
+    accepted: 'a directory, or a path where one can be created',
+  },
+  {
+    name: 'port-offset',
+    aliases: [],
+    help: 'added to every port, for a machine where they are taken',
+    fallback: '0',
+    accepted: `0 to ${DEV_PORT_OFFSET_MAX}`,
+  },
+  {
+    name: 'tls',
+    aliases: [],
+    isSwitch: true,
+    help: 'encrypt everything, and ask everybody for a certificate',
+    fallback: undefined,
+    accepted: 'no value',
+  },
+]

@@ -1,0 +1,117 @@
+// Counts calls over gRPC under the names that dashboards and alerts of etcd ask for. A call looks its method up once.
+
+import type { Clock } from '../../../lib/clock.ts'
+import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
+import type { CallMeter } from '../grpc/connection.ts'
+import { METHODS } from './methods.ts'
+import { CODES } from '../grpc/status.ts'
+
+const LABELS = ['grpc_type', 'grpc_service', 'grpc_method']
+/** Seconds. */
+const BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
+/** By their numbers. */
+const CODE_NAMES = Object.keys(CODES).map((name) =>
+  name === 'ok' ? 'OK' : name[0]!.toUpperCase() + name.slice(1),
+)
+
+/** All others are unary. */
+const STREAMS: Readonly<Record<string, string>> = {
+  '/etcdserverpb.KV/RangeStream': 'server_stream',
+  '/etcdserverpb.Watch/Watch': 'bidi_stream',
+  '/etcdserverpb.Lease/LeaseKeepAlive': 'bidi_stream',
+  '/etcdserverpb.Maintenance/Snapshot': 'server_stream',
+  '/v3electionpb.Election/Observe': 'server_stream',
+  '/grpc.health.v1.Health/Watch': 'server_stream',
+}
+
+/** Returns the meter of each method, by its path. What `trafficOf` gives is also told the milliseconds of each call that succeeds. */
+export function registerCallMetrics(
+  registry: Registry,
+  clock: Clock,
+  trafficOf?: (path: string) => Histogram | undefined,
+): ReadonlyMap<string, CallMeter> {
+  const methods = [...METHODS.keys()].map((path) => ({
+    path,
+    labels: [STREAMS[path] ?? 'unary', ...path.split('/').slice(1)],
+    endings: CODE_NAMES.map(() => 0),
+  }))
+  const started = registry.counterFamily({
+    name: 'grpc_server_started_total',
+    help: 'Calls that have begun.',
+    labelNames: LABELS,
+  })
+  // Each code is there from the start: a rate needs a sample before the first failure.
+  registry.counterFrom(
+    {
+      name: 'grpc_server_handled_total',
+      help: 'Calls that have ended, by their code.',
+      labelNames: [...LABELS, 'grpc_code'],
+      seriesMax: methods.length * CODE_NAMES.length,
+    },
+    () =>
+      methods.flatMap(({ labels, endings }) =>
+        endings.map((value, code) => ({ labels: [...labels, CODE_NAMES[code]!], value })),
+      ),
+  )
+  const durations = registry.histogramFamily({
+    name: 'grpc_server_handling_seconds',
+    help: 'How long calls took.',
+    labelNames: LABELS,
+    bounds: BOUNDS,
+  })
+  const received = registry.counter({
+    name: 'etcd_network_client_grpc_received_bytes_total',
+    help: 'Bytes of messages from clients.',
+  })
+  const sent = registry.counter({
+    name: 'etcd_network_client_grpc_sent_bytes_total',
+    help: 'Bytes of messages to clients.',
+  })
+  const versions = registerVersions(registry)
+  const meterOf = ({ path, labels, endings }: (typeof methods)[number]): CallMeter => {
+    const traffic = trafficOf?.(path)
+    const begun = started.labelled(...labels)
+    const countVersion = versions[labels[0] === 'unary' ? 'unary' : 'stream']
+    let duration: Histogram | undefined
+    return {
+      started(call) {
+        countVersion(call.header('client-api-version') ?? 'unknown')
+        begun.increment()
+        return clock.monotonicMs()
+      },
+      received: (bytes) => received.increment(bytes),
+      sent: (bytes) => sent.increment(bytes),
+      ended(code, startedMs) {
+        endings[code]!++
+        duration ??= durations.labelled(...labels)
+        const durationMs = clock.monotonicMs() - startedMs
+        duration.observe(durationMs / 1000)
+        if (code === CODES.ok) traffic?.observe(durationMs)
+      },
+    }
+  }
+  return new Map(methods.map((method) => [method.path, meterOf(method)]))
+}
+
+/** Clients say what they like: only what reads as a version becomes a label. */
+function registerVersions(
+  registry: Registry,
+): Record<'unary' | 'stream', (version: string) => void> {
+  const requests = registry.counterFamily({
+    name: 'etcd_server_client_requests_total',
+    help: 'Calls by the version that their client names.',
+    labelNames: ['type', 'client_api_version'],
+  })
+  const counting = (type: string) => {
+    let lastVersion: string | undefined
+    let counter: Counter
+    return (version: string): void => {
+      if (version !== lastVersion) {
+        counter = requests.labelled(type, /^[\w.-]{1,20}$/.test(version) ? version : 'unknown')
+        lastVersion = version
+      }
+      counter.increment()
+    }
+  }
+  return { unary: counting('unary'), stream: counting('stream') }
+}

@@ -1,0 +1,49 @@
+// Who makes a call, and whether they may. The caller is found once, when it is first needed while authentication is on: a
+// call that lasts outlives its token, but not its user's rights or password.
+
+import type { Need } from '../apply/state-machine.ts'
+import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import type { Call } from '../grpc/connection.ts'
+import { needOfMethod } from './needs.ts'
+
+export class CallRights {
+  readonly #call: Call
+  readonly #access: ServingMember['access']
+  #caller: Caller | undefined
+
+  constructor(call: Call, { access }: Pick<ServingMember, 'access'>) {
+    this.#call = call
+    this.#access = access
+  }
+
+  /** What its writes carry; undefined until something was judged. */
+  get caller(): Caller | undefined {
+    return this.#caller
+  }
+
+  /** By the table of needs.ts. */
+  refusalOfMethod(): AuthRefusal | undefined {
+    const need = this.#access.isEnabled ? needOfMethod(this.#call.path) : undefined
+    return need === undefined ? undefined : this.refusalOf(need)
+  }
+
+  /** By the state here; undefined if the caller may. */
+  refusalOf(need: Need): AuthRefusal | undefined {
+    const access = this.#access
+    if (!access.isEnabled) return undefined
+    const call = this.#call
+    const found =
+      this.#caller ??
+      access.identify({
+        token: call.header('token') ?? call.header('authorization'),
+        commonName: call.commonName,
+      })
+    if (typeof found === 'string') return found
+    const refusal = access.refusalOf(found, need)
+    // A JWT that was new enough to begin a read stays so for the rest of it.
+    const isBegun = refusal === undefined && need.type === 'read' && found.isPinned === true
+    this.#caller = isBegun ? { ...found, isPinned: false } : found
+    return refusal
+  }
+}

@@ -1,0 +1,179 @@
+// Our refusals and failures in etcd's words: its clients recognise an error by the exact sentence first and by the code
+// second, and go on by themselves after Unavailable only.
+
+import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
+import type { ApplyRefusal } from '../apply/state-machine.ts'
+import type { AuthRefusal } from '../auth/auth-store.ts'
+import { type Status, type StatusDetails, status } from '../grpc/status.ts'
+
+export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
+export const STOPPED = status('unavailable', 'etcdserver: server stopped')
+export const NOT_FOR_LEARNERS = status(
+  'failedPrecondition',
+  'etcdserver: rpc not supported for learner',
+)
+export const DEADLINE_EXCEEDED: Status = {
+  ...status('deadlineExceeded', 'context deadline exceeded'),
+  isUndone: true,
+}
+export const COMPACTED = status(
+  'outOfRange',
+  'etcdserver: mvcc: required revision has been compacted',
+)
+const TIMEOUT = status('unavailable', 'etcdserver: request timed out')
+export const TOO_MANY_REQUESTS = status('resourceExhausted', 'etcdserver: too many requests')
+const TOO_LARGE = status('invalidArgument', 'etcdserver: request is too large')
+const NO_SPACE = status('resourceExhausted', 'etcdserver: mvcc: database space exceeded')
+const CORRUPT = status('dataLoss', 'etcdserver: corrupt cluster')
+export const TTL_TOO_LARGE = status('outOfRange', 'etcdserver: too large lease TTL')
+export const LEASES_NEED_LEVEL = status(
+  'failedPrecondition',
+  'etcdserver: not capable: leases need every member to have started with version 0.2 or later, and in a cluster that 0.1 has made `raftbase finalize` after that',
+)
+const NOT_CAPABLE = status('failedPrecondition', 'etcdserver: not capable')
+
+const AUTH_REFUSALS: Readonly<Record<AuthRefusal, Status>> = {
+  userEmpty: status('invalidArgument', 'etcdserver: user name is empty'),
+  invalidToken: status('unauthenticated', 'etcdserver: invalid auth token'),
+  authFailed: status(
+    'invalidArgument',
+    'etcdserver: authentication failed, invalid user ID or password',
+  ),
+  noPassword: status(
+    'unknown',
+    'auth: authentication failed, password was given for no password user',
+  ),
+  oldRevision: status('invalidArgument', 'etcdserver: revision of auth store is old'),
+  permissionDenied: status('permissionDenied', 'etcdserver: permission denied'),
+  authNotEnabled: status('failedPrecondition', 'etcdserver: authentication is not enabled'),
+  cannotSign: status('unknown', 'auth: token signing attempted with verify-only key'),
+  rootUserMissing: status('failedPrecondition', 'etcdserver: root user does not exist'),
+  rootRoleMissing: status('failedPrecondition', 'etcdserver: root user does not have root role'),
+  userExists: status('failedPrecondition', 'etcdserver: user name already exists'),
+  userNotFound: status('failedPrecondition', 'etcdserver: user name not found'),
+  roleEmpty: status('invalidArgument', 'etcdserver: role name is empty'),
+  roleExists: status('failedPrecondition', 'etcdserver: role name already exists'),
+  roleNotFound: status('failedPrecondition', 'etcdserver: role name not found'),
+  roleNotGranted: status('failedPrecondition', 'etcdserver: role is not granted to the user'),
+  permissionNotGranted: status(
+    'failedPrecondition',
+    'etcdserver: permission is not granted to the role',
+  ),
+  invalidAuthChange: status('invalidArgument', 'etcdserver: invalid auth management'),
+  authFull: status(
+    'resourceExhausted',
+    'users, roles and permissions fill their 8 MiB: delete some that are not needed',
+  ),
+}
+
+const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
+  ...AUTH_REFUSALS,
+  keyNotProvided: status('invalidArgument', 'etcdserver: key is not provided'),
+  keyNotFound: status('invalidArgument', 'etcdserver: key not found'),
+  valueProvided: status('invalidArgument', 'etcdserver: value is provided'),
+  leaseProvided: status('invalidArgument', 'etcdserver: lease is provided'),
+  tooManyOps: status('invalidArgument', 'etcdserver: too many operations in txn request'),
+  duplicateKey: status('invalidArgument', 'etcdserver: duplicate key given in txn request'),
+  invalidSortOption: status('invalidArgument', 'etcdserver: invalid sort option'),
+  compacted: COMPACTED,
+  future: status('outOfRange', 'etcdserver: mvcc: required revision is a future revision'),
+  leaseNotFound: status('notFound', 'etcdserver: requested lease not found'),
+  noSpace: {
+    ...NO_SPACE,
+    hint: 'there is no room for the write: delete keys that are not needed, or raise -quota-backend-bytes',
+  },
+  tooLarge: TOO_LARGE,
+  unsupported: NOT_CAPABLE,
+  levelTooHigh: NOT_CAPABLE,
+  epochDiffers: status('unavailable', 'etcdserver: unhealthy cluster'),
+  memberNotFound: status('notFound', 'etcdserver: member not found'),
+  leaseExists: status('failedPrecondition', 'etcdserver: lease already exists'),
+  tooManyLeases: TOO_MANY_REQUESTS,
+  corrupt: CORRUPT,
+  spaceAlarm: {
+    ...NO_SPACE,
+    hint: 'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
+  },
+  tooManyAlarms: TOO_MANY_REQUESTS,
+}
+
+/** With the limit of the member that was asked. */
+export function tooManyOps(limitOps: number): Status {
+  return { ...REFUSALS.tooManyOps, details: { limitOps } }
+}
+
+/** Only what a request of these services can meet; anything else is a failure of ours. */
+const FAILURES: Partial<Record<ErrorCode, Status>> = {
+  NO_LEADER,
+  NOT_LEADER: NO_LEADER,
+  NOT_READY: NO_LEADER,
+  SHUTTING_DOWN: STOPPED,
+  TIMEOUT: { ...TIMEOUT, isUndone: true },
+  // Safe although it may have happened: clients repeat reads only.
+  OUTCOME_UNKNOWN: TIMEOUT,
+  OVERLOADED: TOO_MANY_REQUESTS,
+  REQUEST_TOO_LARGE: TOO_LARGE,
+  NO_SPACE,
+  CLUSTER_CORRUPT: CORRUPT,
+  LEVEL_UNSUPPORTED: NOT_CAPABLE,
+}
+
+/** Whose own words say what to do. */
+const HINTING: ReadonlySet<ErrorCode> = new Set(['NO_SPACE', 'REQUEST_TOO_LARGE'])
+
+/** Where the store stood when it refused. */
+export interface StoreRevisions {
+  readonly revision: number
+  /** -1: never compacted. */
+  readonly compactRevision: number
+}
+
+export function refusalStatus(reason: ApplyRefusal, at?: StoreRevisions): Status {
+  const refusal = REFUSALS[reason]
+  const isOfRevision = reason === 'compacted' || reason === 'future'
+  return at === undefined || !isOfRevision ? refusal : withDetails(refusal, { ...at })
+}
+
+/** As the method at `path` tells it: etcd's services for locks and elections give every refusal the code Unknown. */
+export function refusalAt(path: string, reason: ApplyRefusal, at?: StoreRevisions): Status {
+  const refusal = refusalStatus(reason, at)
+  return path.startsWith('/v3') ? status('unknown', refusal.message) : refusal
+}
+
+/** Of those that errors of the REST API have too. */
+const TOLD = ['bytes', 'limitBytes', 'reason', 'revision', 'compactRevision'] as const
+
+function withDetails(known: Status, details: Readonly<Record<string, unknown>>): Status {
+  const told: Record<string, string | number> = {}
+  for (const name of TOLD) {
+    const value = details[name]
+    // The store's word for "never".
+    if (name === 'compactRevision' && value === -1) continue
+    if (typeof value === 'string' || typeof value === 'number') told[name] = value
+  }
+  return Object.keys(told).length === 0
+    ? known
+    : { ...known, details: told satisfies StatusDetails }
+}
+
+/** Whether time was up: of a write nobody knows then whether it happens. */
+export function isTimeout(error: unknown): boolean {
+  return (
+    error instanceof RaftbaseError && (error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN')
+  )
+}
+
+/** Undefined for a failure that no client can do anything about: it belongs into the log. */
+export function failureStatus(error: unknown): Status | undefined {
+  if (!(error instanceof RaftbaseError)) return undefined
+  if (error.code === 'WIRE_MALFORMED') {
+    return status('internal', `grpc: error unmarshalling request: ${error.message}`)
+  }
+  if (error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED') {
+    return AUTH_REFUSALS[error.details['reason'] as AuthRefusal]
+  }
+  const known = FAILURES[error.code]
+  if (known === undefined) return undefined
+  const detailed = withDetails(known, error.details)
+  return HINTING.has(error.code) ? { ...detailed, hint: error.message } : detailed
+}

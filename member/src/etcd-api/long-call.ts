@@ -1,0 +1,205 @@
+// A call with one request that may wait for others for as long as its client likes: for a lock, or for news of an election.
+// Few, and each written as one async function; calls that are many have unary.ts.
+
+import type { TimerHandle } from '../../../lib/clock.ts'
+import type { Need } from '../apply/state-machine.ts'
+import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
+import type { Slices } from '../mvcc/store.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import type { Writer } from '../wire/writer.ts'
+import { CallRights } from './call-permissions.ts'
+import type { Call, CallHandler } from '../grpc/connection.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalAt,
+  TOO_MANY_REQUESTS,
+} from './error-map.ts'
+import type { LastingCall, Method, Services } from './service-context.ts'
+import { FAILURE, OK, status, type Status } from '../grpc/status.ts'
+import { newMessage } from './unary.ts'
+
+/** Calls of this kind at a time, of all clients. */
+const LONG_CALLS_MAX = 10_000
+
+export const CANCELED = status('canceled', 'context canceled')
+const TOO_SLOW = status('deadlineExceeded', 'the client reads too slowly')
+
+/** Thrown by a method: the call ends with it. */
+export class Ended extends Error {
+  readonly status: Status
+
+  constructor(ending: Status) {
+    super(ending.message)
+    this.status = ending
+  }
+}
+
+/** What a method works with. */
+export interface LongRequest<Request> {
+  readonly request: Request
+  readonly member: ServingMember
+  /** The client has gone, or is sent elsewhere. */
+  readonly signal: AbortSignal
+  /** For each step that goes through the log. */
+  readonly timeoutMs: number
+  /** What its writes carry. */
+  readonly caller: Caller | undefined
+  /** Throws unless the caller has it, by the state here. */
+  mustHave(need: Need): void
+  /** As a costly read. Rejects if it is refused or the call is over. */
+  inSlices<Result>(work: Slices<Result>): Promise<Result>
+  /** Begins a message with its header. */
+  begun(revision: number): Writer
+  /** As the first field of a message within another. */
+  writeHeader(w: Writer, revision: number): void
+  /** Resolves once the client takes more; rejects once the call is over, so that nothing is worked out for nobody. */
+  send(message: Writer): Promise<void>
+}
+
+interface LongMethod<Request> {
+  readonly isForLearners?: true
+  /** How long a message may wait for the client to read on, and how long the whole call may take. */
+  readonly patience?: { readonly stallMs: number; readonly totalMs: number }
+  /** Throws WIRE_MALFORMED. */
+  decode(bytes: Uint8Array): Request
+  /** Resolves with the last message, if there is one. */
+  answer(long: LongRequest<Request>): Promise<Writer | undefined>
+}
+
+export function long<Request>(method: LongMethod<Request>): Method {
+  return (call, services) => new LongCall(call, method, services)
+}
+
+class LongCall<Request> implements CallHandler, LastingCall {
+  readonly #call: Call
+  readonly #method: LongMethod<Request>
+  readonly #services: Services
+  readonly #aborter = new AbortController()
+  readonly needsLeader: boolean
+  #hasRequest = false
+  #isOver = false
+  #onReady: (() => void) | undefined
+
+  constructor(call: Call, method: LongMethod<Request>, services: Services) {
+    this.#call = call
+    this.#method = method
+    this.#services = services
+    this.needsLeader = call.header('hasleader') === 'true'
+    if (services.longCalls >= LONG_CALLS_MAX) {
+      this.#end(TOO_MANY_REQUESTS)
+      return
+    }
+    services.lasting.add(this)
+    services.longCalls++
+  }
+
+  get needsMessage(): boolean {
+    return !this.#hasRequest && !this.#isOver
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#isOver) return
+    if (this.#hasRequest) {
+      this.#end(status('internal', 'grpc: more than one request in a call that takes one'))
+      return
+    }
+    this.#hasRequest = true
+    void this.#answer(bytes)
+  }
+
+  halfClosed(): void {
+    if (!this.#hasRequest) this.#end(status('internal', 'grpc: no request in a call'))
+  }
+
+  ready(): void {
+    this.#onReady?.()
+  }
+
+  closed(): void {
+    this.#leave()
+  }
+
+  stop(ending: Status): void {
+    this.#end(ending)
+  }
+
+  tellPeriodically(): void {}
+
+  async #answer(bytes: Uint8Array): Promise<void> {
+    const deadline = this.#endAfter(this.#method.patience?.totalMs)
+    try {
+      const request = this.#method.decode(bytes)
+      const { member } = this.#services
+      if (member === undefined) throw new Ended(NO_LEADER)
+      if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
+      const rights = new CallRights(this.#call, member)
+      this.#mustPass(rights.refusalOfMethod())
+      const header = this.#services.headerOf(member)
+      const last = await this.#method.answer({
+        request,
+        member,
+        signal: this.#aborter.signal,
+        timeoutMs: this.#services.requestTimeoutMs,
+        get caller() {
+          return rights.caller
+        },
+        mustHave: (need) => this.#mustPass(rights.refusalOf(need)),
+        inSlices: (work) => this.#services.costlyReads.resultOf(work, this.#aborter.signal),
+        begun: (revision) => {
+          const w = newMessage()
+          header.write(w, revision)
+          return w
+        },
+        writeHeader: (w, revision) => header.write(w, revision),
+        send: (message) => this.#send(message),
+      })
+      this.#end(OK, last?.finish())
+    } catch (error) {
+      if (!this.#isOver) this.#end(this.#endingOf(error))
+    } finally {
+      deadline?.cancel()
+    }
+  }
+
+  #mustPass(refusal: AuthRefusal | undefined): void {
+    if (refusal !== undefined) throw new Ended(refusalAt(this.#call.path, refusal))
+  }
+
+  #endAfter(ms: number | undefined): TimerHandle | undefined {
+    return ms === undefined ? undefined : this.#services.timers.after(ms, () => this.#end(TOO_SLOW))
+  }
+
+  #endingOf(error: unknown): Status {
+    if (error instanceof Ended) return error.status
+    const known = failureStatus(error)
+    if (known !== undefined) return known
+    this.#services.log.error({ err: error, method: this.#call.path }, 'call failed')
+    return FAILURE
+  }
+
+  async #send(message: Writer): Promise<void> {
+    if (!this.#isOver && !this.#call.send(message.finish())) {
+      const deadline = this.#endAfter(this.#method.patience?.stallMs)
+      await new Promise<void>((resolve) => {
+        this.#onReady = resolve
+      })
+      deadline?.cancel()
+    }
+    if (this.#isOver) throw new Ended(CANCELED)
+  }
+
+  #end(ending: Status, message?: Uint8Array): void {
+    if (this.#isOver) return
+    this.#leave()
+    this.#call.end(ending, message)
+  }
+
+  #leave(): void {
+    this.#isOver = true
+    if (this.#services.lasting.delete(this)) this.#services.longCalls--
+    this.#aborter.abort()
+    this.#onReady?.()
+  }
+}

@@ -1,0 +1,227 @@
+// etcd's services over gRPC: their connections, and which calls are refused before a method sees them (methods.ts has the
+// methods). Listening is the caller's, who hands over each connection that speaks HTTP/2.
+
+import { Buffer, isUtf8 } from 'node:buffer'
+import type { Duplex } from 'node:stream'
+import type { TimerHandle } from '../../../lib/clock.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { STREAMS_DEFAULT } from '../config/limits.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import type {
+  AnswerPlainly,
+  Call,
+  CallHandler,
+  CallMeter,
+  ConnectionLimits,
+} from '../grpc/connection.ts'
+import { acceptCounted } from '../grpc/counted-call.ts'
+import { throughDoorway } from './auth-interceptor.ts'
+import { NO_LEADER, STOPPED } from './error-map.ts'
+import { OwnConnection } from '../grpc/own-http2.ts'
+import { NodeConnection } from '../grpc/node-http2.ts'
+import { METHODS, unknownMethod } from './methods.ts'
+import { type ByteCounts, Pings, type PingTimes } from '../grpc/pings.ts'
+import { Room } from '../grpc/byte-budget.ts'
+import { type Method, Services, type ServicesOptions } from './service-context.ts'
+import { status, type Status } from '../grpc/status.ts'
+
+export { alarmsOf } from './services/alarm.ts'
+export { registerCallMetrics } from './call-metrics.ts'
+export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
+export { databaseBytes } from './services/maintenance.ts'
+export type { PingTimes } from '../grpc/pings.ts'
+export type { Room } from '../grpc/byte-budget.ts'
+
+const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
+const PLAIN = /^[ -~]*$/
+
+/** Beside the largest request: what etcd's clients may put around it. */
+const MESSAGE_OVERHEAD_BYTES = 512 * 1024
+/** So many looks in a row without a leader, and clients that need one are sent elsewhere. */
+const LEADERLESS_LOOKS_MAX = 3
+
+/** How often connections are looked at: a message may take so long from its first byte to its last, at most twice as long. */
+const LOOK_EVERY_MS = 10_000
+
+const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
+
+const LIMITS = {
+  headerBytesMax: 32 * 1024,
+  /** Two hours. */
+  idleLooksMax: 720,
+}
+
+interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
+  readonly log: Pick<Logger, 'error' | 'debug'>
+  readonly meters?: ReadonlyMap<string, CallMeter>
+  readonly requestBytesMax: () => number
+  readonly electionMs: number
+  /** Whether clients are spoken to by ../http2/, and not by Node.js. */
+  readonly hasOwnHttp2: boolean
+  /** Between notices of progress to watchers that ask for them. */
+  readonly progressMs: number
+  /** At a time, on each connection. */
+  readonly callsMax?: number
+  readonly pings?: PingTimes
+}
+
+export class GrpcServer {
+  readonly #options: GrpcServerOptions
+  readonly #services: Services
+  readonly #limits: ConnectionLimits
+  readonly #connections = new Map<NodeConnection | OwnConnection, Pings>()
+  #timers: readonly TimerHandle[] = []
+  #leaderlessLooks = 0
+  #onAllClosed: (() => void) | undefined
+  #isStopping = false
+
+  constructor(options: GrpcServerOptions) {
+    this.#options = options
+    const messageBytesMax = (): number => options.requestBytesMax() + MESSAGE_OVERHEAD_BYTES
+    this.#services = new Services({ ...options, messageBytesMax })
+    this.#limits = {
+      ...LIMITS,
+      callsMax: options.callsMax ?? STREAMS_DEFAULT,
+      room: new Room(),
+      get messageBytesMax() {
+        return messageBytesMax()
+      },
+    }
+  }
+
+  /** The largest message taken from a client. */
+  get messageBytesMax(): number {
+    return this.#limits.messageBytesMax
+  }
+
+  /** For what has not arrived in full, over gRPC or as JSON. */
+  get room(): Room {
+    return this.#limits.room
+  }
+
+  get isAuthEnabled(): boolean {
+    return this.#services.member?.access.isEnabled === true
+  }
+
+  start(): void {
+    const { timers, electionMs, progressMs } = this.#options
+    const { intervalMs, timeoutMs } = this.#options.pings ?? NO_PINGS
+    const tickMs = Math.min(LOOK_EVERY_MS, intervalMs / 2, timeoutMs / 2)
+    this.#timers = [
+      timers.every(electionMs, () => this.#lookForLeader()),
+      timers.every(progressMs, () => {
+        for (const call of this.#services.lasting) call.tellPeriodically()
+      }),
+      timers.every(LOOK_EVERY_MS, () => {
+        for (const [connection, pings] of this.#connections) {
+          connection.look()
+          pings.look()
+        }
+      }),
+      ...(tickMs === 0 ? [] : [timers.every(tickMs, () => this.#pingSilent(tickMs))]),
+    ]
+  }
+
+  /** Serves a connection whose client speaks HTTP/2; what is not gRPC is for `answerPlainly`. */
+  serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly): void {
+    const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
+    const common = {
+      limits: this.#limits,
+      log: this.#options.log,
+      meters: this.#options.meters,
+      answerPlainly,
+      accept: (call: Call) => this.#accept(call),
+      onPing: () => pings.pinged(this.#options.clock.monotonicMs()),
+      onClose: (closed: NodeConnection | OwnConnection) => {
+        this.#connections.delete(closed)
+        if (this.#connections.size === 0) this.#onAllClosed?.()
+      },
+    }
+    const connection = this.#options.hasOwnHttp2
+      ? new OwnConnection(socket, common)
+      : new NodeConnection(socket, common)
+    this.#connections.set(connection, pings)
+  }
+
+  /**
+   * New calls are refused and lasting ones end; those under way may finish within `graceMs`. Cutting what is left of the
+   * connections is the caller's.
+   */
+  async stop(graceMs: number): Promise<void> {
+    this.#isStopping = true
+    for (const timer of this.#timers) timer.cancel()
+    for (const call of this.#services.lasting) call.stop(STOPPED)
+    for (const connection of this.#connections.keys()) connection.close()
+    if (this.#connections.size === 0) return
+    await new Promise<void>((resolve) => {
+      const timer = this.#options.timers.after(graceMs, resolve)
+      this.#onAllClosed = () => {
+        timer.cancel()
+        resolve()
+      }
+    })
+  }
+
+  /** What serves a call, over gRPC or as JSON. */
+  accept(call: Call): CallHandler {
+    const meter = this.#options.meters?.get(call.path)
+    if (meter === undefined) return this.#accept(call)
+    return acceptCounted(call, meter, (counted) => this.#accept(counted))
+  }
+
+  /** A connection counts its calls itself. */
+  #accept(call: Call): CallHandler {
+    const method = METHODS.get(call.path)
+    if (method === undefined) return refused(call, unknownMethod(call.path))
+    if (this.#isStopping) return refused(call, STOPPED)
+    if (!isText(call.header('client-api-version'))) return refused(call, INVALID_API_VERSION)
+    const needsLeader = call.header('hasleader') === 'true'
+    const { member } = this.#services
+    if (needsLeader && member?.leader === undefined) return refused(call, NO_LEADER)
+    if (member?.access.isEnabled !== true) return method(call, this.#services)
+    return this.#judge(call, method, member)
+  }
+
+  #judge(call: Call, method: Method, member: ServingMember): CallHandler {
+    return throughDoorway(call, {
+      member,
+      room: this.room,
+      serve: () => (this.#isStopping ? refused(call, STOPPED) : method(call, this.#services)),
+      onFailure: (err) => this.#options.log.error({ err, method: call.path }, 'call failed'),
+    })
+  }
+
+  #pingSilent(tickMs: number): void {
+    for (const [connection, pings] of this.#connections) {
+      const due = pings.tick(tickMs)
+      if (due === 'ping') connection.ping()
+      else if (due === 'cut') connection.cut()
+    }
+  }
+
+  /** An election takes a moment; a member that is cut off does not come back by itself. */
+  #lookForLeader(): void {
+    const { member, lasting } = this.#services
+    this.#leaderlessLooks = member?.leader === undefined ? this.#leaderlessLooks + 1 : 0
+    if (this.#leaderlessLooks < LEADERLESS_LOOKS_MAX) return
+    for (const call of lasting) if (call.needsLeader) call.stop(NO_LEADER)
+  }
+}
+
+const NOBODY: CallHandler = {
+  needsMessage: false,
+  message() {},
+  halfClosed() {},
+  ready() {},
+  closed() {},
+}
+
+/** Whether the bytes of a header are UTF-8. */
+function isText(value: string | undefined): boolean {
+  return value === undefined || PLAIN.test(value) || isUtf8(Buffer.from(value, 'latin1'))
+}
+
+function refused(call: Call, ending: Status): CallHandler {
+  call.end(ending)
+  return NOBODY
+}

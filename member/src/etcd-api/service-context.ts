@@ -1,0 +1,81 @@
+// What all services share: the member they ask, whether a request may begin now, and how long it may take.
+
+import type { Clock, Timers } from '../../../lib/clock.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import { TXN_OPS_DEFAULT } from '../config/limits.ts'
+import type { Admission } from '../node/requests/admission.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import type { Call, CallHandler } from '../grpc/connection.ts'
+import { CostlyReads } from './costly-reads.ts'
+import { Header } from './header.ts'
+import { LastEvents } from './last-events.ts'
+import type { Status } from '../grpc/status.ts'
+
+export interface ServicesOptions {
+  /** Undefined while it takes no part in its cluster. */
+  readonly member: () => ServingMember | undefined
+  readonly admission: Admission
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly log: Pick<Logger, 'error'>
+  /** How long the cluster may take over a request whose client does not say. */
+  readonly requestTimeoutMs: number
+  /** Largest message taken from a client, and sent in one piece to those that ask for pieces. */
+  readonly messageBytesMax: () => number
+  readonly txnOpsMax?: number
+}
+
+/** A call that lasts until somebody ends it. */
+export interface LastingCall {
+  /** Its client goes on elsewhere, and is told why. */
+  stop(ending: Status): void
+  /** Now and then, for clients that asked to hear how far they are. */
+  tellPeriodically(): void
+  /** Whether its client would rather be elsewhere while this member knows no leader. */
+  readonly needsLeader: boolean
+}
+
+/** A method of a service: makes what serves one call. */
+export type Method = (call: Call, services: Services) => CallHandler
+
+export class Services {
+  readonly admission: Admission
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly log: Pick<Logger, 'error'>
+  readonly requestTimeoutMs: number
+  readonly txnOpsMax: number
+  readonly costlyReads: CostlyReads
+  readonly lastEvents = new LastEvents()
+  readonly lasting = new Set<LastingCall>()
+  /** Of these, how many may wait for others (long-call.ts). */
+  longCalls = 0
+  readonly #messageBytesMax: () => number
+  readonly #member: () => ServingMember | undefined
+  #header: Header | undefined
+
+  constructor(options: ServicesOptions) {
+    this.admission = options.admission
+    this.clock = options.clock
+    this.timers = options.timers
+    this.log = options.log
+    this.requestTimeoutMs = options.requestTimeoutMs
+    this.txnOpsMax = options.txnOpsMax ?? TXN_OPS_DEFAULT
+    this.#messageBytesMax = options.messageBytesMax
+    this.costlyReads = new CostlyReads(options)
+    this.#member = options.member
+  }
+
+  get member(): ServingMember | undefined {
+    return this.#member()
+  }
+
+  get messageBytesMax(): number {
+    return this.#messageBytesMax()
+  }
+
+  headerOf(member: ServingMember): Header {
+    if (this.#header?.member !== member) this.#header = new Header(member)
+    return this.#header
+  }
+}

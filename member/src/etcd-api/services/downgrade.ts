@@ -1,0 +1,46 @@
+// etcd's Downgrade. A target is judged by etcd's rule, for tools that ask. None can be enabled: the way back to an earlier
+// raftbase is open until the upgrade is finalized, and needs no call.
+
+import { ETCD_VERSION } from '../../../../lib/etcd-version.ts'
+import {
+  DowngradeRequestDowngradeAction as Action,
+  decodeDowngradeRequest,
+  type DowngradeRequest,
+  writeDowngradeResponse,
+} from '../../wire/maintenance.gen.ts'
+import { type Status, status } from '../../grpc/status.ts'
+import { unary } from '../unary.ts'
+
+const [MAJOR, MINOR] = ETCD_VERSION.split('.').map(Number) as [number, number]
+
+const WRONG_FORMAT = status('invalidArgument', 'etcdserver: wrong downgrade target version format')
+const INVALID_TARGET = status('invalidArgument', 'etcdserver: invalid downgrade target version')
+const UNKNOWN_ACTION = status('unknown', 'etcdserver: unknown method')
+const NOT_ENABLED = status(
+  'failedPrecondition',
+  'etcdserver: not capable: no etcd reads the data of raftbase; an earlier raftbase starts with it until "raftbase finalize"',
+)
+
+export const downgrade = unary<DowngradeRequest>({
+  decode: decodeDowngradeRequest,
+  begin: (call) => call.read(),
+  confirmed(call, member) {
+    const refusal = refusalOf(call.request)
+    if (refusal !== undefined) {
+      call.end(refusal)
+      return
+    }
+    const w = call.begun(member.stateMachine.store.revision)
+    writeDowngradeResponse(w, { header: undefined, version: `${MAJOR}.${MINOR}` })
+    call.answer(w)
+  },
+})
+
+function refusalOf({ action, version }: DowngradeRequest): Status | undefined {
+  if (action === Action.CANCEL) return undefined
+  if (action !== Action.VALIDATE && action !== Action.ENABLE) return UNKNOWN_ACTION
+  const target = /^(\d+)\.(\d+)(?:\.\d+)?$/.exec(version)
+  if (target === null) return WRONG_FORMAT
+  if (Number(target[1]) !== MAJOR || Number(target[2]) !== MINOR - 1) return INVALID_TARGET
+  return action === Action.ENABLE ? NOT_ENABLED : undefined
+}

@@ -1,0 +1,115 @@
+// etcd's Election service, for clients whose library has no elections of its own: the client with the oldest key leads.
+
+import { fromLease, toLease, toSafe } from '../../apply/request.ts'
+import type { KeyValue } from '../../mvcc/store.ts'
+import {
+  type CampaignRequest,
+  decodeCampaignRequest,
+  decodeLeaderRequest,
+  decodeProclaimRequest,
+  decodeResignRequest,
+  type LeaderKey,
+  type LeaderRequest,
+  type ProclaimRequest,
+  type ResignRequest,
+  writeLeaderKey,
+} from '../../wire/election.gen.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { Line, type Place } from '../lock-queue.ts'
+import { Ended, long, type LongRequest } from '../long-call.ts'
+import { writeRecord } from '../records.ts'
+import { status } from '../../grpc/status.ts'
+
+const LEADER = (2 << 3) | 2
+const KV = (2 << 3) | 2
+
+const NOT_GIVEN = status('unknown', '"leader" field must be provided')
+const NOT_LEADER = status('unknown', 'election: not leader')
+const NOBODY = status('unknown', 'election: no leader')
+
+export const campaign = long<CampaignRequest>({
+  decode: decodeCampaignRequest,
+  async answer(call) {
+    const { name, lease, value } = call.request
+    const line = new Line(call, name)
+    const place = await line.enter(toLease(lease), value)
+    await line.reachFront(place)
+    const w = call.begun(call.member.stateMachine.store.revision)
+    w.byte(LEADER)
+    const mark = w.begin()
+    const rev = BigInt(place.revision)
+    writeLeaderKey(w, { name, key: place.key, rev, lease: fromLease(place.lease) })
+    w.end(mark)
+    return w
+  },
+})
+
+export const proclaim = long<ProclaimRequest>({
+  decode: decodeProclaimRequest,
+  async answer(call) {
+    const { leader, value } = call.request
+    if (leader === undefined) throw new Ended(NOT_GIVEN)
+    const { succeeded, revision } = await new Line(call, leader.name).change(placeOf(leader), value)
+    if (!succeeded) throw new Ended(NOT_LEADER)
+    return call.begun(revision)
+  },
+})
+
+export const resign = long<ResignRequest>({
+  decode: decodeResignRequest,
+  async answer(call) {
+    const { leader } = call.request
+    if (leader === undefined) throw new Ended(NOT_GIVEN)
+    return call.begun((await new Line(call, leader.name).leave(placeOf(leader))).revision)
+  },
+})
+
+export const leader = long<LeaderRequest>({
+  decode: decodeLeaderRequest,
+  async answer(call) {
+    const first = await firstOf(new Line(call, call.request.name))
+    if (first.kv === undefined) throw new Ended(NOBODY)
+    return told(call, first.kv, first.revision)
+  },
+})
+
+export const observe = long<LeaderRequest>({
+  decode: decodeLeaderRequest,
+  async answer(call) {
+    const line = new Line(call, call.request.name)
+    for (;;) {
+      const { kv, revision } = await firstOf(line)
+      if (kv === undefined) {
+        await line.next(undefined, revision + 1, ({ isDelete }) => !isDelete)
+        continue
+      }
+      await call.send(told(call, kv, revision))
+      // Not from its own revision on: that may be compacted.
+      let from = revision + 1
+      for (;;) {
+        const change = await line.next({ key: kv.key }, from, () => true)
+        if (change === undefined || change.isDelete) break
+        const { record } = change
+        from = record.modRevision + 1
+        await call.send(told(call, record, record.modRevision))
+      }
+    }
+  },
+})
+
+async function firstOf(
+  line: Line,
+): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
+  const { kvs, revision } = await line.read({ sortTarget: 'create', sortOrder: 'ascend', limit: 1 })
+  return { kv: kvs.length === 0 ? undefined : kvs.at(0), revision }
+}
+
+function told(call: Pick<LongRequest<unknown>, 'begun'>, kv: KeyValue, revision: number): Writer {
+  const w = call.begun(revision)
+  writeRecord(w, KV, kv)
+  return w
+}
+
+function placeOf({ key, rev, lease }: LeaderKey): Place {
+  return { key, revision: toSafe(rev), lease: toLease(lease) }
+}

@@ -1,0 +1,59 @@
+// The hashes of etcd's Maintenance service: members that answer differently for one revision hold different data.
+
+import { toSafe } from '../../apply/request.ts'
+import type { HashResult } from '../../mvcc/store.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import {
+  decodeHashKVRequest,
+  decodeHashRequest,
+  type HashKVRequest,
+  type HashRequest,
+  writeHashKVResponse,
+  writeHashResponse,
+} from '../../wire/maintenance.gen.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { NOT_FOR_LEARNERS } from '../error-map.ts'
+import { type UnaryCall, unary } from '../unary.ts'
+
+const LATEST = 0
+
+export const hashKv = unary<HashKVRequest>({
+  decode: decodeHashKVRequest,
+  begin(call, member) {
+    const revision = Math.max(LATEST, toSafe(call.request.revision))
+    void answerHash(call, { member, revision }, (w, { hash, compactRevision, hashRevision }) =>
+      writeHashKVResponse(w, { header: undefined, hash, compactRevision, hashRevision }),
+    )
+  },
+})
+
+/** In etcd this is the hash of its database file, which has no counterpart here: the key space is hashed instead. */
+export const hash = unary<HashRequest>({
+  decode: decodeHashRequest,
+  begin(call, member) {
+    void answerHash(call, { member, revision: LATEST }, (w, found) =>
+      writeHashResponse(w, { header: undefined, hash: found.hash }),
+    )
+  },
+})
+
+async function answerHash<Request>(
+  call: UnaryCall<Request>,
+  { member, revision }: { readonly member: ServingMember; readonly revision: number },
+  write: (w: Writer, found: HashResult) => void,
+): Promise<void> {
+  if (member.isLearner) {
+    call.end(NOT_FOR_LEARNERS)
+    return
+  }
+  try {
+    const found = await member.exporter.hash(revision, call)
+    if (found.ok) {
+      const w = call.begun(found.revision)
+      write(w, found)
+      call.answer(w)
+    } else call.turnDown(found.reason)
+  } catch (error) {
+    call.failed(error)
+  }
+}

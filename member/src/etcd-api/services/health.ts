@@ -1,0 +1,80 @@
+// gRPC's own health service: a member that answers at all serves.
+
+import { decodeHealthCheckRequest, type HealthCheckRequest } from '../../wire/health.gen.ts'
+import type { Call, CallHandler } from '../../grpc/connection.ts'
+import { failureStatus } from '../error-map.ts'
+import type { LastingCall, Services } from '../service-context.ts'
+import { status, type Status } from '../../grpc/status.ts'
+import { newMessage, unary } from '../unary.ts'
+
+const STATUS = 1 << 3
+const SERVING = 1
+const SERVICE_UNKNOWN = 3
+
+export const check = unary<HealthCheckRequest>({
+  decode: decodeHealthCheckRequest,
+  begin(call) {
+    // The member as a whole; its services have no health of their own.
+    if (call.request.service !== '') {
+      call.end(status('notFound', 'unknown service'))
+      return
+    }
+    const w = newMessage()
+    w.byte(STATUS)
+    w.byte(SERVING)
+    call.answer(w)
+  },
+})
+
+export function watchHealth(call: Call, services: Services): CallHandler {
+  return new HealthWatch(call, services)
+}
+
+/** Says once how it is, which does not change before the call ends with the member. */
+class HealthWatch implements CallHandler, LastingCall {
+  readonly #call: Call
+  readonly #services: Services
+  readonly needsLeader = false
+  #isOver = false
+  needsMessage = true
+
+  constructor(call: Call, services: Services) {
+    this.#call = call
+    this.#services = services
+    services.lasting.add(this)
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#isOver || !this.needsMessage) return
+    this.needsMessage = false
+    try {
+      const { service } = decodeHealthCheckRequest(bytes)
+      const w = newMessage()
+      w.byte(STATUS)
+      w.byte(service === '' ? SERVING : SERVICE_UNKNOWN)
+      this.#call.send(w.finish())
+    } catch (error) {
+      this.stop(failureStatus(error) ?? status('internal', String(error)))
+    }
+  }
+
+  halfClosed(): void {
+    if (this.needsMessage) this.stop(status('internal', 'grpc: no request in a call'))
+  }
+
+  ready(): void {}
+
+  closed(): void {
+    this.#isOver = true
+    this.#services.lasting.delete(this)
+  }
+
+  stop(ending: Status): void {
+    if (this.#isOver) return
+    this.closed()
+    this.needsMessage = false
+    this.#call.end(ending)
+  }
+
+  tellPeriodically(): void {}
+}

@@ -1,0 +1,170 @@
+// etcd's LeaseKeepAlive: one call renews any number of leases, each request with one answer, in order. A lease that does not
+// exist is answered with no time left, which clients take as its loss.
+
+import type { Remaining } from '../../lease/lessor.ts'
+import type { WaitingLease } from '../../node/requests/leases.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import { decodeLeaseKeepAliveRequest } from '../../wire/lease.gen.ts'
+import { CallRights } from '../call-permissions.ts'
+import type { Call, CallHandler } from '../../grpc/connection.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalStatus,
+  TOO_MANY_REQUESTS,
+} from '../error-map.ts'
+import { leaseAsked, writeNumber } from './lease.ts'
+import type { LastingCall, Services } from '../service-context.ts'
+import { OK, status, type Status } from '../../grpc/status.ts'
+import { newMessage } from '../unary.ts'
+
+const ID = 2 << 3
+const TTL = 3 << 3
+
+/** Renewals of one call without an answer. */
+const RENEWALS_MAX = 100_000
+
+export function keepAlive(call: Call, services: Services): CallHandler {
+  return new KeepAliveCall(call, services)
+}
+
+class KeepAliveCall implements CallHandler, LastingCall {
+  readonly #call: Call
+  readonly #services: Services
+  readonly #member: ServingMember | undefined
+  readonly needsLeader: boolean
+  readonly needsMessage = false
+  /** In the order of their requests; answered from the front. */
+  #renewals: Renewal[] = []
+  /** So many at the front have left: taking out each by itself would cost as much as there are behind it. */
+  #sent = 0
+  #isHalfClosed = false
+  #isReady = true
+  #isOver = false
+
+  constructor(call: Call, services: Services) {
+    this.#call = call
+    this.#services = services
+    this.needsLeader = call.header('hasleader') === 'true'
+    const { member } = services
+    if (member === undefined) this.#end(NO_LEADER)
+    else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
+    else this.#member = member
+    if (!this.#isOver) services.lasting.add(this)
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#isOver) return
+    let id: bigint
+    try {
+      id = decodeLeaseKeepAliveRequest(bytes).ID
+    } catch (error) {
+      this.#fail(error)
+      return
+    }
+    if (this.#renewals.length - this.#sent >= RENEWALS_MAX) {
+      this.#end(TOO_MANY_REQUESTS)
+      return
+    }
+    if (this.#member!.access.isEnabled && !this.#mayRenew(id)) return
+    const renewal = new Renewal(id, (error) => {
+      if (error === undefined) this.#flush()
+      else this.#fail(error)
+    })
+    this.#renewals.push(renewal)
+    this.#member!.leases.enter(renewal, this.#services.requestTimeoutMs)
+  }
+
+  halfClosed(): void {
+    this.#isHalfClosed = true
+    this.#flush()
+  }
+
+  ready(): void {
+    this.#isReady = true
+    this.#flush()
+  }
+
+  closed(): void {
+    this.#leave()
+  }
+
+  stop(ending: Status): void {
+    this.#end(ending)
+  }
+
+  tellPeriodically(): void {}
+
+  /** If not, the call has ended. Each renewal shows the token anew, and so keeps it from expiring. */
+  #mayRenew(id: bigint): boolean {
+    const need = { type: 'leases', use: 'write', ids: [leaseAsked(id)] } as const
+    const refusal = new CallRights(this.#call, this.#member!).refusalOf(need)
+    if (refusal !== undefined) this.#end(refusalStatus(refusal))
+    return refusal === undefined
+  }
+
+  /** Sends what is answered, up to the first that is not. */
+  #flush(): void {
+    if (this.#isOver) return
+    const { revision } = this.#member!.stateMachine.store
+    while (this.#isReady && this.#renewals[this.#sent]?.ttlSeconds !== undefined) {
+      const { id, ttlSeconds } = this.#renewals[this.#sent++]!
+      const w = newMessage()
+      this.#services.headerOf(this.#member!).write(w, revision)
+      writeNumber(w, ID, id)
+      writeNumber(w, TTL, BigInt(ttlSeconds!))
+      this.#isReady = this.#call.send(w.finish())
+    }
+    if (2 * this.#sent >= this.#renewals.length) {
+      this.#renewals = this.#renewals.slice(this.#sent)
+      this.#sent = 0
+    }
+    if (this.#isHalfClosed && this.#renewals.length === 0) this.#end(OK)
+  }
+
+  #fail(error: unknown): void {
+    this.#end(failureStatus(error) ?? status('internal', String(error)))
+  }
+
+  #end(ending: Status): void {
+    if (this.#isOver) return
+    this.#leave()
+    this.#call.end(ending)
+  }
+
+  #leave(): void {
+    this.#isOver = true
+    this.#services.lasting.delete(this)
+    for (const renewal of this.#renewals.slice(this.#sent)) this.#member?.leases.abandon(renewal)
+    this.#renewals = []
+    this.#sent = 0
+  }
+}
+
+class Renewal implements WaitingLease {
+  readonly id: bigint
+  readonly lease: string
+  readonly renews = true
+  number = 0
+  deadlineMs = 0
+  askedAtMs: number | undefined
+  /** Undefined until it is answered. */
+  ttlSeconds: number | undefined
+  readonly #onDone: (error: unknown) => void
+
+  constructor(id: bigint, onDone: (error: unknown) => void) {
+    this.id = id
+    this.lease = leaseAsked(id)
+    this.#onDone = onDone
+  }
+
+  told(remaining: Remaining | undefined): void {
+    this.ttlSeconds = remaining?.grantedSeconds ?? 0
+    this.#onDone(undefined)
+  }
+
+  failed(error: unknown): void {
+    this.#onDone(error)
+  }
+}

@@ -1,0 +1,358 @@
+// etcd's KV service: reads and writes of the key space, transactions and compaction.
+
+import { invariant, unreachable } from '../../../../lib/assert.ts'
+import {
+  levelOf,
+  type PutBody,
+  type RequestBody,
+  type TxnBody,
+  toDelete,
+  toPutBody,
+  toRange,
+  toSafe,
+  toTxnBody,
+} from '../../apply/request.ts'
+import type { ApplyOutcome } from '../../apply/state-machine.ts'
+import {
+  checkDelete,
+  checkPut,
+  checkRange,
+  type DeleteResult,
+  isReadOnlyTxn,
+  type PutResult,
+  type RangeQuery,
+  type RangeResult,
+  type Records,
+  type Refusal,
+  type Slices,
+  type TxnOpResult,
+  type TxnResult,
+  validateTxn,
+} from '../../mvcc/store.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import {
+  type CompactionRequest,
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  type DeleteRangeRequest,
+  type TxnRequest as TxnMessage,
+} from '../../wire/kv.gen.ts'
+import { tooManyOps } from '../error-map.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { writeInnerHeader } from '../header.ts'
+import { atOnce, nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-answer.ts'
+import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from '../records.ts'
+import { onceSwept } from '../swept.ts'
+import { type UnaryCall, unary } from '../unary.ts'
+
+const LENGTH_DELIMITED = 2
+
+function field(number: number): number {
+  return (number << 3) | LENGTH_DELIMITED
+}
+
+interface RangeCall {
+  readonly query: RangeQuery
+  readonly isSerializable: boolean
+}
+
+/** As UnaryMethod says; these are the ones of a key space that is asked. */
+export const range = unary<RangeCall>({
+  decode(bytes) {
+    const message = decodeRangeRequest(bytes)
+    return { query: toRange(message), isSerializable: message.serializable }
+  },
+  begin(call, member) {
+    const reason = checkRange(call.request.query)
+    if (reason !== undefined) call.turnDown(reason)
+    else if (call.request.isSerializable) this.confirmed!(call, member)
+    else call.read()
+  },
+  confirmed(call, member) {
+    const { store } = member.stateMachine
+    const { query } = call.request
+    if (!mayRead(call, member)) return
+    if (store.isCostlyRange(query)) {
+      call.inSlices(costlyRange(call, member))
+      return
+    }
+    const result = store.range(query)
+    if (!result.ok) {
+      call.turnDown(result.reason, result)
+      return
+    }
+    const { revision, kvs } = result
+    const bytes = roomFor(kvs)
+    if (bytes > PIECE_BYTES) {
+      call.answerLong(revision, atOnce(rangeParts(result)))
+      return
+    }
+    const w = call.begun(revision, bytes)
+    writeRange(w, result)
+    call.answer(w)
+  },
+})
+
+export const put = unary<PutBody>({
+  decode: (bytes) => toPutBody(decodePutRequest(bytes)),
+  begin(call, member) {
+    const { request } = call
+    const reason = checkPut(request) ?? refuseLease(request, member)
+    if (reason !== undefined) call.turnDown(reason)
+    else call.write(request)
+  },
+  applied(call, _member, outcome) {
+    invariant(outcome.type === 'put', 'a put was answered as something else')
+    const w = call.begun(outcome.put.revision)
+    writePut(w, outcome.put)
+    call.answer(w)
+  },
+})
+
+export const deleteRange = unary<DeleteRangeRequest>({
+  decode: decodeDeleteRangeRequest,
+  begin(call) {
+    const request = toDelete(call.request)
+    const reason = checkDelete(request)
+    if (reason !== undefined) call.turnDown(reason)
+    else call.write({ type: 'deleteRange', ...request })
+  },
+  applied(call, _member, outcome) {
+    invariant(outcome.type === 'deleteRange', 'a delete was answered as something else')
+    if (roomFor(outcome.delete.prevKvs) > PIECE_BYTES) {
+      call.answerLong(outcome.delete.revision, atOnce(deleteParts(outcome.delete)))
+      return
+    }
+    const w = call.begun(outcome.delete.revision)
+    writeDelete(w, outcome.delete)
+    call.answer(w)
+  },
+})
+
+interface TxnCall {
+  readonly txn: TxnBody
+  /** Nothing in it must be newer than what this member has. */
+  readonly isSerializable: boolean
+}
+
+export const txn = unary<TxnCall>({
+  decode(bytes) {
+    const message = decodeTxnRequest(bytes)
+    return { txn: toTxnBody(message), isSerializable: isSerializable(message) }
+  },
+  begin(call, member) {
+    const request = call.request.txn
+    const reason = validateTxn(request, { opsMax: call.txnOpsMax }) ?? refuseLease(request, member)
+    if (reason === 'tooManyOps') call.end(tooManyOps(call.txnOpsMax))
+    else if (reason !== undefined) call.turnDown(reason)
+    else if (!isReadOnlyTxn(request)) call.write(request)
+    else if (call.request.isSerializable && !member.isLearner) this.confirmed!(call, member)
+    else call.read()
+  },
+  confirmed(call, member) {
+    const { store } = member.stateMachine
+    if (!mayReadTxn(call, member)) return
+    if (store.isCostlyTxn(call.request.txn)) call.inSlices(costlyTxn(call, member))
+    else answerTxn(call, store.readTxn(call.request.txn))
+  },
+  applied(call, _member, outcome) {
+    invariant(outcome.type === 'txn', 'a transaction was answered as something else')
+    answerTxn(call, outcome.txn)
+  },
+})
+
+export const compact = unary<CompactionRequest>({
+  decode: decodeCompactionRequest,
+  begin(call) {
+    call.write({ type: 'compaction', revision: toSafe(call.request.revision) })
+  },
+  applied(call, member, outcome: ApplyOutcome) {
+    invariant(outcome.type === 'compaction', 'a compaction was answered as something else')
+    const answer = (): void => call.answer(call.begun(member.stateMachine.store.revision))
+    if (call.request.physical) onceSwept(call, member, toSafe(call.request.revision), answer)
+    else call.answer(call.begun(outcome.revision))
+  },
+})
+
+function mayRead(call: UnaryCall<RangeCall>, { access }: ServingMember): boolean {
+  const { key, rangeEnd } = call.request.query
+  return !access.isEnabled || call.has({ type: 'read', key, rangeEnd })
+}
+
+function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolean {
+  return !access.isEnabled || call.has({ type: 'txn', txn: call.request.txn })
+}
+
+/** It has waited in line, and so is judged again. */
+function* costlyRange(call: UnaryCall<RangeCall>, member: ServingMember): Slices<void> {
+  if (!mayRead(call, member)) return
+  const result = yield* member.stateMachine.store.rangeInSlices(call.request.query)
+  if (result.ok) call.answerLong(result.revision, yield* rangeParts(result))
+  else call.turnDown(result.reason, result)
+}
+
+function* costlyTxn(call: UnaryCall<TxnCall>, member: ServingMember): Slices<void> {
+  if (!mayReadTxn(call, member)) return
+  const result = yield* member.stateMachine.store.readTxnInSlices(call.request.txn)
+  if (result.ok) call.answerLong(result.revision, yield* txnParts(result))
+  else call.turnDown(result.reason, result)
+}
+
+/** No lease exists in a cluster that has not been raised to the level of leases. */
+function refuseLease(
+  request: RequestBody,
+  { stateMachine }: ServingMember,
+): 'leaseNotFound' | undefined {
+  return levelOf(request) > stateMachine.level ? 'leaseNotFound' : undefined
+}
+
+/** Whether it has nothing but reads that may all be old: a member answers them alone. */
+function isSerializable({ success, failure }: TxnMessage): boolean {
+  return success.every(isSerializableRange) && failure.every(isSerializableRange)
+}
+
+function isSerializableRange({ request }: TxnMessage['success'][number]): boolean {
+  return request?.type === 'requestRange' && request.value.serializable
+}
+
+function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void {
+  if (!result.ok) {
+    call.turnDown(result.reason, result)
+    return
+  }
+  if (roomForTxn(result) > PIECE_BYTES) {
+    call.answerLong(result.revision, atOnce(txnParts(result)))
+    return
+  }
+  const w = call.begun(result.revision)
+  writeTxn(w, result)
+  call.answer(w)
+}
+
+function roomFor(kvs: Records): number {
+  return kvs.bytes + RECORD_OVERHEAD_BYTES * (kvs.length + 1)
+}
+
+function roomForTxn({ responses }: TxnResult): number {
+  let bytes = 0
+  for (const response of responses) {
+    if (response.type === 'range') bytes += roomFor(response.range.kvs)
+    else if (response.type === 'delete') bytes += roomFor(response.delete.prevKvs)
+    else if (response.type === 'put') bytes += response.put.prevKv?.value.length ?? 0
+    else bytes += roomForTxn(response.txn)
+  }
+  return bytes
+}
+
+function* rangeParts(result: RangeResult): Slices<Part[]> {
+  return [yield* rowsPart(field(2), result.kvs), written((w) => writeCount(w, result))]
+}
+
+function* deleteParts({ deleted, prevKvs }: DeleteResult): Slices<Part[]> {
+  return [written((w) => writeDeleted(w, deleted)), yield* rowsPart(field(3), prevKvs)]
+}
+
+function* txnParts(result: TxnResult): Slices<Part[]> {
+  const parts = [[written((w) => writeTxn(w, { ...result, responses: [] }))]]
+  for (const one of result.responses) parts.push(nested(field(3), yield* responseParts(one)))
+  return parts.flat()
+}
+
+/** What `writeResponse` writes. */
+function* responseParts(response: TxnOpResult): Slices<Part[]> {
+  const tag = field(RESPONSE_FIELDS[response.type])
+  switch (response.type) {
+    case 'range':
+      return nested(tag, [headerPart(response.range), ...(yield* rangeParts(response.range))])
+    case 'put':
+      return [written((w) => writeResponse(w, response))]
+    case 'delete':
+      return nested(tag, [headerPart(response.delete), ...(yield* deleteParts(response.delete))])
+    case 'txn':
+      return nested(tag, [...nested(field(1), []), ...(yield* txnParts(response.txn))])
+    default:
+      return unreachable(response)
+  }
+}
+
+function headerPart({ revision }: { readonly revision: number }): Part {
+  return written((w) => writeInnerHeader(w, revision))
+}
+
+export function writeRange(w: Writer, result: Pick<RangeResult, 'kvs' | 'more' | 'count'>): void {
+  writeRows(w, field(2), result.kvs)
+  writeCount(w, result)
+}
+
+function writeCount(w: Writer, { more, count }: Pick<RangeResult, 'more' | 'count'>): void {
+  if (more) {
+    w.byte(3 << 3)
+    w.bool(true)
+  }
+  if (count > 0) {
+    w.byte(4 << 3)
+    w.safeInt(count)
+  }
+}
+
+function writePut(w: Writer, { prevKv }: PutResult): void {
+  if (prevKv !== undefined) writeRecord(w, field(2), prevKv)
+}
+
+function writeDelete(w: Writer, { deleted, prevKvs }: DeleteResult): void {
+  writeDeleted(w, deleted)
+  writeRows(w, field(3), prevKvs)
+}
+
+function writeDeleted(w: Writer, deleted: number): void {
+  if (deleted === 0) return
+  w.byte(2 << 3)
+  w.safeInt(deleted)
+}
+
+function writeTxn(w: Writer, { succeeded, responses }: TxnResult): void {
+  if (succeeded) {
+    w.byte(2 << 3)
+    w.bool(true)
+  }
+  for (const response of responses) {
+    w.byte(field(3))
+    const mark = w.begin()
+    writeResponse(w, response)
+    w.end(mark)
+  }
+}
+
+/** One operation of a transaction: the field of its kind in the oneof, with a header that has the revision alone. */
+function writeResponse(w: Writer, response: TxnOpResult): void {
+  w.byte(field(RESPONSE_FIELDS[response.type]))
+  const mark = w.begin()
+  switch (response.type) {
+    case 'range':
+      writeInnerHeader(w, response.range.revision)
+      writeRange(w, response.range)
+      break
+    case 'put':
+      writeInnerHeader(w, response.put.revision)
+      writePut(w, response.put)
+      break
+    case 'delete':
+      writeInnerHeader(w, response.delete.revision)
+      writeDelete(w, response.delete)
+      break
+    case 'txn':
+      // An empty header, as etcd's is.
+      w.byte(field(1))
+      w.byte(0)
+      writeTxn(w, response.txn)
+      break
+    default:
+      unreachable(response)
+  }
+  w.end(mark)
+}
+
+const RESPONSE_FIELDS = { range: 1, put: 2, delete: 3, txn: 4 } as const

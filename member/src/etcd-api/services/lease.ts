@@ -1,0 +1,152 @@
+// etcd's Lease service. Granting and revoking go through the log; how long a lease still lasts is known to the leader alone,
+// who is asked from here whichever member that is.
+
+import { invariant } from '../../../../lib/assert.ts'
+import { randomId } from '../../../../lib/prng.ts'
+import { fromLease, LEASE_LEVEL, toLease } from '../../apply/request.ts'
+import type { Remaining } from '../../lease/lessor.ts'
+import type { WaitingLease } from '../../node/requests/leases.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import {
+  decodeLeaseGrantRequest,
+  decodeLeaseLeasesRequest,
+  decodeLeaseRevokeRequest,
+  decodeLeaseTimeToLiveRequest,
+  type LeaseGrantRequest,
+  type LeaseLeasesRequest,
+  type LeaseRevokeRequest,
+  type LeaseTimeToLiveRequest,
+} from '../../wire/lease.gen.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { LEASES_NEED_LEVEL, NOT_FOR_LEARNERS, TTL_TOO_LARGE } from '../error-map.ts'
+import { type UnaryCall, unary } from '../unary.ts'
+
+const TTL_SECONDS_MAX = 9_000_000_000n
+
+const ID = 2 << 3
+const TTL = 3 << 3
+const GRANTED_TTL = 4 << 3
+const KEYS = (5 << 3) | 2
+const LEASES = (2 << 3) | 2
+const STATUS_ID = 1 << 3
+
+export const leaseGrant = unary<LeaseGrantRequest>({
+  decode: decodeLeaseGrantRequest,
+  begin(call, member) {
+    const { ID: id, TTL: ttl } = call.request
+    if (ttl > TTL_SECONDS_MAX) call.end(TTL_TOO_LARGE)
+    else {
+      const ttlSeconds = Math.max(Number(ttl), member.leases.ttlSecondsMin)
+      const grant = { id: id === 0n ? freshId() : toLease(id), ttlSeconds }
+      member.firstLevel.wait(() => {
+        if (member.stateMachine.level < LEASE_LEVEL) call.end(LEASES_NEED_LEVEL)
+        else call.write({ type: 'leaseGrant', ...grant })
+      })
+    }
+  },
+  applied(call, _member, outcome) {
+    invariant(outcome.type === 'leaseGrant', 'a grant was answered as something else')
+    const w = call.begun(outcome.revision)
+    writeNumber(w, ID, fromLease(outcome.id))
+    writeNumber(w, TTL, BigInt(outcome.ttlSeconds))
+    call.answer(w)
+  },
+})
+
+export const leaseRevoke = unary<LeaseRevokeRequest>({
+  decode: decodeLeaseRevokeRequest,
+  begin(call, member) {
+    const id = toLease(call.request.ID)
+    if (id === '' || member.stateMachine.level < LEASE_LEVEL) call.turnDown('leaseNotFound')
+    else call.write({ type: 'leaseRevoke', id })
+  },
+  applied(call, _member, outcome) {
+    invariant(outcome.type === 'leaseRevoke', 'a revoke was answered as something else')
+    call.answer(call.begun(outcome.revision))
+  },
+})
+
+export const leaseTimeToLive = unary<LeaseTimeToLiveRequest>({
+  decode: decodeLeaseTimeToLiveRequest,
+  begin(call, member) {
+    if (member.isLearner) call.end(NOT_FOR_LEARNERS)
+    else member.leases.enter(new TimeToLive(call, member), call.timeoutMs)
+  },
+})
+
+export const leaseLeases = unary<LeaseLeasesRequest>({
+  decode: decodeLeaseLeasesRequest,
+  begin(call, member) {
+    if (member.isLearner) {
+      call.end(NOT_FOR_LEARNERS)
+      return
+    }
+    if (!call.has({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })) return
+    const w = call.begun(member.stateMachine.store.revision)
+    for (const id of member.leases.list()) {
+      w.byte(LEASES)
+      const mark = w.begin()
+      writeNumber(w, STATUS_ID, fromLease(id))
+      w.end(mark)
+    }
+    call.answer(w)
+  },
+})
+
+/** Waits for the leader's answer. */
+class TimeToLive implements WaitingLease {
+  readonly lease: string
+  readonly renews = false
+  number = 0
+  deadlineMs = 0
+  askedAtMs: number | undefined
+  readonly #call: UnaryCall<LeaseTimeToLiveRequest>
+  readonly #member: ServingMember
+
+  constructor(call: UnaryCall<LeaseTimeToLiveRequest>, member: ServingMember) {
+    this.lease = leaseAsked(call.request.ID)
+    this.#call = call
+    this.#member = member
+  }
+
+  told(remaining: Remaining | undefined): void {
+    const { store } = this.#member.stateMachine
+    const { ID: id, keys: wantsKeys } = this.#call.request
+    if (wantsKeys && !this.#call.has({ type: 'leases', use: 'read', ids: [this.lease] })) return
+    const w = this.#call.begun(store.revision)
+    writeNumber(w, ID, id)
+    writeNumber(w, TTL, remaining === undefined ? -1n : BigInt(wholeSeconds(remaining)))
+    if (remaining !== undefined) writeNumber(w, GRANTED_TTL, BigInt(remaining.grantedSeconds))
+    for (const key of wantsKeys ? store.leasedKeys(this.lease) : []) {
+      w.byte(KEYS)
+      w.bytes(key)
+    }
+    this.#call.answer(w)
+  }
+
+  failed(error: unknown): void {
+    this.#call.failed(error)
+  }
+}
+
+/** As the leader is asked about it. No lease has the id 0, which clients may ask about all the same. */
+export function leaseAsked(id: bigint): string {
+  return id === 0n ? '0'.repeat(16) : toLease(id)
+}
+
+function wholeSeconds({ remainingMs }: Remaining): number {
+  return Math.floor(remainingMs / 1000)
+}
+
+/** Positive, as etcd's are, and never one that is in use. */
+export function freshId(): string {
+  const id = BigInt.asUintN(63, BigInt(`0x${randomId()}`)) | 1n
+  return toLease(id)
+}
+
+/** A field that is 0 is left out. */
+export function writeNumber(w: Writer, tag: number, value: bigint): void {
+  if (value === 0n) return
+  w.byte(tag)
+  w.int64(value)
+}

@@ -1,0 +1,44 @@
+// etcd's Lock service, for clients whose library has no locks of its own.
+
+import { toLease } from '../../apply/request.ts'
+import {
+  decodeLockRequest,
+  decodeUnlockRequest,
+  type LockRequest,
+  type UnlockRequest,
+} from '../../wire/lock.gen.ts'
+import { Line } from '../lock-queue.ts'
+import { long } from '../long-call.ts'
+import { status } from '../../grpc/status.ts'
+import { unary } from '../unary.ts'
+
+const KEY = (2 << 3) | 2
+const NO_VALUE = new Uint8Array(0)
+const NO_KEY = status('unknown', 'etcdserver: key is not provided')
+
+export const lock = long<LockRequest>({
+  decode: decodeLockRequest,
+  async answer(call) {
+    const { name, lease } = call.request
+    const line = new Line(call, name)
+    const place = await line.enter(toLease(lease), NO_VALUE)
+    await line.reachFront(place)
+    const w = call.begun(call.member.stateMachine.store.revision)
+    w.byte(KEY)
+    w.bytes(place.key)
+    return w
+  },
+})
+
+/** A lock that nobody holds is no mistake. */
+export const unlock = unary<UnlockRequest>({
+  decode: decodeUnlockRequest,
+  begin(call) {
+    const { key } = call.request
+    if (key.length === 0) call.end(NO_KEY)
+    else call.write({ type: 'deleteRange', key })
+  },
+  applied(call, { stateMachine }) {
+    call.answer(call.begun(stateMachine.store.revision))
+  },
+})

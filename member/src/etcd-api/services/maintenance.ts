@@ -1,0 +1,114 @@
+// etcd's Maintenance service: what a member says of itself, and what an administrator asks of it alone.
+
+import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../../lib/etcd-version.ts'
+import type { NodeStatus } from '../../node/member-node.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import {
+  decodeDefragmentRequest,
+  decodeMoveLeaderRequest,
+  decodeStatusRequest,
+  type DefragmentRequest,
+  type MoveLeaderRequest,
+  type StatusRequest,
+  type StatusResponse,
+  writeStatusResponse,
+} from '../../wire/maintenance.gen.ts'
+import { alarmsOf } from './alarm.ts'
+import { idNumber } from './cluster.ts'
+import { NO_LEADER, NOT_FOR_LEARNERS } from '../error-map.ts'
+import { type Status, status } from '../../grpc/status.ts'
+import { onceSwept } from '../swept.ts'
+import { newMessage, type UnaryCall, unary } from '../unary.ts'
+
+const NOT_LEADER = status('failedPrecondition', 'etcdserver: not leader')
+const BAD_TRANSFEREE = status('failedPrecondition', 'etcdserver: bad leader transferee')
+const SILENT_TRANSFEREE = status(
+  'failedPrecondition',
+  `${BAD_TRANSFEREE.message}: that member does not answer`,
+)
+
+/** Why leadership has stayed, or gone elsewhere. */
+const TRANSFER_FAILURES: Partial<Record<ErrorCode, Status>> = {
+  NOT_LEADER,
+  NO_LEADER: NOT_LEADER,
+  NOT_READY: SILENT_TRANSFEREE,
+  INVALID_ARGUMENT: BAD_TRANSFEREE,
+}
+
+/** Answered by every member, whatever the others do. */
+export const memberStatus = unary<StatusRequest>({
+  decode: decodeStatusRequest,
+  begin(call, member) {
+    const w = call.begun(member.stateMachine.store.revision)
+    writeStatusResponse(w, statusOf(member))
+    call.answer(w)
+  },
+})
+
+/** What etcd calls the size of its database. Clients compare it with the quota. */
+export function databaseBytes({ stateBytes, quotaUsedBytes }: NodeStatus): number {
+  return Math.max(stateBytes, quotaUsedBytes)
+}
+
+function statusOf(member: ServingMember): StatusResponse {
+  const status = member.status()
+  const { leader, quotaUsedBytes } = status
+  return {
+    header: undefined,
+    version: ETCD_VERSION,
+    dbSize: databaseBytes(status),
+    leader: leader === undefined ? 0n : idNumber(leader),
+    raftIndex: status.committed,
+    raftTerm: status.term,
+    raftAppliedIndex: status.applied,
+    errors: [
+      ...(leader === undefined ? [NO_LEADER.message] : []),
+      ...alarmsOf(member).map(
+        ({ memberId, alarm }) => `memberID:${idNumber(memberId)} alarm:${alarm} `,
+      ),
+    ],
+    dbSizeInUse: quotaUsedBytes,
+    isLearner: member.isLearner,
+    storageVersion: ETCD_CLUSTER_VERSION,
+    dbSizeQuota: status.quotaBytes ?? 0,
+    downgradeInfo: { enabled: false, targetVersion: '' },
+  }
+}
+
+/** Answered once the target leads. */
+export const moveLeader = unary<MoveLeaderRequest>({
+  decode: decodeMoveLeaderRequest,
+  begin(call, member) {
+    if (member.isLearner) call.end(NOT_FOR_LEARNERS)
+    else if (member.leader !== member.memberId) call.end(NOT_LEADER)
+    else void transfer(call, member)
+  },
+})
+
+async function transfer(call: UnaryCall<MoveLeaderRequest>, member: ServingMember): Promise<void> {
+  const { members } = member.status()
+  const target = members.find(({ id }) => idNumber(id) === call.request.targetID)
+  if (target?.role !== 'voter') {
+    call.end(BAD_TRANSFEREE)
+    return
+  }
+  try {
+    await member.transferLeader(target.id, { timeoutMs: call.timeoutMs })
+    call.answer(newMessage())
+  } catch (error) {
+    const known = error instanceof RaftbaseError ? TRANSFER_FAILURES[error.code] : undefined
+    if (known === undefined) call.failed(error)
+    else call.end(known)
+  }
+}
+
+/** A compaction gives memory back by itself: this waits until it has. */
+export const defragment = unary<DefragmentRequest>({
+  decode: decodeDefragmentRequest,
+  begin(call, member) {
+    const { compactRevision } = member.stateMachine.store
+    if (member.isLearner) call.end(NOT_FOR_LEARNERS)
+    else onceSwept(call, member, compactRevision, () => call.answer(newMessage()))
+  },
+})

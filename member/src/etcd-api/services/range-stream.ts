@@ -1,0 +1,100 @@
+// A range in pieces, for clients that read more than fits one answer well. All of them are of one revision, and the last says how
+// many keys there are.
+
+import { toRange } from '../../apply/request.ts'
+import { checkRange, type RangeQuery, type RangeResult } from '../../mvcc/store.ts'
+import { decodeRangeRequest, type RangeRequest } from '../../wire/kv.gen.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { refusalStatus } from '../error-map.ts'
+import { writeRange } from './kv.ts'
+import { Ended, long, type LongRequest } from '../long-call.ts'
+import { RECORD_OVERHEAD_BYTES } from '../records.ts'
+import { status, type Status } from '../../grpc/status.ts'
+import { newMessage } from '../unary.ts'
+
+/** What a piece should have about, in bytes; and the rows of the first, whose size nobody knows. */
+const PIECE_BYTES = 1024 * 1024
+const FIRST_ROWS = 256
+const ROWS_MAX = 10_000
+
+const RANGE_RESPONSE = (1 << 3) | 2
+
+export const rangeStream = long<RangeRequest>({
+  decode: decodeRangeRequest,
+  async answer(call) {
+    const { request, member, timeoutMs } = call
+    const query = toRange(request)
+    const refusal = refusalOf(query)
+    if (refusal !== undefined) throw new Ended(refusal)
+    if (!request.serializable) await member.requests.confirm('linearizable', { timeoutMs })
+    const whole = await read(call, { ...query, countOnly: true })
+    const now = whole.revision
+    const revision = (query.revision ?? 0) > 0 ? query.revision! : now
+    const limit = (query.limit ?? 0) > 0 ? query.limit! : Infinity
+    let left = query.countOnly === true ? 0 : Math.min(whole.count, limit)
+    let rows = FIRST_ROWS
+    let { key } = query
+    while (left > 0) {
+      const wanted = { limit: Math.min(rows, left), countMax: rows + 1 }
+      const { kvs } = await read(call, { ...query, key, revision, ...wanted })
+      left -= kvs.length
+      const bytes = kvs.bytes + RECORD_OVERHEAD_BYTES * kvs.length
+      const w = messageOf(bytes, (message) => writeRange(message, { kvs, more: false, count: 0 }))
+      await call.send(w)
+      key = after(kvs.key(kvs.length - 1))
+      rows = Math.min(ROWS_MAX, Math.max(1, Math.round((PIECE_BYTES / bytes) * kvs.length)))
+    }
+    return messageOf(0, (message) => {
+      call.writeHeader(message, now)
+      writeRange(message, { ...whole, more: whole.count > limit })
+    })
+  },
+})
+
+function refusalOf(query: RangeQuery): Status | undefined {
+  const reason = checkRange(query)
+  if (reason !== undefined) return refusalStatus(reason)
+  const { sortOrder, sortTarget, ...rest } = query
+  const isSorted = sortOrder !== 'none' && !(sortOrder === 'ascend' && sortTarget === 'key')
+  if (isSorted || sortTarget !== 'key') {
+    return status('unimplemented', 'RangeStream does not support custom sort orders')
+  }
+  const filters = [
+    rest.minModRevision,
+    rest.maxModRevision,
+    rest.minCreateRevision,
+    rest.maxCreateRevision,
+  ]
+  if (filters.every((filter) => (filter ?? 0) === 0)) return undefined
+  return status('unimplemented', 'RangeStream does not support revision filters')
+}
+
+/** What was compacted away between two pieces ends the call. */
+async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<RangeResult> {
+  const { store } = call.member.stateMachine
+  const need = { type: 'read', key: query.key, rangeEnd: query.rangeEnd } as const
+  call.mustHave(need)
+  const result = store.isCostlyRange(query)
+    ? await call.inSlices(store.rangeInSlices(query))
+    : store.range(query)
+  // A costly read has waited in line.
+  call.mustHave(need)
+  if (!result.ok) throw new Ended(refusalStatus(result.reason))
+  return result
+}
+
+function messageOf(bytes: number, write: (w: Writer) => void): Writer {
+  const w = newMessage(bytes + RECORD_OVERHEAD_BYTES)
+  w.byte(RANGE_RESPONSE)
+  const mark = w.begin()
+  write(w)
+  w.end(mark)
+  return w
+}
+
+/** The first key behind this one. */
+function after(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1)
+  next.set(key)
+  return next
+}

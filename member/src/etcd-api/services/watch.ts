@@ -1,0 +1,410 @@
+// etcd's Watch service. One call carries any number of watchers; the events of all of them, and the notices of progress, leave
+// in the order in which they came about. A client that reads slowly is sent nothing more until it has read: its watchers go
+// on from history then. A watcher whose user may no longer read its range is canceled before it hears of another write.
+
+import { equalBytes } from '../../../../lib/bytes.ts'
+import { toSafe } from '../../apply/request.ts'
+import type { Told, Watcher, WatchOwner, WatchRequest as WatchedRange } from '../../mvcc/store.ts'
+import type { ServingMember } from '../../node/serving-member.ts'
+import {
+  decodeWatchRequest,
+  type WatchCreateRequest,
+  type WatchRequest,
+} from '../../wire/watch.gen.ts'
+import type { Writer } from '../../wire/writer.ts'
+import { CallRights } from '../call-permissions.ts'
+import type { Call, CallHandler } from '../../grpc/connection.ts'
+import {
+  failureStatus,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalStatus,
+  TOO_MANY_REQUESTS,
+} from '../error-map.ts'
+import type { Audience, LastEvents } from '../last-events.ts'
+import { RECORD_OVERHEAD_BYTES, writeEvent } from '../records.ts'
+import type { LastingCall, Services } from '../service-context.ts'
+import { CODES, status, type Status } from '../../grpc/status.ts'
+import { newMessage } from '../unary.ts'
+
+const WATCH_ID = 2 << 3
+const CREATED = 3 << 3
+const CANCELED = 4 << 3
+const COMPACT_REVISION = 5 << 3
+const CANCEL_REASON = (6 << 3) | 2
+const FRAGMENT = 7 << 3
+const EVENTS = (11 << 3) | 2
+
+const NO_PUTS = 0
+const NO_DELETES = 1
+/** Of an answer that concerns no watcher, or one that was not made. */
+const NO_WATCH = -1n
+const FIRST_KEY = new Uint8Array(1)
+
+const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream'
+const EMPTY_RANGE = 'mvcc: watcher range is empty'
+const COMPACTED = 'etcdserver: mvcc: required revision has been compacted'
+const TOO_MANY = 'etcdserver: too many requests'
+
+/** Watchers of one call. */
+const WATCHERS_MAX = 100_000
+/** Requests of a client that does not read what it is answered. */
+const UNREAD_MAX = 100_000
+
+export function watch(call: Call, services: Services): CallHandler {
+  return new WatchCall(call, services)
+}
+
+class WatchCall implements CallHandler, LastingCall {
+  readonly #call: Call
+  readonly #services: Services
+  /** Undefined when the call was refused at once. */
+  readonly #member: ServingMember | undefined
+  readonly needsLeader: boolean
+  readonly needsMessage = false
+  readonly #watches = new Map<bigint, OneWatch>()
+  #nextId = 0n
+  /** Whether the client keeps up. */
+  isReady = true
+  /** Requests since it does not. */
+  #unread = 0
+  /** Whether it has asked for its progress meanwhile. */
+  #owesProgress = false
+  #isOver = false
+  readonly #unsubscribe: (() => void) | undefined
+
+  constructor(call: Call, services: Services) {
+    this.#call = call
+    this.#services = services
+    this.needsLeader = call.header('hasleader') === 'true'
+    const { member } = services
+    if (member === undefined) this.#end(NO_LEADER)
+    else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
+    else this.#member = member
+    if (!this.#isOver) services.lasting.add(this)
+    this.#unsubscribe = this.#member?.access.onChange(() => this.#judgeAgain())
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#isOver) return
+    if (!this.isReady && ++this.#unread > UNREAD_MAX) {
+      this.#end(TOO_MANY_REQUESTS)
+      return
+    }
+    let request: WatchRequest['requestUnion']
+    try {
+      request = decodeWatchRequest(bytes).requestUnion
+    } catch (error) {
+      this.#end(failureStatus(error) ?? status('internal', String(error)))
+      return
+    }
+    switch (request?.type) {
+      case 'createRequest':
+        this.#create(request.value)
+        break
+      case 'cancelRequest':
+        this.#cancel(request.value.watchId)
+        break
+      case 'progressRequest':
+        this.#tellProgress()
+        break
+      default:
+    }
+  }
+
+  /** Its watchers stay: the client still reads. */
+  halfClosed(): void {}
+
+  ready(): void {
+    this.isReady = true
+    this.#unread = 0
+    for (const { watcher } of this.#watches.values()) {
+      // A client may fall behind again in the midst of this.
+      if (this.isReady) this.#member!.watching.resume(watcher)
+    }
+    if (!this.#owesProgress) return
+    this.#owesProgress = false
+    this.#tellProgress()
+  }
+
+  closed(): void {
+    this.#leave()
+  }
+
+  /** Ends the call from this side; its client goes on elsewhere. */
+  stop(ending: Status): void {
+    this.#end(ending)
+  }
+
+  /** Tells each watcher that asks for it, and that has heard nothing since the last time, how far it is. */
+  tellPeriodically(): void {
+    for (const one of this.#watches.values()) one.maybeTellProgress()
+  }
+
+  get messageBytesMax(): number {
+    return this.#services.messageBytesMax
+  }
+
+  send(message: Writer): void {
+    this.sendBytes(message.finish())
+  }
+
+  sendBytes(message: Uint8Array): void {
+    if (!this.#call.send(message)) this.isReady = false
+  }
+
+  get lastEvents(): LastEvents {
+    return this.#services.lastEvents
+  }
+
+  begun(revision: number, capacity?: number): Writer {
+    const w = newMessage(capacity)
+    this.#services.headerOf(this.#member!).write(w, revision)
+    return w
+  }
+
+  forget(id: bigint): void {
+    this.#watches.delete(id)
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const member = this.#member!
+    const interval = intervalOf(request)
+    const startRevision = toSafe(request.startRevision)
+    const rights = new CallRights(this.#call, member)
+    const refusal = whyNotAllowed(rights, interval) ?? this.#whyNot(request, interval)
+    if (refusal !== undefined) {
+      const w = this.begun(this.#revision)
+      writeId(w, NO_WATCH)
+      writeFlag(w, CREATED)
+      writeFlag(w, CANCELED)
+      w.byte(CANCEL_REASON)
+      w.string(refusal)
+      this.send(w)
+      return
+    }
+    const id = request.watchId === 0n ? this.#freeId() : request.watchId
+    const w = this.begun(this.#revision)
+    writeId(w, id)
+    writeFlag(w, CREATED)
+    this.send(w)
+    const one = new OneWatch({ call: this, member, id, request, rights })
+    this.#watches.set(id, one)
+    one.begin({
+      ...interval,
+      startRevision,
+      isWithoutPuts: request.filters.includes(NO_PUTS),
+      isWithoutDeletes: request.filters.includes(NO_DELETES),
+    })
+  }
+
+  #whyNot(request: WatchCreateRequest, { key, rangeEnd }: WatchedRange): string | undefined {
+    if (this.#watches.has(request.watchId) && request.watchId !== 0n) return DUPLICATE_ID
+    if (this.#watches.size >= WATCHERS_MAX) return TOO_MANY
+    if (request.startRevision < 0n) return COMPACTED
+    const isBounded =
+      rangeEnd !== undefined && rangeEnd.length > 0 && !equalBytes(rangeEnd, FIRST_KEY)
+    return isBounded && Buffer.compare(rangeEnd, key) <= 0 ? EMPTY_RANGE : undefined
+  }
+
+  #freeId(): bigint {
+    while (this.#watches.has(this.#nextId)) this.#nextId++
+    return this.#nextId++
+  }
+
+  #judgeAgain(): void {
+    for (const [id, one] of this.#watches) {
+      const refusal = one.whyNotAllowed()
+      if (refusal !== undefined) this.#cancel(id, refusal)
+    }
+  }
+
+  #cancel(id: bigint, reason?: string): void {
+    const one = this.#watches.get(id)
+    if (one === undefined) return
+    one.end()
+    const w = this.begun(this.#revision)
+    writeId(w, id)
+    writeFlag(w, CANCELED)
+    if (reason !== undefined) {
+      w.byte(CANCEL_REASON)
+      w.string(reason)
+    }
+    this.send(w)
+  }
+
+  /** Silent while anybody is behind: the client asks again. Once for all that is asked before the client reads on. */
+  #tellProgress(): void {
+    if (!this.isReady) {
+      this.#owesProgress = true
+      return
+    }
+    if (this.#watches.size === 0) return
+    for (const one of this.#watches.values()) if (!one.isInStep) return
+    const w = this.begun(this.#revision)
+    writeId(w, NO_WATCH)
+    this.send(w)
+  }
+
+  get #revision(): number {
+    return this.#member!.stateMachine.store.revision
+  }
+
+  #end(ending: Status): void {
+    if (this.#isOver) return
+    this.#leave()
+    this.#call.end(ending)
+  }
+
+  #leave(): void {
+    this.#isOver = true
+    this.#services.lasting.delete(this)
+    this.#unsubscribe?.()
+    for (const one of this.#watches.values()) one.end()
+  }
+}
+
+class OneWatch implements WatchOwner {
+  readonly #call: WatchCall
+  readonly #member: ServingMember
+  readonly #id: bigint
+  readonly #request: WatchCreateRequest
+  readonly #rights: CallRights
+  readonly #audience: Audience
+  #watcher: Watcher | undefined
+  #hasHeard = false
+
+  constructor(options: {
+    call: WatchCall
+    member: ServingMember
+    id: bigint
+    request: WatchCreateRequest
+    rights: CallRights
+  }) {
+    this.#call = options.call
+    this.#member = options.member
+    this.#id = options.id
+    this.#request = options.request
+    this.#rights = options.rights
+    this.#audience = { id: options.id, wantsPrevious: options.request.prevKv }
+  }
+
+  get watcher(): Watcher {
+    return this.#watcher!
+  }
+
+  /** Not before the revision that it waits for is there. */
+  get isInStep(): boolean {
+    const { watching, stateMachine } = this.#member
+    const hasBegun = this.#request.startRevision <= stateMachine.store.revision
+    return hasBegun && watching.isInStep(this.watcher)
+  }
+
+  get isReady(): boolean {
+    return this.#call.isReady
+  }
+
+  whyNotAllowed(): string | undefined {
+    return whyNotAllowed(this.#rights, intervalOf(this.#request))
+  }
+
+  begin(range: WatchedRange): void {
+    this.#watcher = this.#member.watching.watch(range, this)
+  }
+
+  end(): void {
+    this.#member.watching.cancel(this.watcher)
+    this.#call.forget(this.#id)
+  }
+
+  tell(told: Told): void {
+    this.#hasHeard = true
+    const { store } = this.#member.stateMachine
+    // With the past a client learns how far the store is.
+    const revision = this.watcher.standing === 'behind' ? store.revision : told.revision
+    const { lastEvents } = this.#call
+    let message = lastEvents.find(told, revision, this.#audience)
+    if (message === undefined) {
+      message = this.#encode(told, revision)
+      lastEvents.keep(told, revision, this.#audience, message)
+    }
+    this.#call.sendBytes(message)
+  }
+
+  /** Sends the fragments of a long answer, and returns the last. */
+  #encode({ records, rows }: Told, revision: number): Uint8Array {
+    const { watching } = this.#member
+    const { prevKv: wantsPrevious, fragment: isFragmented } = this.#request
+    let hasEvents = false
+    let w = this.#begunEvents(revision, records.keyLength(rows[0]!) + records.valueLength(rows[0]!))
+    for (const row of rows) {
+      const main = records.modRevision(row)
+      const isCreation = !records.isTombstone(row) && records.createRevision(row) === main
+      const before =
+        wantsPrevious && !isCreation ? watching.before(records.key(row), main) : undefined
+      const bytes = records.valueLength(row) + (before?.value.length ?? 0)
+      if (isFragmented && hasEvents && w.length + bytes > this.#call.messageBytesMax) {
+        writeFlag(w, FRAGMENT)
+        this.#call.send(w)
+        w = this.#begunEvents(revision, bytes)
+      }
+      hasEvents = true
+      w.byte(EVENTS)
+      const mark = w.begin()
+      writeEvent(w, { records, row }, before)
+      w.end(mark)
+    }
+    return w.finish()
+  }
+
+  compacted(compactRevision: number): void {
+    this.#call.forget(this.#id)
+    const w = this.#call.begun(0)
+    writeId(w, this.#id)
+    writeFlag(w, CANCELED)
+    w.byte(COMPACT_REVISION)
+    w.safeInt(compactRevision)
+    this.#call.send(w)
+  }
+
+  maybeTellProgress(): void {
+    const hasHeard = this.#hasHeard
+    this.#hasHeard = false
+    if (!this.#request.progressNotify || hasHeard || !this.isReady || !this.isInStep) return
+    const w = this.#call.begun(this.#member.stateMachine.store.revision)
+    writeId(w, this.#id)
+    this.#call.send(w)
+  }
+
+  /** With room for the header and for a first event with so many bytes of key and value. */
+  #begunEvents(revision: number, bytes: number): Writer {
+    const w = this.#call.begun(revision, 2 * RECORD_OVERHEAD_BYTES + bytes)
+    writeId(w, this.#id)
+    return w
+  }
+}
+
+/** As Go prints a status: etcd's client compares the whole text, and logs in again after some. */
+function whyNotAllowed(rights: CallRights, { key, rangeEnd }: WatchedRange): string | undefined {
+  const refusal = rights.refusalOf({ type: 'read', key, rangeEnd })
+  if (refusal === undefined) return undefined
+  const { code, message } = refusalStatus(refusal)
+  const [name = ''] = Object.entries(CODES).find(([, number]) => number === code) ?? []
+  return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`
+}
+
+/** No key means from the first one on. */
+function intervalOf({ key, rangeEnd }: WatchCreateRequest): WatchedRange {
+  return { key: key.length === 0 ? FIRST_KEY : key, rangeEnd }
+}
+
+function writeId(w: Writer, id: bigint): void {
+  if (id === 0n) return
+  w.byte(WATCH_ID)
+  w.int64(id)
+}
+
+function writeFlag(w: Writer, tag: number): void {
+  w.byte(tag)
+  w.bool(true)
+}

@@ -1,0 +1,334 @@
+// A call with one request and one answer, from its bytes to its end. One object does it all: it waits for its turn, for its
+// entry to be applied or for its read to be confirmed, so that a request needs no closure, timer or promise.
+
+import type { Clock, Timers } from '../../../lib/clock.ts'
+import type { NotBegun, Waiter } from '../node/requests/admission.ts'
+import type { RequestBody } from '../apply/request.ts'
+import type { ApplyOutcome, ApplyRefusal, ApplyResult, Need } from '../apply/state-machine.ts'
+import type { Caller } from '../auth/auth-store.ts'
+import type { Slices } from '../mvcc/store.ts'
+import type { PendingProposal } from '../node/requests/proposals.ts'
+import type { WaitingRead } from '../node/requests/reads.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import { Writer } from '../wire/writer.ts'
+import { CallRights } from './call-permissions.ts'
+import type { Call, CallHandler } from '../grpc/connection.ts'
+import {
+  DEADLINE_EXCEEDED,
+  failureStatus,
+  isTimeout,
+  NO_LEADER,
+  NOT_FOR_LEARNERS,
+  refusalAt,
+  type StoreRevisions,
+  TOO_MANY_REQUESTS,
+} from './error-map.ts'
+import { lengthOf, type Part, PIECE_BYTES, piecesOf } from './long-answer.ts'
+import { PREFIX_BYTES } from '../grpc/message-reader.ts'
+import { prefixed } from '../grpc/on-the-wire.ts'
+import type { Method, Services } from './service-context.ts'
+import { FAILURE, OK, type Status, status } from '../grpc/status.ts'
+import { timeoutOf } from '../grpc/timeout.ts'
+
+/** What makes a method of its own. `begin` ends in one of `write`, `read`, `answer`, `turnDown` and `end` of the call. */
+export interface UnaryMethod<Request> {
+  /** Throws WIRE_MALFORMED. */
+  decode(bytes: Uint8Array): Request
+  begin(call: UnaryCall<Request>, member: ServingMember): void
+  /** After `write`: the entry was applied, and not refused. */
+  applied?(call: UnaryCall<Request>, member: ServingMember, outcome: ApplyOutcome): void
+  /** After `read`: the state here has everything that was acknowledged before the call. */
+  confirmed?(call: UnaryCall<Request>, member: ServingMember): void
+}
+
+/** As etcd has it: no client takes more. */
+const ANSWER_BYTES_MAX = 2 ** 31 - 1
+/** A costly read may well have a short answer, which leaves in one go. */
+const SHORT_BYTES = 16 * 1024
+const NO_DATA = new Uint8Array(0)
+const PREFIX = new Uint8Array(PREFIX_BYTES)
+
+export function unary<Request>(method: UnaryMethod<Request>): Method {
+  return (call, services) => new UnaryCall(call, method, services)
+}
+
+/** A message to be sent: begins with the room that the connection asks for. */
+export function newMessage(capacity?: number): Writer {
+  const w = new Writer(capacity === undefined ? undefined : capacity + PREFIX_BYTES)
+  w.raw(PREFIX)
+  return w
+}
+
+export class UnaryCall<Request>
+  implements CallHandler, Waiter, WaitingRead, PendingProposal<ApplyResult>
+{
+  readonly #call: Call
+  readonly #method: UnaryMethod<Request>
+  readonly #services: Services
+  #request: Request | undefined
+  #member: ServingMember | undefined
+  /** Only while authentication is on. */
+  #rights: CallRights | undefined
+  /** Whether a place has to be given back. */
+  #hasPlace = false
+  #isOver = false
+  /** What is left of a long answer. */
+  #pieces: Iterator<Uint8Array, void> | undefined
+  #isPieceDue = false
+
+  /** Its client wants no answer later than it says. */
+  readonly #hasOwnDeadline: boolean
+
+  // Waiter
+  readonly timeoutMs: number
+  isAborted = false
+
+  // WaitingRead, PendingProposal: their tables fill these in
+  deadlineMs = 0
+  settled = false
+  sequence = 0
+  data: Uint8Array = NO_DATA
+  isOnce = false
+  sentTerm: number | undefined
+  queued = false
+
+  constructor(call: Call, method: UnaryMethod<Request>, services: Services) {
+    this.#call = call
+    this.#method = method
+    this.#services = services
+    this.timeoutMs = timeoutOf(call, services.requestTimeoutMs)
+    this.#hasOwnDeadline = this.timeoutMs < services.requestTimeoutMs
+  }
+
+  get request(): Request {
+    return this.#request!
+  }
+
+  /** Undefined while authentication is off. */
+  get caller(): Caller | undefined {
+    return this.#rights?.caller
+  }
+
+  get clock(): Clock {
+    return this.#services.clock
+  }
+
+  get txnOpsMax(): number {
+    return this.#services.txnOpsMax
+  }
+
+  get timers(): Timers {
+    return this.#services.timers
+  }
+
+  /** `work` ends the call. Costly reads have a line of their own, so that they keep no other request from its place. */
+  inSlices(work: Slices<void>): void {
+    this.#services.costlyReads.add(work, this)
+    this.#givePlaceBack()
+  }
+
+  /** Whether the caller has what is needed, by the state here. If not, the call has ended. */
+  has(need: Need): boolean {
+    if (!this.#member!.access.isEnabled) return true
+    return this.#passes(this.#ownRights.refusalOf(need))
+  }
+
+  /** Proposes it; `applied` of the method follows. */
+  write(request: RequestBody): void {
+    if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
+    else this.#member!.requests.enterWrite(request, this, this.timeoutMs, this.caller)
+  }
+
+  /** Makes sure that the state here is new enough; `confirmed` of the method follows. */
+  read(): void {
+    if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
+    else this.#member!.requests.enterRead(this, this.timeoutMs)
+  }
+
+  /** Begins an answer with its header. */
+  begun(revision: number, capacity?: number): Writer {
+    const w = newMessage(capacity)
+    this.#services.headerOf(this.#member!).write(w, revision)
+    return w
+  }
+
+  answer(message: Writer): void {
+    this.#finish(OK, message.finish())
+  }
+
+  /** `parts` follow the header. The call gives its place back at once, however slowly its client reads. */
+  answerLong(revision: number, parts: readonly Part[]): void {
+    const head = this.begun(revision).finish()
+    const length = head.length - PREFIX_BYTES + lengthOf(parts)
+    if (length > ANSWER_BYTES_MAX) {
+      const message = `grpc: trying to send message larger than max (${length} vs. ${ANSWER_BYTES_MAX})`
+      this.#finish(status('resourceExhausted', message))
+    } else if (this.#call.sendPiece === undefined || length <= SHORT_BYTES) {
+      const w = this.begun(revision, length)
+      for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) w.raw(piece)
+      this.answer(w)
+    } else if (this.#leave()) {
+      this.#pieces = piecesOf([prefixed(head, length), ...parts], this.#call.pieceBytes)
+      this.#sendPiece()
+    }
+  }
+
+  /** The key space refuses it. */
+  turnDown(reason: ApplyRefusal, at?: StoreRevisions): void {
+    this.#finish(refusalAt(this.#call.path, reason, at))
+  }
+
+  end(ending: Status): void {
+    this.#finish(ending)
+  }
+
+  // CallHandler
+
+  get needsMessage(): boolean {
+    return this.#request === undefined && !this.#isOver
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#request !== undefined) {
+      this.#finish(status('internal', 'grpc: more than one request in a unary call'))
+      return
+    }
+    const { admission } = this.#services
+    if (this.#isOver || admission.maybeRefuse(this)) return
+    try {
+      this.#request = this.#method.decode(bytes)
+    } catch (error) {
+      this.failed(error)
+      return
+    }
+    if (admission.maybeEnter()) this.begin()
+    else admission.wait(this)
+  }
+
+  halfClosed(): void {
+    if (this.#request === undefined) {
+      this.#finish(status('internal', 'grpc: no request in a unary call'))
+    }
+  }
+
+  ready(): void {
+    if (this.#pieces === undefined || this.#isPieceDue) return
+    // One piece a turn: a client that reads fast would otherwise keep the event loop to itself.
+    this.#isPieceDue = true
+    this.timers.endOfTurn(() => this.#sendPiece())
+  }
+
+  closed(): void {
+    this.isAborted = true
+    this.#pieces = undefined
+    // What was sent to the log runs its course and gives its place back then.
+    if (this.#hasPlace && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
+  }
+
+  // Waiter
+
+  begin(): void {
+    this.#hasPlace = true
+    const { member } = this.#services
+    if (member === undefined) {
+      this.#finish(NO_LEADER)
+      return
+    }
+    this.#member = member
+    try {
+      if (this.#mayCall()) this.#method.begin(this, member)
+    } catch (error) {
+      this.failed(error)
+    }
+  }
+
+  refuse(reason: NotBegun): void {
+    this.#finish(reason === 'timeout' ? DEADLINE_EXCEEDED : TOO_MANY_REQUESTS)
+  }
+
+  // WaitingRead, PendingProposal
+
+  confirmed(): void {
+    try {
+      if (this.#mayCall()) this.#method.confirmed!(this, this.#member!)
+    } catch (error) {
+      this.failed(error)
+    }
+  }
+
+  applied({ outcome }: ApplyResult): void {
+    if (outcome.type === 'refused') {
+      this.turnDown(outcome.reason, outcome)
+      return
+    }
+    try {
+      this.#method.applied!(this, this.#member!, outcome)
+    } catch (error) {
+      this.failed(error)
+    }
+  }
+
+  failed(error: unknown): void {
+    const known = failureStatus(error)
+    if (known === undefined) {
+      this.#services.log.error({ err: error, method: this.#call.path }, 'call failed')
+      this.#finish(FAILURE)
+      return
+    }
+    if (!this.#hasOwnDeadline || !isTimeout(error)) {
+      this.#finish(known)
+      return
+    }
+    // Whether a write may have happened stays as it was told: the client's deadline says nothing about that.
+    const { code, message } = DEADLINE_EXCEEDED
+    this.#finish({ ...known, code, message })
+  }
+
+  get #ownRights(): CallRights {
+    return (this.#rights ??= new CallRights(this.#call, this.#member!))
+  }
+
+  /** Asked again after each wait: the rights may be others by then. */
+  #mayCall(): boolean {
+    return !this.#member!.access.isEnabled || this.#passes(this.#ownRights.refusalOfMethod())
+  }
+
+  #passes(refusal: ApplyRefusal | undefined): boolean {
+    if (refusal !== undefined) this.turnDown(refusal)
+    return refusal === undefined
+  }
+
+  #sendPiece(): void {
+    this.#isPieceDue = false
+    if (this.#pieces === undefined) return
+    try {
+      const next = this.#pieces.next()
+      if (next.done === true) {
+        this.#pieces = undefined
+        this.#call.end(OK)
+      } else if (this.#call.sendPiece!(next.value)) this.ready()
+    } catch (err) {
+      this.#pieces = undefined
+      this.#services.log.error({ err, method: this.#call.path }, 'call failed')
+      this.#call.end(FAILURE)
+    }
+  }
+
+  #givePlaceBack(): void {
+    if (!this.#hasPlace) return
+    this.#hasPlace = false
+    this.#services.admission.leave()
+  }
+
+  #finish(ending: Status, message?: Uint8Array): void {
+    if (this.#leave()) this.#call.end(ending, message)
+  }
+
+  /** Returns whether the client still waits for an answer. */
+  #leave(): boolean {
+    if (this.#isOver) return false
+    this.#isOver = true
+    this.#givePlaceBack()
+    return !this.isAborted
+  }
+}

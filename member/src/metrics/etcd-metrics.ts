@@ -1,0 +1,218 @@
+// What a member tells under etcd's names, with etcd's labels and buckets, so that dashboards and alerts made for etcd work.
+// metrics.ts feeds it; grpc/call-metrics.ts counts the calls of clients.
+
+import { descriptorsMax } from './descriptors.ts'
+import { ETCD_VERSION } from '../../../lib/etcd-version.ts'
+import type { Counter, Family, Gauge, Histogram, Registry, Sample } from '../../../lib/metrics.ts'
+import { countDescriptors } from '../../../lib/process-metrics.ts'
+import { alarmsOf, databaseBytes } from '../etcd-api/server.ts'
+import type { NodeStatus } from '../node/member-node.ts'
+import type { ServingMember } from '../node/serving-member.ts'
+import type { TransportMetrics } from '../transport/peer-transport.ts'
+
+/** Seconds. */
+const DISK_BOUNDS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i)
+const ROUND_TRIP_BOUNDS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i)
+
+export interface ScrapedMember {
+  status(): NodeStatus
+  readonly pendingCount: number
+  /** Undefined until it takes part in its cluster. */
+  readonly serving?: (ServingMember & { readonly watching: { readonly count: number } }) | undefined
+}
+
+type StatusGauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | []]
+
+const GAUGES: readonly StatusGauge[] = [
+  ['etcd_server_has_leader', 'Whether it knows a leader.', (s) => Number(s.leader !== undefined)],
+  ['etcd_server_is_leader', 'Whether it leads.', (s) => Number(s.role === 'leader')],
+  ['etcd_server_is_learner', 'Whether it is a learner.', (s) => Number(s.role === 'learner')],
+  ['etcd_server_proposals_committed_total', 'Newest committed index.', (s) => s.committed],
+  ['etcd_server_proposals_applied_total', 'Newest applied index.', (s) => s.applied],
+  ['etcd_server_quota_backend_bytes', 'The space quota.', (s) => s.quotaBytes ?? []],
+  ['etcd_mvcc_db_total_size_in_bytes', 'Size of the state.', databaseBytes],
+  ['etcd_mvcc_db_total_size_in_use_in_bytes', 'What the quota counts.', (s) => s.quotaUsedBytes],
+  ['etcd_debugging_mvcc_keys_total', 'Keys that exist now.', (s) => s.keyCount],
+  ['etcd_debugging_mvcc_current_revision', 'Revision of the state.', (s) => s.revision],
+  ['etcd_debugging_mvcc_compact_revision', 'Oldest readable revision.', (s) => s.compactRevision],
+]
+
+export class EtcdMetrics {
+  readonly flushSeconds: Histogram
+  readonly writtenBytes: Gauge
+  readonly leaderChanges: Counter
+  readonly failedProposals: Counter
+  readonly #registry: Registry
+  readonly #sentBytes: Family<Counter>
+  readonly #receivedBytes: Family<Counter>
+  readonly #sendFailures: Family<Counter>
+  readonly #roundTrips: Family<Histogram>
+  /** How often each peer was lost, by its id. */
+  readonly #losses = new Map<string, number>()
+
+  constructor(registry: Registry) {
+    this.#registry = registry
+    this.flushSeconds = registry.histogram({
+      name: 'etcd_disk_wal_fsync_duration_seconds',
+      help: 'How long a write to the log and its flush took.',
+      bounds: DISK_BOUNDS,
+    })
+    registry.histogram({
+      name: 'etcd_disk_backend_commit_duration_seconds',
+      help: 'Stays empty: the state lives in memory, and no write waits for a second file.',
+      bounds: DISK_BOUNDS,
+    })
+    this.writtenBytes = registry.gauge({
+      name: 'etcd_disk_wal_write_bytes_total',
+      help: 'Bytes of records written to the log.',
+    })
+    this.leaderChanges = registry.counter({
+      name: 'etcd_server_leader_changes_seen_total',
+      help: 'How often this member saw another leader.',
+    })
+    this.failedProposals = registry.counter({
+      name: 'etcd_server_proposals_failed_total',
+      help: 'Writes that ended before their entry was applied.',
+    })
+    this.#sentBytes = registry.counterFamily({
+      name: 'etcd_network_peer_sent_bytes_total',
+      help: 'Bytes written to a peer.',
+      labelNames: ['To'],
+    })
+    this.#receivedBytes = registry.counterFamily({
+      name: 'etcd_network_peer_received_bytes_total',
+      help: 'Bytes read from a peer.',
+      labelNames: ['From'],
+    })
+    this.#sendFailures = registry.counterFamily({
+      name: 'etcd_network_peer_sent_failures_total',
+      help: 'Messages to a peer that were not sent.',
+      labelNames: ['To'],
+    })
+    this.#roundTrips = registry.histogramFamily({
+      name: 'etcd_network_peer_round_trip_time_seconds',
+      help: 'From a ping to its pong.',
+      labelNames: ['To'],
+      bounds: ROUND_TRIP_BOUNDS,
+    })
+  }
+
+  /** Counts for one peer, and in `all` as well. */
+  ofPeer(id: string, all: TransportMetrics): TransportMetrics {
+    const label = unpadded(id)
+    const sent = this.#sentBytes.labelled(label)
+    const received = this.#receivedBytes.labelled(label)
+    const failures = this.#sendFailures.labelled(label)
+    const roundTrips = this.#roundTrips.labelled(label)
+    return {
+      ...all,
+      sent(frames, bytes) {
+        all.sent(frames, bytes)
+        sent.increment(bytes)
+      },
+      received(frames, bytes) {
+        all.received(frames, bytes)
+        received.increment(bytes)
+      },
+      dropped(reason) {
+        all.dropped(reason)
+        failures.increment()
+      },
+      peerDown: () => {
+        all.peerDown()
+        this.#losses.set(id, (this.#losses.get(id) ?? 0) + 1)
+      },
+      roundTrip: (ms) => roundTrips.observe(ms / 1000),
+    }
+  }
+
+  /** Registers what is read from the member at each scrape. */
+  observe(member: ScrapedMember): void {
+    const registry = this.#registry
+    for (const [name, help, read] of GAUGES) {
+      registry.gaugeFrom({ name, help }, () => read(member.status()))
+    }
+    registry.gaugeFrom(
+      { name: 'etcd_server_proposals_pending', help: 'Requests that wait for their outcome.' },
+      () => member.pendingCount,
+    )
+    registry.gaugeFrom(
+      { name: 'etcd_server_id', help: 'Always 1.', labelNames: ['server_id'] },
+      () => {
+        const { memberId } = member.status()
+        return memberId === undefined ? [] : [{ labels: [unpadded(memberId)], value: 1 }]
+      },
+    )
+    registry.gaugeFrom(
+      { name: 'etcd_server_version', help: 'Always 1.', labelNames: ['server_version'] },
+      () => [{ labels: [ETCD_VERSION], value: 1 }],
+    )
+    registry.gaugeFrom(
+      { name: 'etcd_cluster_version', help: 'Always 1.', labelNames: ['cluster_version'] },
+      () => [{ labels: [ETCD_VERSION.replace(/\.[0-9]+$/, '')], value: 1 }],
+    )
+    for (const name of ['process_max_fds', 'os_fd_limit']) {
+      const help = 'File descriptors that may be open.'
+      registry.gaugeFrom({ name, help }, () => descriptorsMax() ?? [])
+    }
+    registry.gaugeFrom({ name: 'os_fd_used', help: 'Open file descriptors.' }, countDescriptors)
+    this.#observeServing(member)
+    this.#observePeers(member)
+  }
+
+  #observeServing(member: ScrapedMember): void {
+    this.#registry.gaugeFrom(
+      { name: 'etcd_debugging_auth_revision', help: 'Revision of users and roles.' },
+      () => member.serving?.access.revision ?? [],
+    )
+    this.#registry.gaugeFrom(
+      { name: 'etcd_debugging_mvcc_watcher_total', help: 'Watchers on this member.' },
+      () => member.serving?.watching.count ?? 0,
+    )
+    this.#registry.gaugeFrom(
+      {
+        name: 'etcd_debugging_server_alarms',
+        help: '1 for each alarm that is raised.',
+        labelNames: ['server_id', 'alarm_type'],
+      },
+      () =>
+        (member.serving === undefined ? [] : alarmsOf(member.serving)).map(
+          ({ memberId, alarm }) => ({ labels: [unpadded(memberId), alarm], value: 1 }),
+        ),
+    )
+  }
+
+  #observePeers(member: ScrapedMember): void {
+    const labelNames = ['Local', 'Remote']
+    const ofEach = (kind: 'members' | 'peers', read: (id: string) => number) => (): Sample[] => {
+      const status = member.status()
+      const { memberId } = status
+      if (memberId === undefined) return []
+      const own = unpadded(memberId)
+      return status[kind].map(({ id }) => ({ labels: [own, unpadded(id)], value: read(id) }))
+    }
+    this.#registry.gaugeFrom(
+      { name: 'etcd_network_known_peers', help: '1 for each member.', labelNames },
+      ofEach('members', () => 1),
+    )
+    this.#registry.gaugeFrom(
+      { name: 'etcd_network_active_peers', help: 'Whether a peer is connected.', labelNames },
+      ofEach('peers', (id) =>
+        Number(member.status().peers.some((peer) => peer.id === id && peer.connected)),
+      ),
+    )
+    this.#registry.counterFrom(
+      {
+        name: 'etcd_network_disconnected_peers_total',
+        help: 'How often a peer was lost.',
+        labelNames,
+      },
+      ofEach('peers', (id) => this.#losses.get(id) ?? 0),
+    )
+  }
+}
+
+/** As etcdctl shows an id. */
+function unpadded(id: string): string {
+  return id.replace(/^0+(?=.)/, '')
+}

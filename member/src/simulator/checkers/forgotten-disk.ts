@@ -1,0 +1,81 @@
+// A member whose disk was put back to an earlier state, or lost a part, says nothing to anybody who has seen it promise more than is
+// there (docs/operations.md). What one process has seen, it knows for certain; what the ones before it had seen is not asked for.
+
+import type { PeerMessage } from '../../raft/message.ts'
+import type { Status } from '../../raft/ready.ts'
+import type { SimMember } from '../member.ts'
+import { CheckFailure, type Checker, type View } from './checker.ts'
+
+interface Seen {
+  /** Of the disk that it was seen on. */
+  exchangeCount: number
+  term: number
+  /** How far it has acknowledged, to whoever led that term. */
+  acknowledged: { readonly term: number; readonly index: number }
+  /** How much of that was committed. */
+  index: number
+}
+
+export class ForgottenDisk implements Checker {
+  readonly name = 'forgotten disk'
+  /** By who has seen it, in its present life, and then of whom. */
+  readonly #seen = new Map<
+    SimMember,
+    { readonly life: number; readonly of: Map<SimMember, Seen> }
+  >()
+
+  onHeard(from: SimMember, by: SimMember, _view: View, message?: PeerMessage): void {
+    // One that is asking whether it is known itself hears nothing yet.
+    if (message === undefined || by.member === undefined || !by.hasLog) return
+    // These speak of a term that nobody is in yet.
+    if (message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
+    const { exchangeCount } = from
+    const all = this.#seenBy(by)
+    let seen = all.get(from)
+    if (seen === undefined) {
+      seen = { exchangeCount, term: 0, acknowledged: { term: 0, index: 0 }, index: 0 }
+      all.set(from, seen)
+    }
+    seen.term = Math.max(seen.term, message.term)
+    if (message.type === 'MsgAppResp' && !message.reject) {
+      const { term, index } = message
+      const { acknowledged } = seen
+      if (term > acknowledged.term || index > acknowledged.index)
+        seen.acknowledged = { term, index }
+    }
+  }
+
+  onEvent(by: SimMember, _view: View, { role, term, committed }: Status): void {
+    if (role !== 'leader') return
+    for (const seen of this.#seenBy(by).values()) {
+      if (seen.acknowledged.term !== term) continue
+      seen.index = Math.max(seen.index, Math.min(seen.acknowledged.index, committed))
+    }
+  }
+
+  /** Only on an open connection is anything sent: they have told each other what they know. */
+  onMessage({ from, to }: PeerMessage, { members }: View): void {
+    const sender = members.find(({ id }) => id === from)
+    if (sender === undefined || sender.exchangeCount === 0) return
+    const receiver = members.find(({ id }) => id === to)
+    const raft = sender.member?.driver.raft
+    if (receiver === undefined || raft === undefined) return
+    const seen = this.#seenBy(receiver).get(sender)
+    if (seen === undefined || seen.exchangeCount === sender.exchangeCount) return
+    const { term, lastIndex } = raft.status()
+    if (term < seen.term || lastIndex < seen.index) {
+      const [has, had] = [`${lastIndex} in term ${term}`, `${seen.index} in term ${seen.term}`]
+      const what = `${sender.name} has entries up to ${has} and talks to ${receiver.name}`
+      throw new CheckFailure(this.name, `${what}, which has seen it acknowledge ${had}`)
+    }
+    seen.exchangeCount = sender.exchangeCount
+  }
+
+  #seenBy(by: SimMember): Map<SimMember, Seen> {
+    const known = this.#seen.get(by)
+    if (known?.life === by.lifeCount) return known.of
+    const of = new Map<SimMember, Seen>()
+    this.#seen.set(by, { life: by.lifeCount, of })
+    return of
+  }
+}

@@ -1,0 +1,251 @@
+// Calls of clients to etcd's services of a member: the code that serves them is the real one, HTTP/2 is left out. Messages take
+// their time both ways and stay in order; a client that reads slowly holds its member back, as flow control would. When the
+// process of the member dies, the call breaks off.
+
+import type { Prng } from '../../../lib/prng.ts'
+import type { Call, CallHandler } from '../grpc/connection.ts'
+import { STOPPED } from '../etcd-api/error-map.ts'
+import { PREFIX_BYTES } from '../grpc/message-reader.ts'
+import { METHODS } from '../etcd-api/methods.ts'
+import { type Method, Services } from '../etcd-api/service-context.ts'
+import type { Status } from '../grpc/status.ts'
+import { admissionLimits } from '../config/limits.ts'
+import { Admission } from '../node/requests/admission.ts'
+import { simLogger } from './log.ts'
+import type { SimMember } from './member.ts'
+import type { SimProcess } from './process.ts'
+import type { World } from './world.ts'
+
+const REQUEST_TIMEOUT_MS = 3000
+/** Of a message that is sent in pieces to clients that ask for them: a few events. */
+const PIECE_BYTES = 300
+/** Between notices of progress. */
+const PROGRESS_MS = 700
+/** A client waits a little longer than the member, whose own deadline comes first. */
+const PATIENCE_MS = REQUEST_TIMEOUT_MS + 1000
+/** What a slow client has still to read before its member is held back. */
+const UNREAD_MS_MAX = 50
+
+const PATHS = new Map(Array.from(METHODS, ([path, method]) => [method, path]))
+
+export interface Answered {
+  readonly status: Status | undefined
+  readonly answer: Uint8Array | undefined
+}
+
+interface FrontEndOptions {
+  readonly world: World
+  readonly prng: Prng
+  readonly electionMs: number
+}
+
+/** What a client hears of its call. */
+export interface Listener {
+  message?(bytes: Uint8Array): void
+  /** Nothing follows. Without a status the connection was lost. */
+  ended(status: Status | undefined): void
+}
+
+export interface CallOptions {
+  readonly via: SimMember
+  readonly method: Method
+  /** Between two messages that the client reads; 0: it reads as fast as they come. */
+  readonly readMs?: number
+  /** Without one the client is root, by its certificate. */
+  readonly token?: string | undefined
+}
+
+export class FrontEnd {
+  readonly #options: FrontEndOptions
+  readonly #services = new WeakMap<SimProcess, Services>()
+
+  constructor(options: FrontEndOptions) {
+    this.#options = options
+  }
+
+  /** One request and its answer, both as bytes; without a status the client does not know what became of it. */
+  ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<Answered> {
+    const { process } = via
+    return new Promise((resolve) => {
+      let answer: Uint8Array | undefined
+      const ended = (status: Status | undefined): void => {
+        giveUp?.cancel()
+        if (process !== undefined) process.callCount--
+        resolve({ status, answer })
+      }
+      const message = (bytes: Uint8Array): void => {
+        answer = bytes
+      }
+      // A tick of the member may end it.
+      if (process !== undefined) process.callCount++
+      const call = this.open({ via, method, token }, { message, ended })
+      const giveUp =
+        call && this.#options.world.schedule({ delayMs: PATIENCE_MS, run: () => call.cancel() })
+      if (call === undefined) return ended(undefined)
+      call.request(request)
+      call.halfClose()
+    })
+  }
+
+  /** Undefined while the member does not listen. */
+  open(options: CallOptions, listener: Listener): SimCall | undefined {
+    const { process, member } = options.via
+    if (process === undefined || member === undefined) return undefined
+    const { world, prng } = this.#options
+    const services = this.#servicesOf(options.via, process)
+    const delayMs = 0.05 + prng.next(1000) / 1000
+    return new SimCall({ ...options, world, process, services, delayMs, listener })
+  }
+
+  #servicesOf(via: SimMember, process: SimProcess): Services {
+    const known = this.#services.get(process)
+    if (known !== undefined) return known
+    const { world, electionMs } = this.#options
+    const services = new Services({
+      member: () => via.member,
+      admission: new Admission({
+        limits: admissionLimits(electionMs),
+        clock: process,
+        timers: process,
+        read: async (timeoutMs) => via.member?.requests.confirm('linearizable', { timeoutMs }),
+      }),
+      clock: process,
+      timers: process,
+      log: simLogger((_level, fields, message) => {
+        world.fail(new Error(`a service says: ${message}`, { cause: fields }))
+      }),
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+      messageBytesMax: () => PIECE_BYTES,
+    })
+    this.#services.set(process, services)
+    const tell = (): void => {
+      for (const call of services.lasting) {
+        if (via.member === undefined) call.stop(STOPPED)
+        else call.tellPeriodically()
+      }
+      process.after(PROGRESS_MS, tell)
+    }
+    process.after(PROGRESS_MS, tell)
+    return services
+  }
+}
+
+interface SimCallOptions extends CallOptions {
+  readonly world: World
+  readonly process: SimProcess
+  readonly services: Services
+  /** One way. */
+  readonly delayMs: number
+  readonly listener: Listener
+}
+
+export class SimCall implements Call {
+  readonly path: string
+  readonly commonName = 'root'
+  readonly #options: SimCallOptions
+  readonly #forget: () => void
+  #handler: CallHandler | undefined
+  /** The member has ended it, or was told that the client has gone. */
+  #isClosed = false
+  /** The client has heard its end. */
+  #isOver = false
+  /** When the client will have read everything that was sent so far. */
+  #readUntilMs = 0
+  #isHeldBack = false
+
+  constructor(options: SimCallOptions) {
+    this.#options = options
+    const { world, process, services, method } = options
+    this.path = PATHS.get(method) ?? 'simulated'
+    this.#forget = process.onKill(() => this.#toClient(1, () => this.#over(undefined)))
+    this.#toMember(() => {
+      this.#handler = method(this, services)
+    })
+    this.#readUntilMs = world.nowMs
+  }
+
+  // The client's side
+
+  request(bytes: Uint8Array): void {
+    this.#toMember(() => this.#handler!.message(bytes))
+  }
+
+  halfClose(): void {
+    this.#toMember(() => this.#handler!.halfClosed())
+  }
+
+  /** The client hears nothing more, and its member that it has gone. */
+  cancel(): void {
+    this.#toMember(() => this.#close())
+    this.#over(undefined)
+  }
+
+  // The member's side
+
+  header(name: string): string | undefined {
+    return name === 'token' ? this.#options.token : undefined
+  }
+
+  send(message: Uint8Array): boolean {
+    const { world, listener, readMs = 0, delayMs } = this.#options
+    const bytes = message.slice(PREFIX_BYTES)
+    this.#readUntilMs = Math.max(this.#readUntilMs, world.nowMs) + readMs
+    const waitMs = this.#readUntilMs - world.nowMs
+    const deliver = (): void => {
+      if (!this.#isOver) listener.message?.(bytes)
+    }
+    world.schedule({ delayMs: waitMs + delayMs, run: deliver })
+    if (waitMs <= UNREAD_MS_MAX) return true
+    if (!this.#isHeldBack) this.#holdBack(waitMs)
+    return false
+  }
+
+  end(status: Status, message?: Uint8Array): void {
+    if (this.#isClosed) return
+    if (message !== undefined) this.send(message)
+    const { world, delayMs } = this.#options
+    const waitMs = this.#readUntilMs - world.nowMs
+    this.#toClient(Math.max(0, waitMs) + delayMs, () => this.#over(status))
+    // The handler hears of it once it has returned from what it is doing.
+    this.#toMember(() => this.#close())
+  }
+
+  #holdBack(waitMs: number): void {
+    const { world, process } = this.#options
+    this.#isHeldBack = true
+    const run = (): void => {
+      this.#isHeldBack = false
+      if (!this.#isClosed) world.act(() => this.#handler!.ready())
+    }
+    world.schedule({ delayMs: waitMs, owner: process, run })
+  }
+
+  #close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#handler?.closed()
+  }
+
+  #toMember(run: () => void): void {
+    const { world, process, delayMs } = this.#options
+    const deliver = (): void => {
+      if (!this.#isClosed) world.act(run)
+    }
+    world.schedule({ delayMs, owner: process, run: deliver })
+  }
+
+  #toClient(delayMs: number, run: () => void): void {
+    const { world } = this.#options
+    const deliver = (): void => {
+      if (!this.#isOver) world.act(run)
+    }
+    world.schedule({ delayMs, run: deliver })
+  }
+
+  #over(status: Status | undefined): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#forget()
+    this.#options.listener.ended(status)
+  }
+}

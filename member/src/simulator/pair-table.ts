@@ -1,0 +1,23 @@
+// Something for each ordered pair of members, made when it is first asked for. It is looked up for every message.
+
+import type { MemberId } from '../raft/types.ts'
+
+export class PairTable<Value> {
+  readonly #rows = new Map<MemberId, Map<MemberId, Value>>()
+  readonly #make: () => Value
+  /** In the order in which they were first asked for. */
+  readonly pairs: (readonly [MemberId, MemberId])[] = []
+
+  constructor(make: () => Value) {
+    this.#make = make
+  }
+
+  of(first: MemberId, second: MemberId): Value {
+    const known = this.#rows.get(first)?.get(second)
+    if (known !== undefined) return known
+    const value = this.#make()
+    this.#rows.set(first, (this.#rows.get(first) ?? new Map<MemberId, Value>()).set(second, value))
+    this.pairs.push([first, second])
+    return value
+  }
+}

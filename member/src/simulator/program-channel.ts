@@ -1,0 +1,71 @@
+// How a simulated program reaches its cluster: through one member after the other, as over the network.
+
+import type { CallOptions, Channel, LastingCall, Listener, Reply } from '../client/channel.ts'
+import { METHODS } from '../etcd-api/methods.ts'
+import { CODES, status, type Status } from '../grpc/status.ts'
+import type { FrontEnd } from './front-end.ts'
+import type { SimMember } from './member.ts'
+
+const LOST = status('unavailable', 'the connection was lost before an answer came')
+const NOBODY = status('unavailable', 'nobody listens')
+
+export class ProgramChannel implements Channel {
+  readonly #frontEnd: FrontEnd
+  readonly #members: readonly SimMember[]
+  /** Of a member inside the program, which asks no other. */
+  readonly #isInside: boolean
+  #next: number
+  isClosed = false
+
+  constructor(
+    frontEnd: FrontEnd,
+    members: readonly SimMember[],
+    { first, isInside }: { readonly first: number; readonly isInside: boolean },
+  ) {
+    this.#isInside = isInside
+    this.#frontEnd = frontEnd
+    this.#members = members
+    this.#next = first
+  }
+
+  async call(path: string, request: Uint8Array, _options: CallOptions): Promise<Reply> {
+    const via = this.#member
+    if (via.member === undefined) {
+      this.#leave()
+      return { status: NOBODY, isUnsent: true }
+    }
+    const answered = await this.#frontEnd.ask(via, METHODS.get(path)!, request)
+    const ending = answered.status ?? LOST
+    if (ending.code === CODES.unavailable) this.#leave()
+    const { answer } = answered
+    return answer === undefined ? { status: ending } : { status: ending, message: answer }
+  }
+
+  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+    const ended = (ending: Status | undefined): void => {
+      this.#leave()
+      listener.ended(ending ?? LOST)
+    }
+    const message = (bytes: Uint8Array): void => listener.message(bytes)
+    const call = this.#frontEnd.open(
+      { via: this.#member, method: METHODS.get(path)! },
+      { message, ended },
+    )
+    if (call === undefined) queueMicrotask(() => ended(NOBODY))
+    else call.request(request)
+    // A program that reads slowly is the business of lease-holders.ts and its like.
+    return { flow: () => undefined, cancel: () => call?.cancel() }
+  }
+
+  #leave(): void {
+    if (!this.#isInside) this.#next++
+  }
+
+  close(): void {
+    this.isClosed = true
+  }
+
+  get #member(): SimMember {
+    return this.#members[this.#next % this.#members.length]!
+  }
+}

@@ -1,0 +1,96 @@
+// Programs that use a simulated cluster through the client that real ones have, while members crash, stop and are cut off and
+// messages are lost and late: all from one seed.
+
+import type { ClientWorld } from '../client/caller.ts'
+import { Caller } from '../client/caller.ts'
+import { allCheckers } from './checkers/all.ts'
+import { SimCluster } from './cluster.ts'
+import { FaultInjector } from './faults.ts'
+import { FrontEnd } from './front-end.ts'
+import { type Plan, planOf } from './plan.ts'
+import { ProgramChannel } from './program-channel.ts'
+
+/** Faults that an application must live with; damaged disks are for operators. */
+const FAULTS: ReadonlySet<string> = new Set(
+  `kill killAll stop pause pauseLeader killLeader partition isolate isolateLeader cutLink swizzle reset storm slowDisk jumpClock
+  transfer`.split(/\s+/),
+)
+const SETTLE_MS = 60_000
+
+export class Programs {
+  readonly cluster: SimCluster
+  readonly #plan: Plan
+  readonly #frontEnd: FrontEnd
+  #ids = 0
+  /** Everything is healed: programs come to their end. */
+  isOver = false
+
+  constructor(seed: number, { leases }: { readonly leases: boolean }) {
+    const forced = {
+      reconfigures: false,
+      operates: false,
+      overlaps: false,
+      hasUsers: false,
+      leases,
+    }
+    const { applicationsRestMs: _, ...plan } = planOf(seed, forced)
+    this.#plan = { ...plan, faults: plan.faults.filter(({ action }) => FAULTS.has(action.type)) }
+    this.cluster = new SimCluster({ plan: this.#plan, checkers: allCheckers(), traceLevel: 'off' })
+    const { world } = this.cluster
+    this.#frontEnd = new FrontEnd({ world, prng: this.cluster.fork(), electionMs: plan.electionMs })
+  }
+
+  /** Runs them under faults, and then until each has ended. Rejects with what any of them, or a checker, found wrong. */
+  async run(programs: readonly (() => Promise<void>)[]): Promise<void> {
+    for (const member of this.cluster.members) member.start()
+    const injector = new FaultInjector(this.cluster)
+    injector.schedule(this.#plan.faults)
+    const running = programs.map((program) => program())
+    for (const one of running) one.catch((error: unknown) => this.cluster.world.fail(error))
+    await this.#advance(this.#plan.chaosMs)
+    injector.healAll()
+    this.isOver = true
+    await this.settle(Promise.all(running), 'a healthy cluster does not answer every program')
+  }
+
+  /** Lets time pass until `work` has ended. */
+  async settle<T>(work: Promise<T>, otherwise: string): Promise<T> {
+    const ended: T[] = []
+    work.then(
+      (result) => ended.push(result),
+      (error: unknown) => this.cluster.world.fail(error),
+    )
+    await this.#advance(SETTLE_MS, () => ended.length > 0)
+    if (ended.length === 0) throw new Error(otherwise)
+    return ended[0]!
+  }
+
+  /** A client that asks this member first, or alone if it is inside the program. */
+  callerOf(first: number, isInside = false): Caller {
+    const { world } = this.cluster
+    const clock = { monotonicMs: () => world.nowMs, wallMs: () => world.nowMs }
+    const after = (delayMs: number, callback: () => void): { cancel(): void } => {
+      return world.schedule({ delayMs, run: () => world.act(callback) })
+    }
+    const timers: ClientWorld['timers'] = {
+      after,
+      endOfTurn: (callback) => void after(0, callback),
+      every: () => {
+        throw new Error('no simulated program has a timer that goes on')
+      },
+    }
+    const newId = (): string => String(++this.#ids).padStart(16, '0')
+    return new Caller(this.channelOf(first, isInside), { clock, timers, newId })
+  }
+
+  /** For a client of its own kind. */
+  channelOf(first: number, isInside = false): ProgramChannel {
+    return new ProgramChannel(this.#frontEnd, this.cluster.members, { first, isInside })
+  }
+
+  async #advance(ms: number, isDone?: () => boolean): Promise<void> {
+    const { world } = this.cluster
+    await world.run(world.nowMs + ms, isDone)
+    if (world.failure !== undefined) throw world.failure
+  }
+}

@@ -1,0 +1,81 @@
+// From what was read and allowed to what node:tls takes: contexts of listeners and of dials, the same versions and ciphers for
+// both. Loaded only where TLS is configured.
+
+import { constants } from 'node:crypto'
+import {
+  checkServerIdentity,
+  type ConnectionOptions,
+  createSecureContext,
+  type PeerCertificate,
+  type SecureContext,
+  type SecureContextOptions,
+  type SecureVersion,
+} from 'node:tls'
+import { CertificateError, type CertificateRefusal } from '../../../lib/tls/judge.ts'
+import type { TlsMaterial } from '../../../lib/tls/material.ts'
+import { readShown, type ShownCertificates } from '../../../lib/tls/shown.ts'
+
+export interface TlsVersions {
+  readonly minVersion: SecureVersion
+  readonly maxVersion: SecureVersion
+  /** OpenSSL's names, for TLS 1.2 only; undefined: Node.js' choice. */
+  readonly ciphers: readonly string[] | undefined
+}
+
+const CIPHERS_OF_TLS_13 = [
+  'TLS_AES_128_GCM_SHA256',
+  'TLS_AES_256_GCM_SHA384',
+  'TLS_CHACHA20_POLY1305_SHA256',
+]
+
+/** Throws what OpenSSL finds wrong with it (a key too short, an algorithm too old). */
+export function serverOptions(material: TlsMaterial, versions: TlsVersions): SecureContextOptions {
+  const { server, authorities } = material
+  return {
+    ...common(versions),
+    ...(server === undefined ? {} : { cert: server.pem, key: server.keyPem }),
+    ...(authorities === undefined ? {} : { ca: authorities.pem }),
+    // A session that is resumed was judged by the rules of its time.
+    secureOptions: constants.SSL_OP_NO_TICKET,
+    honorCipherOrder: true,
+  }
+}
+
+export function clientContext(material: TlsMaterial, versions: TlsVersions): SecureContext {
+  const { client, authorities } = material
+  return createSecureContext({
+    ...common(versions),
+    ...(client === undefined ? {} : { cert: client.pem, key: client.keyPem }),
+    ...(authorities === undefined ? {} : { ca: authorities.pem }),
+  })
+}
+
+/** Checks of a dial: the host in the URL, then what `judge` knows of certificates that OpenSSL has verified. */
+export function serverChecks(
+  judge: (shown: ShownCertificates) => CertificateRefusal | undefined,
+): Pick<ConnectionOptions, 'checkServerIdentity'> {
+  return {
+    checkServerIdentity: (host: string, certificate: PeerCertificate) => {
+      const problem = checkServerIdentity(host, certificate)
+      if (problem !== undefined) return problem
+      const shown = readShown(certificate)
+      const refusal = shown === undefined ? NOTHING_SHOWN : judge(shown)
+      return refusal === undefined ? undefined : new CertificateError(refusal)
+    },
+  }
+}
+
+const NOTHING_SHOWN: CertificateRefusal = {
+  reason: 'missing',
+  detail: 'the other side has shown no certificate',
+}
+
+function common({ minVersion, maxVersion, ciphers }: TlsVersions): SecureContextOptions {
+  return {
+    minVersion,
+    maxVersion,
+    // Go, and so etcd, trusts an intermediate that is given as an authority.
+    allowPartialTrustChain: true,
+    ...(ciphers === undefined ? {} : { ciphers: [...ciphers, ...CIPHERS_OF_TLS_13].join(':') }),
+  }
+}

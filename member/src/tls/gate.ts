@@ -1,0 +1,111 @@
+// Lets connections in by the certificates that they have shown, and remembers them: when a new revocation list names one of
+// them, or an authority above it, the connection is cut. The same for those who come and for those who are dialled.
+
+import type { X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
+import type { Clock } from '../../../lib/clock.ts'
+import type { RevocationList } from '../../../lib/pki/revocation.ts'
+import {
+  type AllowedCertificates,
+  type CertificateRefusal,
+  judgeNames,
+} from '../../../lib/tls/judge.ts'
+import type { TlsMaterial } from '../../../lib/tls/material.ts'
+import { pathToTrust, type ShownCertificates } from '../../../lib/tls/shown.ts'
+
+interface CertificateGateOptions {
+  readonly holder: {
+    readonly material: TlsMaterial
+    subscribe(listener: (material: TlsMaterial) => void): () => void
+  }
+  readonly allowed: AllowedCertificates
+  readonly clock: Pick<Clock, 'wallMs'>
+  readonly log: { warn(fields: object, message: string): void }
+  /** Said of the connections that are cut. */
+  readonly cutMessage: string
+}
+
+/** Certificates from the one that was shown up to the authority that is trusted. */
+type Path = readonly X509Certificate[]
+
+export class CertificateGate {
+  readonly #options: CertificateGateOptions
+  readonly #open = new Map<TLSSocket, Path>()
+
+  /** Lives as long as its holder. */
+  constructor(options: CertificateGateOptions) {
+    this.#options = options
+    options.holder.subscribe(({ revocations }) => {
+      if (revocations !== undefined) this.#cut(revocations)
+    })
+  }
+
+  /** What is wrong with certificates that OpenSSL has verified; undefined when the connection may stay. */
+  judge(socket: TLSSocket, shown: ShownCertificates): CertificateRefusal | undefined {
+    const { holder, allowed } = this.#options
+    const { revocations, authorities } = holder.material
+    // Whether there are lists is settled by the settings: none comes later.
+    if (revocations === undefined) return judgeNames(shown.leaf, allowed)
+    const trusted = authorities?.certificates ?? []
+    const path = this.#soundPath(shown, { revocations, authorities: trusted })
+    if (path === undefined) return refusalOf(shown, { revocations, authorities: trusted })
+    this.#open.set(socket, path)
+    socket.once('close', () => this.#open.delete(socket))
+    return judgeNames(shown.leaf, allowed)
+  }
+
+  /** Dates count as well: an old certificate of an authority must not stand in for the one that was revoked. */
+  #soundPath(shown: ShownCertificates, { revocations, authorities }: Judges): Path | undefined {
+    const nowMs = this.#options.clock.wallMs()
+    const isAllowed = (one: X509Certificate): boolean =>
+      !revocations.isRevoked(one) &&
+      one.validFromDate.getTime() <= nowMs &&
+      nowMs < one.validToDate.getTime()
+    return pathToTrust(shown, { authorities, isAllowed })
+  }
+
+  /** One line for each certificate, however many connections it has. */
+  #cut(revocations: RevocationList): void {
+    const cut = new Map<string, { readonly revoked: X509Certificate; readonly from: string[] }>()
+    for (const [socket, path] of this.#open) {
+      const revoked = path.find((one) => revocations.isRevoked(one))
+      if (revoked === undefined) continue
+      const said = cut.get(revoked.fingerprint256) ?? { revoked, from: [] }
+      said.from.push(socket.remoteAddress ?? 'unknown')
+      cut.set(revoked.fingerprint256, said)
+      socket.destroy()
+    }
+    const { log, cutMessage } = this.#options
+    for (const { revoked, from } of cut.values()) {
+      const { subject, serialNumber } = revoked
+      const remoteAddresses = [...new Set(from)].slice(0, ADDRESSES_SAID_MAX)
+      log.warn({ subject, serialNumber, connections: from.length, remoteAddresses }, cutMessage)
+    }
+  }
+}
+
+const ADDRESSES_SAID_MAX = 8
+
+interface Judges {
+  readonly revocations: RevocationList
+  readonly authorities: readonly X509Certificate[]
+}
+
+function refusalOf(
+  shown: ShownCertificates,
+  { revocations, authorities }: Judges,
+): CertificateRefusal {
+  const path = pathToTrust(shown, { authorities, isAllowed: () => true })
+  const revoked = path?.find((one) => revocations.isRevoked(one))
+  if (revoked === undefined) {
+    const detail =
+      'nobody can say whether the certificate is revoked: the first ones shown above it lead over no valid one to an authority that is trusted here'
+    return { reason: 'authority', detail, got: shown.leaf.issuer }
+  }
+  const { serialNumber, subject } = revoked
+  if (revoked === shown.leaf) {
+    return { reason: 'revoked', detail: 'the certificate is revoked', got: serialNumber }
+  }
+  const detail = 'the certificate of an authority above the one that was shown is revoked'
+  return { reason: 'revoked', detail, got: `${subject.replaceAll('\n', ', ')} (${serialNumber})` }
+}

@@ -1,0 +1,89 @@
+// A call at a member that is behind: it waits until the member has caught up, and is judged then.
+
+import { expect, test } from 'vitest'
+import { AuthStore } from '../../../member/src/auth/auth-store.ts'
+import type { Call } from '../../../member/src/grpc/connection.ts'
+import { throughDoorway } from '../../../member/src/etcd-api/auth-interceptor.ts'
+import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { Store } from '../../../member/src/mvcc/store.ts'
+import { Access } from '../../../member/src/node/auth/access.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+
+const ROOM_BYTES = 10_000
+
+function scene() {
+  const auth = new AuthStore()
+  const add = (user: string): void => {
+    auth.apply({ action: 'addUser', user, passwordHash: new Uint8Array(0), hasNoPassword: true })
+    auth.apply({ action: 'grantRole', user, role: 'root' })
+  }
+  add('root')
+  auth.apply({ action: 'enable' })
+  const read = { ...Promise.withResolvers<void>(), count: 0 }
+  const confirm = (): Promise<void> => {
+    read.count++
+    return read.promise
+  }
+  const access = new Access({
+    stateMachine: () => ({ auth, store: new Store() }),
+    requests: { confirm, propose: () => Promise.reject(new Error('nothing is proposed')) },
+    hasLeader: () => true,
+    clock: new ManualTimers(),
+    start: { index: 0, term: 0 },
+  })
+  const room = new Room(ROOM_BYTES)
+  const heard: string[] = []
+  const handler = {
+    needsMessage: false,
+    message: (bytes: Uint8Array) => void heard.push(`${bytes.length} bytes`),
+    halfClosed: () => void heard.push('half closed'),
+    ready() {},
+    closed: () => void heard.push('closed'),
+  }
+  const end: Call['end'] = ({ message }) => void heard.push(message)
+  const onFailure = (error: unknown): void => void heard.push(String(error))
+  const arrive = (commonName: string, path = '/etcdserverpb.Maintenance/Hash') => {
+    const call = { path, commonName, header: () => undefined, send: () => true, end }
+    return throughDoorway(call, { member: { access }, room, serve: () => handler, onFailure })
+  }
+  return { add, read, room, heard, arrive, caughtUp: () => access.catchUp() }
+}
+
+test('a user who was added at another member is served, with the messages that came meanwhile', async () => {
+  const { add, read, heard, arrive, caughtUp } = scene()
+  const call = arrive('new')
+  for (const length of [1, 2]) call.message(new Uint8Array(length))
+  call.halfClosed()
+  add('new')
+  expect(heard).toEqual([])
+  read.resolve()
+  await caughtUp()
+  expect(heard).toEqual(['1 bytes', '2 bytes', 'half closed'])
+})
+
+test('strangers share one read, and are refused also when it fails', async () => {
+  const { read, heard, arrive, caughtUp } = scene()
+  for (let count = 0; count < 100; count++) arrive('stranger').message(new Uint8Array(1))
+  read.reject(new Error('no majority'))
+  await caughtUp()
+  expect([read.count, heard.length]).toEqual([1, 100])
+  expect(new Set(heard)).toEqual(new Set(['etcdserver: user name not found']))
+})
+
+test('a method that the table does not know needs root (X1)', async () => {
+  const { read, heard, arrive, caughtUp } = scene()
+  arrive('stranger', '/new.Service/Method').message(new Uint8Array(1))
+  read.resolve()
+  await caughtUp()
+  expect(heard).toEqual(['etcdserver: user name not found'])
+})
+
+test('what waits has a bound, and gives its room back', () => {
+  const { room, heard, arrive } = scene()
+  const [gone, greedy] = [arrive('stranger'), arrive('stranger')]
+  gone.message(new Uint8Array(5000))
+  greedy.message(new Uint8Array(5000))
+  gone.closed()
+  expect(heard).toEqual(['etcdserver: too many requests'])
+  expect(room.hold(0, ROOM_BYTES)).toBe(true)
+})
