@@ -28,7 +28,10 @@ const HEADER_BYTES_MAX = 16 * 1024
 const KEEP_ALIVE_MS = 60_000
 
 interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
-  readonly grpc: Pick<GrpcServer, 'serve' | 'accept' | 'messageBytesMax' | 'room' | 'isAuthEnabled'>
+  readonly grpc: Pick<
+    GrpcServer,
+    'serve' | 'accept' | 'messageBytesMax' | 'budget' | 'isAuthEnabled'
+  >
   /** Where the REST API of this member is. */
   readonly apiUrls: readonly string[]
   /** Beside the bound of its own. */

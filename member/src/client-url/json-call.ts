@@ -6,7 +6,7 @@ import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
-import { type Room, TOO_MANY_REQUESTS } from '../etcd-api/server.ts'
+import { type ByteBudget, TOO_MANY_REQUESTS } from '../etcd-api/server.ts'
 import { CODES, type Code, FAILURE, OK, type Status, status, tooLarge } from '../grpc/status.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { fromJson, toJson } from './json-messages.ts'
@@ -28,7 +28,7 @@ interface JsonCallOptions {
   readonly accept: Accept
   /** The largest message taken from a client. */
   readonly messageBytesMax: number
-  readonly room: Room
+  readonly budget: ByteBudget
   readonly log: Pick<Logger, 'error'>
 }
 
@@ -97,7 +97,7 @@ class JsonCall implements Call {
   readonly #options: JsonCallOptions
   readonly #objects: JsonStream
   readonly #handler: CallHandler
-  /** As the room was told last. */
+  /** As the budget was told last. */
   #heldBytes = 0
   /** Of a long answer that has begun. */
   #pieces: JsonPieces | undefined
@@ -193,11 +193,11 @@ class JsonCall implements Call {
     }
   }
 
-  /** Returns whether there is room for what is not whole yet. */
+  /** Returns whether there is budget for what is not whole yet. */
   #hold(): boolean {
     const before = this.#heldBytes
     this.#heldBytes = this.#objects.pendingBytes
-    return this.#options.room.hold(before, this.#heldBytes)
+    return this.#options.budget.hold(before, this.#heldBytes)
   }
 
   #letGo(): void {

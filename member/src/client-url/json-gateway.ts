@@ -9,7 +9,7 @@ import { isJsonPath, type JsonTarget, refusalOf, routeOf } from './json-routes.t
 import type { Pages } from './pages.ts'
 
 export interface JsonGatewayOptions {
-  readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'room' | 'isAuthEnabled'>
+  readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'budget' | 'isAuthEnabled'>
   readonly log: Pick<Logger, 'error'>
   readonly pages: Pages
 }
@@ -43,7 +43,7 @@ export function serveAsJson(
     answerError(exchange, status('permissionDenied', (error as Error).message))
     return true
   }
-  const { messageBytesMax, room } = grpc
-  serveJson(exchange, route, { accept: (call) => grpc.accept(call), messageBytesMax, room, log })
+  const { messageBytesMax, budget } = grpc
+  serveJson(exchange, route, { accept: (call) => grpc.accept(call), messageBytesMax, budget, log })
   return true
 }

@@ -6,28 +6,28 @@ import { CallRights } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { refusalAt, TOO_MANY_REQUESTS } from './error-map.ts'
 import { METHOD_NEEDS } from './needs.ts'
-import type { Room } from '../grpc/byte-budget.ts'
+import type { ByteBudget } from '../grpc/byte-budget.ts'
 import { FAILURE, type Status } from '../grpc/status.ts'
 
 /** What keeping a message costs beside its bytes. */
 const MESSAGE_BYTES = 256
 
-interface DoorwayOptions {
+interface AuthInterceptorOptions {
   readonly member: Pick<ServingMember, 'access'>
-  readonly room: Room
+  readonly budget: ByteBudget
   /** Hands the call to its method. */
   readonly serve: () => CallHandler
   readonly onFailure: (error: unknown) => void
 }
 
-export function throughDoorway(call: Call, options: DoorwayOptions): CallHandler {
+export function interceptAuth(call: Call, options: AuthInterceptorOptions): CallHandler {
   const refusal = new CallRights(call, options.member).refusalOfMethod()
   return refusal === undefined ? options.serve() : new WaitingCall(call, options)
 }
 
 class WaitingCall implements CallHandler {
   readonly #call: Call
-  readonly #options: DoorwayOptions
+  readonly #options: AuthInterceptorOptions
   /** Undefined while the call waits, and if it was refused. */
   #handler: CallHandler | undefined
   #messages: Uint8Array[] = []
@@ -35,7 +35,7 @@ class WaitingCall implements CallHandler {
   #isHalfClosed = false
   #isOver = false
 
-  constructor(call: Call, options: DoorwayOptions) {
+  constructor(call: Call, options: AuthInterceptorOptions) {
     this.#call = call
     this.#options = options
     void this.#wait()
@@ -101,11 +101,11 @@ class WaitingCall implements CallHandler {
     return this.#messages.splice(0)
   }
 
-  /** Returns whether there is room. */
+  /** Returns whether there is budget. */
   #hold(bytes: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = bytes
-    return this.#options.room.hold(before, bytes)
+    return this.#options.budget.hold(before, bytes)
   }
 
   #end(ending: Status): void {

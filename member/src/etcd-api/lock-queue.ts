@@ -1,4 +1,4 @@
-// Keys below one name, as people in a line: the oldest stands at the front, and holds a lock or leads. Each hangs on the lease of
+// Keys below one name, as people in a queue: the oldest stands at the front, and holds a lock or leads. Each hangs on the lease of
 // whoever stands there. etcd's client libraries make the same keys by themselves, so that all of them queue together.
 
 import { Buffer } from 'node:buffer'
@@ -25,7 +25,7 @@ const TTL_SECONDS = 60
 const EXPIRED = status('unknown', 'mutex: session is expired')
 
 /** Where somebody stands. */
-export interface Place {
+export interface QueueEntry {
   readonly key: Uint8Array
   /** Of its creation: who is older stands in front. */
   readonly revision: number
@@ -43,7 +43,7 @@ type LineCall = Pick<
   'member' | 'signal' | 'timeoutMs' | 'caller' | 'mustHave'
 >
 
-export class Line {
+export class LockQueue {
   readonly #long: LineCall
   readonly #interval: Required<Interval>
 
@@ -53,8 +53,8 @@ export class Line {
     this.#interval = { key, rangeEnd: Buffer.concat([name, Buffer.of(SLASH + 1)]) }
   }
 
-  /** Stands at the end of the line, or where this lease stands already. */
-  async enter(givenLease: string, value: Uint8Array): Promise<Place> {
+  /** Stands at the end of the queue, or where this lease stands already. */
+  async enter(givenLease: string, value: Uint8Array): Promise<QueueEntry> {
     const { member, timeoutMs } = this.#long
     if (member.access.isEnabled) {
       await member.requests.confirm('linearizable', { timeoutMs })
@@ -77,7 +77,7 @@ export class Line {
   }
 
   /** Resolves once nobody stands in front. Gives up the place when that fails: a client that is told so does not hold on to it. */
-  async reachFront(place: Place): Promise<void> {
+  async reachFront(place: QueueEntry): Promise<void> {
     try {
       for (;;) {
         const older = await this.read({
@@ -102,7 +102,7 @@ export class Line {
   }
 
   /** Puts another value at a place; whether it was still held. */
-  async change({ key, revision, lease }: Place, value: Uint8Array): Promise<TxnResult> {
+  async change({ key, revision, lease }: QueueEntry, value: Uint8Array): Promise<TxnResult> {
     return this.txn({
       compares: [{ key, target: 'create', result: 'equal', number: revision }],
       success: [{ type: 'put', put: { key, value, lease } }],
@@ -110,7 +110,7 @@ export class Line {
     })
   }
 
-  async leave({ key, revision }: Pick<Place, 'key' | 'revision'>): Promise<TxnResult> {
+  async leave({ key, revision }: Pick<QueueEntry, 'key' | 'revision'>): Promise<TxnResult> {
     return this.txn({
       compares: [{ key, target: 'create', result: 'equal', number: revision }],
       success: [{ type: 'delete', delete: { key } }],
@@ -118,7 +118,7 @@ export class Line {
     })
   }
 
-  /** Of the line as everybody sees it. */
+  /** Of the queue as everybody sees it. */
   async read(
     query: Omit<RangeQuery, 'key' | 'rangeEnd'>,
   ): Promise<{ readonly revision: number; readonly kvs: Records }> {
@@ -131,7 +131,7 @@ export class Line {
     return result
   }
 
-  /** The next change, from `revision` on, that `isIt` says yes to; of the whole line without an interval. */
+  /** The next change, from `revision` on, that `isIt` says yes to; of the whole queue without an interval. */
   next(
     interval: Interval | undefined,
     revision: number,

@@ -15,13 +15,13 @@ import type {
   ConnectionLimits,
 } from '../grpc/connection.ts'
 import { acceptCounted } from '../grpc/counted-call.ts'
-import { throughDoorway } from './auth-interceptor.ts'
+import { interceptAuth } from './auth-interceptor.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
 import { type ByteCounts, Pings, type PingTimes } from '../grpc/pings.ts'
-import { Room } from '../grpc/byte-budget.ts'
+import { ByteBudget } from '../grpc/byte-budget.ts'
 import { type Method, Services, type ServicesOptions } from './service-context.ts'
 import { status, type Status } from '../grpc/status.ts'
 
@@ -30,7 +30,7 @@ export { registerCallMetrics } from './call-metrics.ts'
 export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
 export { databaseBytes } from './services/maintenance.ts'
 export type { PingTimes } from '../grpc/pings.ts'
-export type { Room } from '../grpc/byte-budget.ts'
+export type { ByteBudget } from '../grpc/byte-budget.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/
@@ -82,7 +82,7 @@ export class GrpcServer {
     this.#limits = {
       ...LIMITS,
       callsMax: options.callsMax ?? STREAMS_DEFAULT,
-      room: new Room(),
+      budget: new ByteBudget(),
       get messageBytesMax() {
         return messageBytesMax()
       },
@@ -95,8 +95,8 @@ export class GrpcServer {
   }
 
   /** For what has not arrived in full, over gRPC or as JSON. */
-  get room(): Room {
-    return this.#limits.room
+  get budget(): ByteBudget {
+    return this.#limits.budget
   }
 
   get isAuthEnabled(): boolean {
@@ -183,9 +183,9 @@ export class GrpcServer {
   }
 
   #judge(call: Call, method: Method, member: ServingMember): CallHandler {
-    return throughDoorway(call, {
+    return interceptAuth(call, {
       member,
-      room: this.room,
+      budget: this.budget,
       serve: () => (this.#isStopping ? refused(call, STOPPED) : method(call, this.#services)),
       onFailure: (err) => this.#options.log.error({ err, method: call.path }, 'call failed'),
     })

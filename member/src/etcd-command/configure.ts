@@ -17,7 +17,7 @@ import type { Findings, Given } from './given.ts'
 import { withEtcdNames } from './log.ts'
 import { translate } from './translation.ts'
 
-export interface Place {
+export interface ProcessContext {
   readonly environment: Environment
   readonly workingDirectory: string
 }
@@ -40,7 +40,7 @@ const RESOLVE_MS = 30_000
 const RESOLVE_RETRY_MS = 1000
 
 /** With a file, other flags and ETCD_ variables do not count. */
-export async function gather(flags: Given, place: Place, found: Findings): Promise<Gathered> {
+export async function gather(flags: Given, place: ProcessContext, found: Findings): Promise<Gathered> {
   const { environment, workingDirectory } = place
   const path = flags.get('config-file')?.text || unwrap(environment['ETCD_CONFIG_FILE'] ?? '')
   if (path === '') {
@@ -68,7 +68,7 @@ export async function gather(flags: Given, place: Place, found: Findings): Promi
 
 export async function configure(
   given: Given,
-  { workingDirectory }: Place,
+  { workingDirectory }: ProcessContext,
   found: Findings,
 ): Promise<Configured> {
   const translated = translate(given, found)

@@ -1,14 +1,14 @@
-// Memory for messages that have not arrived in full. Each is bounded by itself, but a client may begin thousands at once and
-// finish none (X3, X5): the calls that share a room hold no more than it has.
+// Bounds the memory of messages that have not arrived in full. Each message has a limit of its own,
+// but a client may begin thousands at once and finish none (X3, X5).
 
-const ROOM_BYTES = 128 * 1024 * 1024
+const BUDGET_BYTES = 128 * 1024 * 1024
 /** Any message may be cut in two on its way: a small one is not refused for what large ones hold. */
 const ALWAYS_BYTES = 4096
 
-export class Room {
+export class ByteBudget {
   #freeBytes: number
 
-  constructor(bytes = ROOM_BYTES) {
+  constructor(bytes = BUDGET_BYTES) {
     this.#freeBytes = bytes
   }
 

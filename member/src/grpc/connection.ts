@@ -4,7 +4,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Room } from './byte-budget.ts'
+import type { ByteBudget } from './byte-budget.ts'
 import type { Code, Status } from './status.ts'
 
 /** One call of a client. */
@@ -78,7 +78,7 @@ export interface ConnectionLimits {
   /** Largest message taken from a client. */
   readonly messageBytesMax: number
   /** Shared by all connections. */
-  readonly room: Room
+  readonly budget: ByteBudget
   readonly callsMax: number
   readonly headerBytesMax: number
   /** In a row that find neither a call nor a ping. */

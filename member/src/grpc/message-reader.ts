@@ -2,7 +2,7 @@
 // four with its length, and then itself. A length is judged before anything is kept for it.
 
 import { Buffer } from 'node:buffer'
-import type { Room } from './byte-budget.ts'
+import type { ByteBudget } from './byte-budget.ts'
 
 /** In front of every message, here and in what we send. */
 export const PREFIX_BYTES = 5
@@ -18,16 +18,16 @@ interface Receiver {
 
 export class MessageReader {
   readonly #receiver: Receiver
-  readonly #room: Room | undefined
+  readonly #budget: ByteBudget | undefined
   /** The beginning of a message, if one is incomplete. Grows with what has come, not with what was announced. */
   #memory = NOTHING
   #bytes = 0
-  #hasRoom = true
+  #isWithinBudget = true
   #isClosed = false
 
-  constructor(receiver: Receiver, room?: Room) {
+  constructor(receiver: Receiver, budget?: ByteBudget) {
     this.#receiver = receiver
-    this.#room = room
+    this.#budget = budget
   }
 
   /** Bytes of a message that is not complete. */
@@ -57,7 +57,7 @@ export class MessageReader {
       }
       const end = PREFIX_BYTES + lengthOf(this.#memory)
       rest = this.#keep(rest, end)
-      if (this.#bytes < end) return this.#hasRoom ? undefined : { reason: 'noRoom' }
+      if (this.#bytes < end) return this.#isWithinBudget ? undefined : { reason: 'noRoom' }
       const message = this.#memory.subarray(PREFIX_BYTES, end)
       this.#letGo()
       this.#receiver.message(message)
@@ -72,7 +72,7 @@ export class MessageReader {
   }
 
   #letGo(): void {
-    this.#room?.hold(this.#memory.length, 0)
+    this.#budget?.hold(this.#memory.length, 0)
     this.#memory = NOTHING
     this.#bytes = 0
   }
@@ -84,7 +84,7 @@ export class MessageReader {
     if (needed > this.#memory.length) {
       const larger = Buffer.allocUnsafe(Math.max(needed, Math.min(end, 2 * this.#memory.length)))
       larger.set(this.#memory.subarray(0, this.#bytes))
-      this.#hasRoom = this.#room?.hold(this.#memory.length, larger.length) ?? true
+      this.#isWithinBudget = this.#budget?.hold(this.#memory.length, larger.length) ?? true
       this.#memory = larger
     }
     this.#memory.set(taken, this.#bytes)

@@ -299,7 +299,7 @@ class Http2Call implements Call {
         this.message(lone)
         return
       }
-      this.#reader ??= new MessageReader(this, limits.room)
+      this.#reader ??= new MessageReader(this, limits.budget)
       const unreadable = this.#reader.push(chunk, limits.messageBytesMax)
       if (unreadable !== undefined) this.end(refusal(unreadable, limits.messageBytesMax))
     } catch (err) {

@@ -240,7 +240,7 @@ class OwnCall implements Call, StreamUser {
         this.message(lone)
         return
       }
-      this.#reader ??= new MessageReader(this, this.#connection.limits.room)
+      this.#reader ??= new MessageReader(this, this.#connection.limits.budget)
       const unreadable = this.#reader.push(bytes, messageBytesMax)
       if (unreadable !== undefined) this.end(refusal(unreadable, messageBytesMax))
     } catch (err) {

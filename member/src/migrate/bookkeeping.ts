@@ -20,7 +20,7 @@ const STAGES = ['copy', 'follow', 'switch'] as const
  * - follow: all keys as of `revision`, and perhaps a part of the next revision. No key has a lease.
  * - switch: the same, but keys are getting their leases, and may have run out since.
  */
-export interface Place {
+export interface Checkpoint {
   readonly stage: (typeof STAGES)[number]
   readonly revision: number
   readonly after?: Uint8Array
@@ -37,12 +37,15 @@ export function decodeOwner(bytes: Uint8Array): Owner {
 }
 
 /** `write` names the transaction, so that a run can tell whether one whose answer was lost has happened. */
-export function encodePlace({ stage, revision, after }: Place, write: string): Uint8Array {
+export function encodeCheckpoint(
+  { stage, revision, after }: Checkpoint,
+  write: string,
+): Uint8Array {
   const afterBase64 = after === undefined ? undefined : asBuffer(after).toString('base64')
   return Buffer.from(JSON.stringify({ stage, revision, afterBase64, write }))
 }
 
-export function decodePlace(bytes: Uint8Array | undefined): Place {
+export function decodeCheckpoint(bytes: Uint8Array | undefined): Checkpoint {
   if (bytes === undefined) throw unreadable(PLACE_KEY)
   const { stage: named, revision, afterBase64 } = fieldsOf(PLACE_KEY, bytes)
   const stage = STAGES.find((one) => one === named)

@@ -3,7 +3,7 @@
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { EventType } from '../wire/mvcc.gen.ts'
-import type { Place } from './bookkeeping.ts'
+import type { Checkpoint } from './bookkeeping.ts'
 import { Feed } from './feed.ts'
 import { mustBeCopyable } from './keys.ts'
 import { countKeys, currentRevision, isCopied, keyAfter, pairsOf } from './pages.ts'
@@ -103,7 +103,7 @@ export class Copy {
     if (copied < goal) this.report({ type: 'catchingUp', revision: copied, behind: goal - copied })
   }
 
-  async #nextChanges(feed: Feed, stage: Place['stage']): Promise<Change[]> {
+  async #nextChanges(feed: Feed, stage: Checkpoint['stage']): Promise<Change[]> {
     const { source } = this
     for (let waitedMs = 0; waitedMs <= Math.max(source.timeoutMs, SILENCE_MS_MIN); ) {
       const changes = feed.take().map(({ event: { type, kv, prevKv }, wholeRevision }): Change => {
@@ -131,7 +131,7 @@ export class Copy {
   }
 }
 
-export function mustNotBeBehind(sourceRevision: number, place: Place): void {
+export function mustNotBeBehind(sourceRevision: number, place: Checkpoint): void {
   if (sourceRevision >= place.revision) return
   throw new RaftbaseError(
     'CONDITION_FAILED',

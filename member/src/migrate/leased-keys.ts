@@ -2,7 +2,7 @@
 // such keys are made anew in the order in which the source made them. Only they are kept here with their values.
 
 import type { KeyValue } from '../wire/mvcc.gen.ts'
-import type { Place } from './bookkeeping.ts'
+import type { Checkpoint } from './bookkeeping.ts'
 import { keyText } from './keys.ts'
 import type { Change } from './target.ts'
 
@@ -38,7 +38,7 @@ export class LeasedKeys {
   }
 
   /** No transaction may span two of the lists. Keys whose lease has ended in the source are deleted. */
-  *writes(isAlive: (lease: bigint) => boolean, place: Place): Generator<Change[], void> {
+  *writes(isAlive: (lease: bigint) => boolean, place: Checkpoint): Generator<Change[], void> {
     const attach = ({ key, lease }: LeasedKey): Change =>
       isAlive(lease) ? { key, value: 'kept', lease, place } : { key, value: 'deleted', place }
     yield this.#plain.map(attach)

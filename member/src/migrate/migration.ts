@@ -5,7 +5,7 @@ import { equalBytes, prefixEnd } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
-import { decodeOwner, decodePlace } from './bookkeeping.ts'
+import { decodeOwner, decodeCheckpoint } from './bookkeeping.ts'
 import { Copy, mustNotBeBehind } from './copy.ts'
 import { isBookkeeping, MACHINE_PREFIX, mustBeCopyable, OWNER_KEY } from './keys.ts'
 import { listLeases } from './leases.ts'
@@ -196,7 +196,7 @@ async function mustBeResumable(
       `the target holds an unfinished copy of the cluster ${begunFrom}, and --from names ${source.clusterId}: give --from the first one, or --to a new cluster`,
     )
   }
-  const place = decodePlace(books.place?.value)
+  const place = decodeCheckpoint(books.place?.value)
   if (options.overwrites) return
   mustNotBeBehind(await currentRevision(source), place)
   // Every write of a copy moves the place: a key that is newer than the place is somebody else's.

@@ -6,7 +6,13 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { TXN } from '../client/methods.ts'
 import * as kv from '../wire/kv.gen.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
-import { decodePlace, encodeOwner, encodePlace, type Owner, type Place } from './bookkeeping.ts'
+import {
+  decodeCheckpoint,
+  encodeOwner,
+  encodeCheckpoint,
+  type Owner,
+  type Checkpoint,
+} from './bookkeeping.ts'
 import { ALL_KEYS, keyText, OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
 import { COMPACT, RAISE_REVISION } from './methods.ts'
 import { inParallel } from './parallel.ts'
@@ -28,7 +34,7 @@ export interface Change {
   readonly value: Uint8Array | 'deleted' | 'kept'
   readonly lease?: bigint
   /** Where the copy stands once this change is made. */
-  readonly place: Place
+  readonly place: Checkpoint
 }
 
 export interface Books {
@@ -77,12 +83,12 @@ export class Target {
     this.#report = options.report
   }
 
-  get place(): Place {
-    return decodePlace(this.#placeBytes)
+  get place(): Checkpoint {
+    return decodeCheckpoint(this.#placeBytes)
   }
 
   /** Takes a target without keys. Returns false, having changed nothing, if it has one. */
-  async maybeBegin(place: Place): Promise<boolean> {
+  async maybeBegin(place: Checkpoint): Promise<boolean> {
     const placeBytes = this.#encode(place)
     const answer = await this.#txn(
       [createdAt(ALL_KEYS, 0)],
@@ -126,7 +132,7 @@ export class Target {
     }
   }
 
-  moveTo(place: Place): Promise<void> {
+  moveTo(place: Checkpoint): Promise<void> {
     return this.#commit([], place)
   }
 
@@ -189,7 +195,7 @@ export class Target {
     )
   }
 
-  async #commit(changes: readonly Change[], place: Place): Promise<void> {
+  async #commit(changes: readonly Change[], place: Checkpoint): Promise<void> {
     // The changes are of `place.revision`, or of the revision after it.
     await this.raise(place.revision + 1)
     const placeBytes = this.#encode(place)
@@ -224,8 +230,8 @@ export class Target {
     return owner !== undefined && equalBytes(owner.value, this.#owner)
   }
 
-  #encode(place: Place): Uint8Array {
-    return encodePlace(place, `${this.#run}-${++this.#writeCount}`)
+  #encode(place: Checkpoint): Uint8Array {
+    return encodeCheckpoint(place, `${this.#run}-${++this.#writeCount}`)
   }
 }
 

@@ -5,7 +5,7 @@ import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
-import { Breather } from './yielder.ts'
+import { Yielder } from './yielder.ts'
 import { Contacts } from './start/contacts.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
@@ -74,7 +74,7 @@ export function createDriver(
     batchBytesMax,
     flushSlowMs,
     flushHungMs,
-    restore: (chunks) => restoreState(chunks, new Breather(clock, timers), settings.knownLevel),
+    restore: (chunks) => restoreState(chunks, new Yielder(clock, timers), settings.knownLevel),
   })
 }
 

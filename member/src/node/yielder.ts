@@ -5,7 +5,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 /** How long work may hold the event loop, in milliseconds: several such slices fit what a status may take. */
 const SLICE_MS = 5
 
-export class Breather {
+export class Yielder {
   readonly #clock: Clock
   readonly #timers: Timers
   #sinceMs: number

@@ -1,5 +1,6 @@
-// What this member has seen of the disks of others: a vote or an acknowledgement is on its sender's disk before it leaves. If
-// a disk ever holds less, it was exchanged or put back to an earlier state. In memory only: node/start/lives.ts keeps it over restarts.
+// The highest term and index that each peer is known to have on disk. A vote or an acknowledgement
+// is durable before it is sent, so a disk that later holds less was replaced or rolled back.
+// This copy is in memory; node/start/lives.ts keeps it across restarts.
 
 import type { PeerMessage } from './message.ts'
 import type { Tracker } from './tracker.ts'
@@ -8,13 +9,13 @@ import type { Index, MemberId, Term } from './types.ts'
 export interface Seen {
   /** The highest term it has said anything in; 0: none. */
   readonly term: Term
-  /** Up to where its disk has what is committed, as it has acknowledged or said: nobody ever cuts that from a log. 0: nothing. */
+  /** The highest committed index that this peer is known to have on disk, or 0. */
   readonly index: Index
 }
 
 const NOTHING: Seen = { term: 0, index: 0 }
 
-export class Witness {
+export class PeerWatermarks {
   readonly #seen = new Map<MemberId, Seen>()
 
   hear(message: PeerMessage): void {

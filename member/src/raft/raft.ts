@@ -37,7 +37,7 @@ export function step(state: RaftState, message: Message): void {
     stepRole(state, message)
     return
   }
-  state.witness.hear(message)
+  state.watermarks.hear(message)
   if (isVote(message) || isVoteResp(message)) learnCommit(state, message)
   if (isVote(message) && !message.transfer && message.term > state.term && hearsLeader(state)) {
     // Never overrides a majority that hears the leader (§4.2.3). A vote gets no answer: the sender would not heed it.

@@ -232,9 +232,9 @@ export class RawNode {
 
   /** What this member has seen of that one's disk since its start. */
   seenOf(member: MemberId): Seen {
-    const { role, witness, tracker, log } = this.#state
-    if (role === 'leader') witness.take(tracker, log.committed)
-    return witness.of(member)
+    const { role, watermarks, tracker, log } = this.#state
+    if (role === 'leader') watermarks.take(tracker, log.committed)
+    return watermarks.of(member)
   }
 
   /** Whether the own disk holds all that somebody has seen of it. */

@@ -94,7 +94,7 @@ function changeRole(state: RaftState, { role, term, leader, reason }: RoleChange
 
 /** What a leader leaves behind. */
 function layDown(state: RaftState, reason: string): void {
-  state.witness.take(state.tracker, state.log.committed)
+  state.watermarks.take(state.tracker, state.log.committed)
   if (state.transfer !== undefined) {
     const { target } = state.transfer
     state.transfer = undefined

@@ -11,7 +11,7 @@ import { ReadRounds } from './read-rounds.ts'
 import type { ReadState } from './ready.ts'
 import type { TraceEvent } from './trace.ts'
 import { Tracker } from './tracker.ts'
-import { Witness } from './peer-watermarks.ts'
+import { PeerWatermarks } from './peer-watermarks.ts'
 import type {
   ConfState,
   Entry,
@@ -53,7 +53,7 @@ export class RaftState {
   readonly prng: Prng
   readonly log: RaftLog
   readonly tracker: Tracker
-  readonly witness = new Witness()
+  readonly watermarks = new PeerWatermarks()
 
   /** Invariant: never falls. */
   term: Term

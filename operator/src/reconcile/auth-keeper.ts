@@ -39,7 +39,7 @@ const REPORT_LIFE_MS = 90_000
 const HELD_MS = 5000
 const REFUSAL_LIFE_MS = 60_000
 
-type Seen = Pick<Observed, 'cluster' | 'pods' | 'sightings'>
+type Seen = Pick<Observed, 'cluster' | 'pods' | 'statusCache'>
 
 interface Found {
   readonly facts: AuthObserved
@@ -238,8 +238,8 @@ function wishOf({ spec }: RaftCluster): string {
 }
 
 /** The pod that says in this pass that it leads, serves, and knows users. */
-function leaderOf({ pods, sightings }: Seen): PodFacts | undefined {
-  const leading = sightings
+function leaderOf({ pods, statusCache }: Seen): PodFacts | undefined {
+  const leading = statusCache
     .filter(({ ageSeconds, report }) => ageSeconds === 0 && report?.role === 'leader')
     .filter(({ report }) => report?.ready === true && (report.featureLevel ?? 0) >= AUTH_LEVEL)
     .toSorted((left, right) => (right.report?.term ?? 0) - (left.report?.term ?? 0))

@@ -6,7 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import type { MemberAnswer, MemberClient } from '../member-client/member-client.ts'
-import type { MemberReport, MemberSighting, PodFacts, StorageReport } from './observed.ts'
+import type { MemberReport, MemberObservation, PodFacts, StorageReport } from './observed.ts'
 
 /**
  * How long a pass waits for a member that answered lately. One that hangs must not hold up what the others say, the name
@@ -29,18 +29,18 @@ type Answer =
   /** `gone`: nobody listens there, so that what it said before counts no more. */
   | { readonly kind: 'silent' | 'gone'; readonly silence: string }
 
-interface SightingsOptions {
+interface MemberStatusCacheOptions {
   readonly client: MemberClient
   readonly clock: Clock
   readonly timers: Timers
 }
 
-export class Sightings {
-  readonly #options: SightingsOptions
+export class MemberStatusCache {
+  readonly #options: MemberStatusCacheOptions
   /** By uid of the RaftCluster, then by name of the member. Bounded by the members there are. */
   readonly #remembered = new Map<string, Map<string, Remembered>>()
 
-  constructor(options: SightingsOptions) {
+  constructor(options: MemberStatusCacheOptions) {
     this.#options = options
   }
 
@@ -48,7 +48,7 @@ export class Sightings {
     clusterUid: string,
     pods: readonly PodFacts[],
     signal: AbortSignal,
-  ): Promise<readonly MemberSighting[]> {
+  ): Promise<readonly MemberObservation[]> {
     const remembered = this.#remembered.get(clusterUid) ?? new Map<string, Remembered>()
     this.#remembered.set(clusterUid, remembered)
     for (const [name, { podUid }] of remembered) {
@@ -65,7 +65,7 @@ export class Sightings {
     pod: PodFacts,
     remembered: Map<string, Remembered>,
     signal: AbortSignal,
-  ): Promise<MemberSighting> {
+  ): Promise<MemberObservation> {
     const { name, uid } = pod
     const asking = this.#ask(pod, signal).then((answer) => {
       if (answer.kind === 'answered') {

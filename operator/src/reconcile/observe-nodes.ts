@@ -5,7 +5,7 @@
 import type { KubeObject } from '../api/kube-object.ts'
 import { NODES, VOLUMES } from '../api/resource-types.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
-import type { ClaimFacts, MemberSighting, NodeFacts, PodFacts } from './observed.ts'
+import type { ClaimFacts, MemberObservation, NodeFacts, PodFacts } from './observed.ts'
 
 const HOST_LABEL = 'kubernetes.io/hostname'
 const LABEL_VALUE = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/
@@ -18,14 +18,14 @@ interface Look {
 /** Of the nodes on which pods are that do not answer. */
 export async function observeNodes(
   pods: readonly PodFacts[],
-  sightings: readonly MemberSighting[],
+  statusCache: readonly MemberObservation[],
   look: Look,
 ): Promise<readonly NodeFacts[]> {
   const silent = pods.filter(
     (pod) =>
       pod.isTerminating ||
       pod.container !== 'running' ||
-      sightings.some(({ name, silence }) => name === pod.name && silence !== undefined),
+      statusCache.some(({ name, silence }) => name === pod.name && silence !== undefined),
   )
   const names = new Set(silent.flatMap(({ node }) => node ?? []))
   return await Promise.all([...names].toSorted().map((name) => nodeOf(name, look)))

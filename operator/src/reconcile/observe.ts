@@ -28,7 +28,7 @@ import { observeData } from './observe-data.ts'
 import { observeNodes, withStranded } from './observe-nodes.ts'
 import type { ClaimFacts, Observed, PodFacts, Refusal, Rejection, TlsObserved } from './observed.ts'
 import { readClaim, readPod } from './pod-facts.ts'
-import type { Sightings } from './member-status-cache.ts'
+import type { MemberStatusCache } from './member-status-cache.ts'
 
 /** Members of a cluster are few; more pods or volumes under its label are somebody else's, and are not looked at. */
 const LIST_LIMIT = 500
@@ -36,7 +36,7 @@ const LIST_LIMIT = 500
 export interface ObserveOptions {
   readonly api: KubeApi
   readonly caches: CacheSet
-  readonly sightings: Sightings
+  readonly statusCache: MemberStatusCache
   readonly clock: Clock
   readonly render: RenderOptions
   readonly certificates: Certificates
@@ -84,10 +84,10 @@ export async function observe(
   const secrets = await options.auth.read(cluster, signal)
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
   const monitors = await options.monitors.look(cluster, signal)
-  const sightings = await options.sightings.look(uid, pods, signal)
-  const auth = secrets && (await options.auth.look(secrets, { cluster, pods, sightings }, signal))
+  const statusCache = await options.statusCache.look(uid, pods, signal)
+  const auth = secrets && (await options.auth.look(secrets, { cluster, pods, statusCache }, signal))
   const { api, caches, readsNodes } = options
-  const nodes = readsNodes ? await observeNodes(pods, sightings, { api, signal }) : []
+  const nodes = readsNodes ? await observeNodes(pods, statusCache, { api, signal }) : []
   const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
   const statefulSet = children.get(STATEFUL_SET.title)
   const data = await observeData(cluster, { statefulSet, claims }, { api, caches, signal })
@@ -98,7 +98,7 @@ export async function observe(
     children,
     pods,
     claims,
-    sightings,
+    statusCache,
     ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
     ...defined({ tls, auth, monitors, rejection, refusal, servedSecondsAgo }),

@@ -98,7 +98,7 @@ export interface StorageReport {
   readonly diskFreeBytes?: number
 }
 
-export interface MemberSighting {
+export interface MemberObservation {
   readonly name: string
   /** Its newest report, of this pass or an earlier one by the same pod. */
   readonly report?: MemberReport
@@ -347,7 +347,7 @@ export interface Observed {
   readonly pods: readonly PodFacts[]
   readonly claims: readonly ClaimFacts[]
   /** One for each pod that has an address, and for each that had one lately. */
-  readonly sightings: readonly MemberSighting[]
+  readonly statusCache: readonly MemberObservation[]
   /** Only those that matter; none when the operator may not read nodes. */
   readonly nodes?: readonly NodeFacts[]
   readonly tls?: TlsObserved

@@ -42,7 +42,7 @@ import type { Observed, Refusal, Rejection } from './observed.ts'
 import type { PassObserver } from './pass-observer.ts'
 import { plan } from './plan.ts'
 import { describeRefusal } from './refusals.ts'
-import { Sightings } from './member-status-cache.ts'
+import { MemberStatusCache } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type Told } from './status-renewal.ts'
 
@@ -97,7 +97,7 @@ interface Memory {
 export class ClusterReconciler implements Reconciler {
   readonly #options: ClusterReconcilerOptions
   readonly #observing: ObserveOptions
-  readonly #sightings: Sightings
+  readonly #statusCache: MemberStatusCache
   readonly #certificates: Certificates
   readonly #auth: AuthKeeper
   readonly #monitors: Monitors
@@ -107,7 +107,7 @@ export class ClusterReconciler implements Reconciler {
   constructor(options: ClusterReconcilerOptions) {
     const { api, caches, clock, timers, members, render, trust, readsNodes } = options
     this.#options = options
-    this.#sightings = new Sightings({ client: members, clock, timers })
+    this.#statusCache = new MemberStatusCache({ client: members, clock, timers })
     this.#certificates = new Certificates({ api, clock })
     this.#auth = new AuthKeeper({ api, clock, caller: options.auth })
     this.#monitors = new Monitors({ api, clock })
@@ -118,7 +118,7 @@ export class ClusterReconciler implements Reconciler {
       clock,
       render,
       readsNodes,
-      sightings: this.#sightings,
+      statusCache: this.#statusCache,
       certificates: this.#certificates,
       auth: this.#auth,
       monitors: this.#monitors,
@@ -424,7 +424,7 @@ export class ClusterReconciler implements Reconciler {
   }
 
   #forgetMembers(uid: string): void {
-    this.#sightings.forget(uid)
+    this.#statusCache.forget(uid)
     this.#certificates.forget(uid)
     this.#auth.forget(uid)
     this.#monitors.forget(uid)

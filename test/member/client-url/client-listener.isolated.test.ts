@@ -17,7 +17,7 @@ import type {
 } from '../../../member/src/grpc/connection.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -42,7 +42,7 @@ async function serve(
       serve: (socket) => void handedOver.push(socket as Socket),
       accept,
       messageBytesMax: 1000,
-      room: new Room(),
+      budget: new ByteBudget(),
       isAuthEnabled: false,
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
@@ -276,7 +276,7 @@ async function overHttp2(
   const serveHttp2 = (socket: Duplex, answerPlainly: AnswerPlainly): void => {
     const limits = {
       messageBytesMax: 1000,
-      room: new Room(),
+      budget: new ByteBudget(),
       isAuthEnabled: false,
       callsMax: 4,
       headerBytesMax: 8192,
@@ -289,7 +289,7 @@ async function overHttp2(
     serve: serveHttp2,
     accept,
     messageBytesMax: 1000,
-    room: new Room(),
+    budget: new ByteBudget(),
     isAuthEnabled: false,
   }
   const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs, ...changed })

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Accept, Call } from '../../../member/src/grpc/connection.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -25,7 +25,7 @@ async function serve(
       serve: (socket) => void handedOver.push(socket as Socket),
       accept,
       messageBytesMax: 1000,
-      room: new Room(),
+      budget: new ByteBudget(),
       isAuthEnabled: false,
     },
     pages: new Pages(PAGES),

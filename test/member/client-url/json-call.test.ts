@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 
 test('a reader that falls behind again and again is told each time that it may go on', () => {
   const [body, answer] = [new PassThrough(), new PassThrough()]
@@ -21,7 +21,7 @@ test('a reader that falls behind again and again is told each time that it may g
         closed() {},
       }),
       messageBytesMax: 1000,
-      room: new Room(),
+      budget: new ByteBudget(),
       log: { error: () => undefined },
     },
   )
@@ -29,12 +29,12 @@ test('a reader that falls behind again and again is told each time that it may g
   expect(readyCount).toBe(3)
 })
 
-test('half objects share one room, and give it back however their calls end (X3, X5)', () => {
+test('half objects share one budget, and give it back however their calls end (X3, X5)', () => {
   const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
   const options = {
     accept: () => handler,
     messageBytesMax: 9000,
-    room: new Room(10_000),
+    budget: new ByteBudget(10_000),
     log: { error() {} },
   }
   const begin = (bytes: number) => {
@@ -54,7 +54,7 @@ test('half objects share one room, and give it back however their calls end (X3,
   first.body.emit('data', Buffer.from('}'))
   const second = begin(10_000)
   second.answer.emit('close')
-  // A small one is taken although the room is full.
+  // A small one is taken although the budget is full.
   const taken = [first, second, begin(10_000), begin(100)]
   expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
 })

@@ -7,7 +7,7 @@ import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 function begin(path: string) {
@@ -26,7 +26,7 @@ function begin(path: string) {
   serveJson(exchange, routeOf({ method: 'POST', path })!, {
     accept: (call) => (calls.push(call), handler),
     messageBytesMax: 1000,
-    room: new Room(),
+    budget: new ByteBudget(),
     log: { error() {} },
   })
   return { body, answer, heard, statuses, call: calls[0]! }

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { answerError, type Exchange, serveJson } from '../../../member/src/client-url/json-call.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { status } from '../../../member/src/grpc/status.ts'
 
@@ -13,7 +13,7 @@ const TEXT = 'é'
 function serve(exchange: Exchange): void {
   serveJson(exchange, routeOf({ method: 'POST', path: '/v3/kv/range' })!, {
     accept: () => ({ needsMessage: true, message() {}, halfClosed() {}, ready() {}, closed() {} }),
-    room: new Room(),
+    budget: new ByteBudget(),
     messageBytesMax: 1000,
     log: { error: () => undefined },
   })

@@ -3,13 +3,13 @@
 import { expect, test } from 'vitest'
 import { AuthStore } from '../../../member/src/auth/auth-store.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
-import { throughDoorway } from '../../../member/src/etcd-api/auth-interceptor.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { interceptAuth } from '../../../member/src/etcd-api/auth-interceptor.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { Access } from '../../../member/src/node/auth/access.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-const ROOM_BYTES = 10_000
+const BUDGET_BYTES = 10_000
 
 function scene() {
   const auth = new AuthStore()
@@ -31,7 +31,7 @@ function scene() {
     clock: new ManualTimers(),
     start: { index: 0, term: 0 },
   })
-  const room = new Room(ROOM_BYTES)
+  const budget = new ByteBudget(BUDGET_BYTES)
   const heard: string[] = []
   const handler = {
     needsMessage: false,
@@ -44,9 +44,9 @@ function scene() {
   const onFailure = (error: unknown): void => void heard.push(String(error))
   const arrive = (commonName: string, path = '/etcdserverpb.Maintenance/Hash') => {
     const call = { path, commonName, header: () => undefined, send: () => true, end }
-    return throughDoorway(call, { member: { access }, room, serve: () => handler, onFailure })
+    return interceptAuth(call, { member: { access }, budget, serve: () => handler, onFailure })
   }
-  return { add, read, room, heard, arrive, caughtUp: () => access.catchUp() }
+  return { add, read, budget, heard, arrive, caughtUp: () => access.catchUp() }
 }
 
 test('a user who was added at another member is served, with the messages that came meanwhile', async () => {
@@ -78,12 +78,12 @@ test('a method that the table does not know needs root (X1)', async () => {
   expect(heard).toEqual(['etcdserver: user name not found'])
 })
 
-test('what waits has a bound, and gives its room back', () => {
-  const { room, heard, arrive } = scene()
+test('what waits has a bound, and gives its budget back', () => {
+  const { budget, heard, arrive } = scene()
   const [gone, greedy] = [arrive('stranger'), arrive('stranger')]
   gone.message(new Uint8Array(5000))
   greedy.message(new Uint8Array(5000))
   gone.closed()
   expect(heard).toEqual(['etcdserver: too many requests'])
-  expect(room.hold(0, ROOM_BYTES)).toBe(true)
+  expect(budget.hold(0, BUDGET_BYTES)).toBe(true)
 })

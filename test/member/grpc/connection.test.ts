@@ -8,7 +8,7 @@ import type { Accept, CallHandler } from '../../../member/src/grpc/connection.ts
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { prefixed, trailersOf } from '../../../member/src/grpc/on-the-wire.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import { OK, status } from '../../../member/src/grpc/status.ts'
 import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
 import { GrpcClient } from '../../etcd-api/support/grpc-client.ts'
@@ -30,7 +30,7 @@ const PATH = '/test/Call'
 const PATIENT = { timeout: 20_000 }
 const limits = {
   messageBytesMax: 1000,
-  room: new Room(),
+  budget: new ByteBudget(),
   callsMax: 4,
   headerBytesMax: 8192,
   idleLooksMax: 2,
@@ -133,13 +133,13 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     expect(call.ending).toBeUndefined()
   })
 
-  test('half messages share one room, and give it back however their calls end (X3, X5)', async () => {
-    const room = new Room(10_000)
-    const { client, look } = await serve(echo, { room, messageBytesMax: 9000, callsMax: 10 })
+  test('half messages share one budget, and give it back however their calls end (X3, X5)', async () => {
+    const budget = new ByteBudget(10_000)
+    const { client, look } = await serve(echo, { budget, messageBytesMax: 9000, callsMax: 10 })
     const message = prefixed(Buffer.alloc(8000))
     let heldBytes = 0
-    const hold = room.hold.bind(room)
-    room.hold = (before, now) => {
+    const hold = budget.hold.bind(budget)
+    budget.hold = (before, now) => {
       heldBytes += now - before
       return hold(before, now)
     }

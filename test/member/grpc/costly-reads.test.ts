@@ -10,7 +10,7 @@ import type { Call } from '../../../member/src/grpc/connection.ts'
 import { RUNNING_MAX, WAITING_MAX } from '../../../member/src/etcd-api/costly-reads.ts'
 import { compact, range, txn } from '../../../member/src/etcd-api/services/kv.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import { Room } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
 import type { Method } from '../../../member/src/etcd-api/service-context.ts'
 import { watch } from '../../../member/src/etcd-api/services/watch.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
@@ -189,7 +189,7 @@ test('a long answer as JSON leaves a piece a turn while its client reads, with t
   serveJson({ headers: {}, body, answer, begin() {} }, route, {
     accept: (call) => range(call, services),
     messageBytesMax: 1000,
-    room: new Room(),
+    budget: new ByteBudget(),
     log: { error() {} },
   })
   body.emit('data', Buffer.from(toJson(route.request, read())))

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Call, CallHandler } from '../../../member/src/grpc/connection.ts'
-import { Line } from '../../../member/src/etcd-api/lock-queue.ts'
+import { LockQueue } from '../../../member/src/etcd-api/lock-queue.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { METHODS } from '../../../member/src/etcd-api/methods.ts'
 import { OK, status, type Status } from '../../../member/src/grpc/status.ts'
@@ -240,13 +240,16 @@ test('an observed leader is told once, however long ago it was elected', async (
   handler.closed()
 })
 
-test('whoever waits in a line for long leaves no trace of what has passed', async () => {
+test('whoever waits in a queue for long leaves no trace of what has passed', async () => {
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
-  const line = new Line({ caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 }, KEY)
+  const queue = new LockQueue(
+    { caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 },
+    KEY,
+  )
   for (let i = 0; i < 20; i++) {
-    const change = line.next(undefined, store.revision + 1, () => true)
+    const change = queue.next(undefined, store.revision + 1, () => true)
     store.put({ key: Buffer.from('a/1'), value: KEY })
     tellWatchers()
     expect((await change)?.record.version).toBe(i + 1)
@@ -255,13 +258,13 @@ test('whoever waits in a line for long leaves no trace of what has passed', asyn
   expect([getEventListeners(signal, 'abort').length, count]).toEqual([0, 0])
 })
 
-test('whoever has gone already does not begin to wait in a line', async () => {
+test('whoever has gone already does not begin to wait in a queue', async () => {
   const { member } = loneMember(new Store())
-  const line = new Line(
+  const queue = new LockQueue(
     { caller: undefined, mustHave() {}, member, signal: AbortSignal.abort(), timeoutMs: 1000 },
     KEY,
   )
-  await expect(line.next(undefined, 0, () => true)).rejects.toMatchObject({ status: { code: 1 } })
+  await expect(queue.next(undefined, 0, () => true)).rejects.toMatchObject({ status: { code: 1 } })
   expect(member.watching).toMatchObject({ count: 0 })
 })
 

@@ -1,16 +1,16 @@
-// A place in a line: it is at the front when nobody is left before it, and not kept by a call that has failed.
+// A place in a queue: it is at the front when nobody is left before it, and not kept by a call that has failed.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
-import { Line } from '../../../member/src/etcd-api/lock-queue.ts'
+import { LockQueue } from '../../../member/src/etcd-api/lock-queue.ts'
 import type { LongRequest } from '../../../member/src/etcd-api/long-call.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { loneMember } from './lone-member.ts'
 
-test('a call that cannot wait on leaves the line, and tells why it could not', async () => {
+test('a call that cannot wait on leaves the queue, and tells why it could not', async () => {
   const proposed: RequestBody[] = []
   const lost = new RaftbaseError('NO_LEADER', 'no leader')
   const txn = { ok: true, revision: 5, succeeded: true, responses: [] }
@@ -23,9 +23,9 @@ test('a call that cannot wait on leaves the line, and tells why it could not', a
   }
   const { signal } = new AbortController()
   const call = { member: { requests, access: openAccess() }, signal, timeoutMs: 1000 }
-  const line = new Line(call as unknown as LongRequest<unknown>, Buffer.from('lock'))
-  const place = await line.enter('0000000000000007', Buffer.from(''))
-  await expect(line.reachFront(place)).rejects.toBe(lost)
+  const queue = new LockQueue(call as unknown as LongRequest<unknown>, Buffer.from('lock'))
+  const place = await queue.enter('0000000000000007', Buffer.from(''))
+  await expect(queue.reachFront(place)).rejects.toBe(lost)
   expect(proposed.at(-1)).toMatchObject({
     compares: [{ key: place.key, target: 'create', number: place.revision }],
     success: [{ type: 'delete', delete: { key: place.key } }],
@@ -36,7 +36,7 @@ test('waits for everybody in front, also when the one right before it gives up',
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
-  const line = new Line(
+  const queue = new LockQueue(
     { caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 },
     Buffer.from('lock'),
   )
@@ -48,12 +48,12 @@ test('waits for everybody in front, also when the one right before it gives up',
   const leave = async (number: number): Promise<void> => {
     store.delete({ key: places[number]!.key })
     tellWatchers()
-    // The call looks at the line again.
+    // The call looks at the queue again.
     await setImmediate()
   }
   let isFirst = false
   const wait = async (): Promise<void> => {
-    await line.reachFront(places[2]!)
+    await queue.reachFront(places[2]!)
     isFirst = true
   }
   const waiting = wait()

@@ -173,7 +173,7 @@ test.each([
   expect(count).toBe(0)
 })
 
-async function atDoorway(path: string, request: Uint8Array) {
+async function intercepted(path: string, request: Uint8Array) {
   const { member } = withUsers()
   const confirm = member.holdReads()
   // It shows nothing, and is let in once the member knows that authentication is off.
@@ -188,7 +188,7 @@ async function atDoorway(path: string, request: Uint8Array) {
 
 describe('a call that waits until this member has caught up', () => {
   test('is served like any other: later messages, a slow client and its end count', async () => {
-    const { member, client, catchUp } = await atDoorway(WATCH, creation('a1'))
+    const { member, client, catchUp } = await intercepted(WATCH, creation('a1'))
     await catchUp()
     client.handler.message(creation('a2'))
     client.isReady = false
@@ -197,18 +197,18 @@ describe('a call that waits until this member has caught up', () => {
     client.handler.ready()
     await setImmediate()
     expect([client.messages.length, member.watching.count]).toEqual([4, 2])
-    expect(member.server.room.hold(0, 128 * 1024 * 1024)).toBe(true)
+    expect(member.server.budget.hold(0, 128 * 1024 * 1024)).toBe(true)
     client.handler.closed()
     expect(member.watching.count).toBe(0)
   })
 
   test('is not begun once its client has gone, or the member stops', async () => {
     const write = kv.encodePutRequest(kv.newPutRequest({ key: KEYS.key }))
-    const gone = await atDoorway('/etcdserverpb.KV/Put', write)
+    const gone = await intercepted('/etcdserverpb.KV/Put', write)
     gone.client.handler.closed()
     await gone.catchUp()
     expect(gone.member.store.get(KEYS.key)).toBeUndefined()
-    const late = await atDoorway(WATCH, creation('a'))
+    const late = await intercepted(WATCH, creation('a'))
     await late.member.server.stop(0)
     await late.catchUp()
     expect(late.client.ending).toBe('14 etcdserver: server stopped')

@@ -3,7 +3,7 @@
 import { stat } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { type Clock, systemTimers, type Timers } from '../../../lib/clock.ts'
-import { Breather } from '../../../member/src/node/yielder.ts'
+import { Yielder } from '../../../member/src/node/yielder.ts'
 
 /** Every look at the clock is a millisecond of work. */
 class WorkingClock implements Clock, Timers {
@@ -34,10 +34,10 @@ class WorkingClock implements Clock, Timers {
 
 test('a slice of work ends after five milliseconds, and the next begins with the next turn', async () => {
   const clock = new WorkingClock()
-  const breather = new Breather(clock, clock)
+  const yielder = new Yielder(clock, clock)
   let pauses = 0
   for (let i = 0; i < 1000; i++) {
-    const pause = breather.pause()
+    const pause = yielder.pause()
     if (pause === undefined) continue
     pauses++
     await pause
@@ -50,14 +50,14 @@ test('a slice of work ends after five milliseconds, and the next begins with the
 
 test('work that takes no time is never interrupted', () => {
   const clock = new WorkingClock()
-  const breather = new Breather({ monotonicMs: () => 7, wallMs: () => 7 }, clock)
-  for (let i = 0; i < 1000; i++) expect(breather.pause()).toBeUndefined()
+  const yielder = new Yielder({ monotonicMs: () => 7, wallMs: () => 7 }, clock)
+  for (let i = 0; i < 1000; i++) expect(yielder.pause()).toBeUndefined()
   expect(clock.turns).toBe(0)
 })
 
 test('a pause of a whole turn that begins in a callback of the disk ends in a later turn', async () => {
   const clock = new WorkingClock()
-  const breather = new Breather(clock, systemTimers)
+  const yielder = new Yielder(clock, systemTimers)
   await stat(import.meta.filename)
   clock.nowMs += 20
   let turns = 0
@@ -65,6 +65,6 @@ test('a pause of a whole turn that begins in a callback of the disk ends in a la
     turns++
     setImmediate(() => turns++)
   })
-  await breather.pauseWholeTurn()
+  await yielder.pauseWholeTurn()
   expect(turns).toBe(2)
 })

@@ -1,4 +1,4 @@
-// Changes of the membership that fail first, overlap or get no answer: what the leader's desk does next, and what the member
+// Changes of the membership that fail first, overlap or get no answer: what the leader's coordinator does next, and what the member
 // that was asked tells its client (promise 4).
 
 import { setImmediate } from 'node:timers/promises'
@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { unnamedIdOf } from '../../../lib/identity.ts'
 import { createLogger } from '../../../lib/logger.ts'
-import { ChangeDesk } from '../../../member/src/node/cluster/membership-coordinator.ts'
+import { MembershipCoordinator } from '../../../member/src/node/cluster/membership-coordinator.ts'
 import type { ClusterRequest } from '../../../member/src/node/cluster/change-rules.ts'
 import { ClusterChanges } from '../../../member/src/node/cluster/cluster-changes.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
@@ -106,7 +106,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
     world,
     asks,
     member,
-    desk: new ChangeDesk(options),
+    coordinator: new MembershipCoordinator(options),
     pass,
     client,
     ask,
@@ -114,7 +114,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
   }
 }
 
-describe("the leader's desk", () => {
+describe("the leader's coordinator", () => {
   const ASK: MemberAsk = {
     type: 'MemberAsk',
     origin: ORIGIN,
@@ -136,42 +136,41 @@ describe("the leader's desk", () => {
   ])(
     'says %s of a change that fails, however often, and then makes the next (%#)',
     async (verdict, error) => {
-      const { desk, world } = scene({ leader: SELF })
+      const { coordinator, world } = scene({ leader: SELF })
       world.make = () => Promise.reject(error)
-      for (let i = 0; i < 70; i++) expect(await desk.answer(ASK)).toBe(verdict)
+      for (let i = 0; i < 70; i++) expect(await coordinator.answer(ASK)).toBe(verdict)
       world.make = () => Promise.resolve()
-      expect(await desk.answer(ASK)).toBe('done')
+      expect(await coordinator.answer(ASK)).toBe('done')
     },
   )
 
   test('works on 64 questions at a time, also after it has sent more away', async () => {
-    const { desk } = scene({ leader: SELF })
+    const { coordinator } = scene({ leader: SELF })
     for (let round = 0; round < 2; round++) {
-      const verdicts = await Promise.all(Array.from({ length: 100 }, () => desk.answer(ASK)))
+      const verdicts = await Promise.all(Array.from({ length: 100 }, () => coordinator.answer(ASK)))
       expect(verdicts.filter((verdict) => verdict === 'done')).toHaveLength(64)
     }
   })
 
   test('makes nothing for a peer where an operator manages the cluster', async () => {
-    expect(await scene({ leader: SELF, isManaged: true }).desk.answer(ASK)).toBe('managed')
+    expect(await scene({ leader: SELF, isManaged: true }).coordinator.answer(ASK)).toBe('managed')
   })
 
   test('hands over before its own removal from two voters, but not for a question of an earlier epoch', async () => {
-    const { desk, state, world } = scene({ leader: SELF })
+    const { coordinator, state, world } = scene({ leader: SELF })
     const own = { ...ASK, id: SELF }
-    expect(await desk.answer(own)).toBe('done')
+    expect(await coordinator.answer(own)).toBe('done')
     state.confState.voters.pop()
-    expect(await desk.answer(own)).toBe('again')
+    expect(await coordinator.answer(own)).toBe('again')
     world.transfer = () => Promise.reject(failure('TIMEOUT'))
     world.make = () => Promise.reject(failure('MEMBERSHIP_CONFLICT'))
-    expect([await desk.answer(own), await desk.answer({ ...own, epoch: 4 })]).toEqual([
-      'unhealthy',
-      'again',
-    ])
+    expect([await coordinator.answer(own), await coordinator.answer({ ...own, epoch: 4 })]).toEqual(
+      ['unhealthy', 'again'],
+    )
   })
 
   test('gives each who was added as a voter its vote, whoever fails before it and however often', async () => {
-    const { desk, state, world, timers, pass } = scene({
+    const { coordinator, state, world, timers, pass } = scene({
       leader: SELF,
       learners: [LEARNER, VOTER, NEXT_VOTER],
     })
@@ -180,7 +179,7 @@ describe("the leader's desk", () => {
       if (behind.has(ids![0]!)) throw failure('NOT_READY')
       state.confState.learners = state.confState.learners.filter((id) => id !== ids![0])
     }
-    for (let i = 0; i < 3; i++) desk.wake()
+    for (let i = 0; i < 3; i++) coordinator.wake()
     expect(timers.count).toBe(1)
     await pass(1000)
     expect(state.confState.learners).toEqual([LEARNER, VOTER])
@@ -191,7 +190,7 @@ describe("the leader's desk", () => {
     // And the one that is added later, once it has started.
     state.confState.learners.push(VOTER)
     state.members.get(VOTER)!.version = ''
-    desk.wake()
+    coordinator.wake()
     await pass(500)
     expect(state.confState.learners).toEqual([LEARNER, VOTER])
     state.members.get(VOTER)!.version = '1'

@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { observeNodes, withStranded } from '../../../operator/src/reconcile/observe-nodes.ts'
 import type {
   ClaimFacts,
-  MemberSighting,
+  MemberObservation,
   PodFacts,
 } from '../../../operator/src/reconcile/observed.ts'
 import type { Json } from '../../support/fake-api-json.ts'
@@ -73,7 +73,7 @@ const CLAIM: ClaimFacts = {
   volume: 'pv',
   isTerminating: false,
 }
-const SILENT: MemberSighting = { name: 'demo-0', ageSeconds: 0, silence: 'timeout' }
+const SILENT: MemberObservation = { name: 'demo-0', ageSeconds: 0, silence: 'timeout' }
 
 async function strandedOf(
   claim: ClaimFacts,
@@ -84,7 +84,7 @@ async function strandedOf(
 
 test('a node is asked about only for a pod that does not answer', async () => {
   node('n', 'Unknown')
-  const answers: MemberSighting = { name: 'demo-0', ageSeconds: 0 }
+  const answers: MemberObservation = { name: 'demo-0', ageSeconds: 0 }
   expect(await observeNodes([pod({})], [answers], { api, signal })).toEqual([])
   const dead = { name: 'n', state: 'NotReady', since: '2026-03-01T08:00:00Z' }
   expect(await observeNodes([pod({})], [SILENT], { api, signal })).toEqual([dead])

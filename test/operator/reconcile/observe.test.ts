@@ -11,7 +11,7 @@ import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { Monitors } from '../../../operator/src/reconcile/monitors.ts'
 import { observe, observeCluster } from '../../../operator/src/reconcile/observe.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
-import { Sightings } from '../../../operator/src/reconcile/member-status-cache.ts'
+import { MemberStatusCache } from '../../../operator/src/reconcile/member-status-cache.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { FakeApiStore } from '../../support/fake-api-store.ts'
 import { CLUSTER, KEY } from '../crash/scene.ts'
@@ -43,7 +43,7 @@ function scene(onRequest: () => void) {
   const options = {
     api,
     caches: new SimCaches(store),
-    sightings: new Sightings({ client: members, clock, timers: systemTimers }),
+    statusCache: new MemberStatusCache({ client: members, clock, timers: systemTimers }),
     clock,
     render: { memberRepository: 'raftbase/member', newestRenderer: 1 },
     certificates: new Certificates({ api, clock }),

@@ -169,14 +169,14 @@ export class Scene {
     const base = observationOf({ story: '', spec: this.spec, annotations: this.annotations })
     const cluster = base.cluster
     const tls = await this.#certificates.look(cluster, { isAsked: false, signal: SIGNAL })
-    const sightings = base.sightings.map((sighting, ordinal) => {
+    const statusCache = base.statusCache.map((observation, ordinal) => {
       const stuck = this.stuck.has(ordinal) ? this.#stuckWith.get(ordinal) : undefined
       const own = this.said.get(ordinal) ?? stuck ?? this.#inForce
-      return { ...sighting, report: { ...sighting.report!, tls: own ?? {} } }
+      return { ...observation, report: { ...observation.report!, tls: own ?? {} } }
     })
     const now = `${new Date(this.nowMs).toISOString().slice(0, 19)}Z`
     const children = this.children ?? base.children
-    return { ...base, children, now, sightings, ...(tls === undefined ? {} : { tls: tls.facts }) }
+    return { ...base, children, now, statusCache, ...(tls === undefined ? {} : { tls: tls.facts }) }
   }
 
   /** As another operator that has seen `observed`. */

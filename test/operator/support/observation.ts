@@ -19,7 +19,7 @@ import { readRaftCluster } from '../../../operator/src/api/validate.ts'
 import type {
   ClaimFacts,
   MemberReport,
-  MemberSighting,
+  MemberObservation,
   Observed,
   PodFacts,
   RestoreObserved,
@@ -159,7 +159,7 @@ export function observationOf(scene: Scene): Observed {
     children: childrenOf(scene, render),
     pods: podsOf(scene, replicas, cluster),
     claims: claimsOf(scene, replicas),
-    sightings: sightingsOf(scene, { replicas, clusterId, identities, cluster }),
+    statusCache: statusCacheOf(scene, { replicas, clusterId, identities, cluster }),
     ...(scene.nodes === undefined ? {} : { nodes: scene.nodes }),
     ...(scene.tls === undefined ? {} : { tls: scene.tls }),
     ...(scene.auth === undefined ? {} : { auth: scene.auth }),
@@ -390,7 +390,7 @@ function idOf(ordinal: number, incarnation = 1): string {
   return expectedRaftId(UID, memberName('demo', ordinal), incarnation)
 }
 
-function sightingsOf(
+function statusCacheOf(
   scene: Scene,
   known: {
     readonly replicas: number
@@ -398,7 +398,7 @@ function sightingsOf(
     readonly identities: readonly Identity[]
     readonly cluster: RaftCluster
   },
-): readonly MemberSighting[] {
+): readonly MemberObservation[] {
   const term = scene.term ?? 2
   const leader = scene.leader ?? 0
   const configuration = known.identities.map(({ ordinal, incarnation, role }) => ({
@@ -407,7 +407,7 @@ function sightingsOf(
     role,
   }))
   const hasFile = rendererOf(scene) >= CONFIG_FILE_RENDERER
-  return podsOf(scene, known.replicas, known.cluster).map((pod): MemberSighting => {
+  return podsOf(scene, known.replicas, known.cluster).map((pod): MemberObservation => {
     const special = scene.member?.[pod.ordinal]
     const isSilent = special === 'silent' || pod.container !== 'running'
     if (isSilent) return { name: pod.name, ageSeconds: 0, silence: 'no answer in time' }

@@ -15,7 +15,7 @@ import {
   writeLeaderKey,
 } from '../../wire/election.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
-import { Line, type Place } from '../lock-queue.ts'
+import { LockQueue, type QueueEntry } from '../lock-queue.ts'
 import { Ended, long, type LongRequest } from '../long-call.ts'
 import { writeRecord } from '../records.ts'
 import { status } from '../../grpc/status.ts'
@@ -31,9 +31,9 @@ export const campaign = long<CampaignRequest>({
   decode: decodeCampaignRequest,
   async answer(call) {
     const { name, lease, value } = call.request
-    const line = new Line(call, name)
-    const place = await line.enter(toLease(lease), value)
-    await line.reachFront(place)
+    const queue = new LockQueue(call, name)
+    const place = await queue.enter(toLease(lease), value)
+    await queue.reachFront(place)
     const w = call.begun(call.member.stateMachine.store.revision)
     w.byte(LEADER)
     const mark = w.begin()
@@ -49,7 +49,10 @@ export const proclaim = long<ProclaimRequest>({
   async answer(call) {
     const { leader, value } = call.request
     if (leader === undefined) throw new Ended(NOT_GIVEN)
-    const { succeeded, revision } = await new Line(call, leader.name).change(placeOf(leader), value)
+    const { succeeded, revision } = await new LockQueue(call, leader.name).change(
+      placeOf(leader),
+      value,
+    )
     if (!succeeded) throw new Ended(NOT_LEADER)
     return call.begun(revision)
   },
@@ -60,14 +63,14 @@ export const resign = long<ResignRequest>({
   async answer(call) {
     const { leader } = call.request
     if (leader === undefined) throw new Ended(NOT_GIVEN)
-    return call.begun((await new Line(call, leader.name).leave(placeOf(leader))).revision)
+    return call.begun((await new LockQueue(call, leader.name).leave(placeOf(leader))).revision)
   },
 })
 
 export const leader = long<LeaderRequest>({
   decode: decodeLeaderRequest,
   async answer(call) {
-    const first = await firstOf(new Line(call, call.request.name))
+    const first = await firstOf(new LockQueue(call, call.request.name))
     if (first.kv === undefined) throw new Ended(NOBODY)
     return told(call, first.kv, first.revision)
   },
@@ -76,18 +79,18 @@ export const leader = long<LeaderRequest>({
 export const observe = long<LeaderRequest>({
   decode: decodeLeaderRequest,
   async answer(call) {
-    const line = new Line(call, call.request.name)
+    const queue = new LockQueue(call, call.request.name)
     for (;;) {
-      const { kv, revision } = await firstOf(line)
+      const { kv, revision } = await firstOf(queue)
       if (kv === undefined) {
-        await line.next(undefined, revision + 1, ({ isDelete }) => !isDelete)
+        await queue.next(undefined, revision + 1, ({ isDelete }) => !isDelete)
         continue
       }
       await call.send(told(call, kv, revision))
       // Not from its own revision on: that may be compacted.
       let from = revision + 1
       for (;;) {
-        const change = await line.next({ key: kv.key }, from, () => true)
+        const change = await queue.next({ key: kv.key }, from, () => true)
         if (change === undefined || change.isDelete) break
         const { record } = change
         from = record.modRevision + 1
@@ -98,9 +101,13 @@ export const observe = long<LeaderRequest>({
 })
 
 async function firstOf(
-  line: Line,
+  queue: LockQueue,
 ): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
-  const { kvs, revision } = await line.read({ sortTarget: 'create', sortOrder: 'ascend', limit: 1 })
+  const { kvs, revision } = await queue.read({
+    sortTarget: 'create',
+    sortOrder: 'ascend',
+    limit: 1,
+  })
   return { kv: kvs.length === 0 ? undefined : kvs.at(0), revision }
 }
 
@@ -110,6 +117,6 @@ function told(call: Pick<LongRequest<unknown>, 'begun'>, kv: KeyValue, revision:
   return w
 }
 
-function placeOf({ key, rev, lease }: LeaderKey): Place {
+function placeOf({ key, rev, lease }: LeaderKey): QueueEntry {
   return { key, revision: toSafe(rev), lease: toLease(lease) }
 }

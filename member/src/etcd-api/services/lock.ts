@@ -7,7 +7,7 @@ import {
   type LockRequest,
   type UnlockRequest,
 } from '../../wire/lock.gen.ts'
-import { Line } from '../lock-queue.ts'
+import { LockQueue } from '../lock-queue.ts'
 import { long } from '../long-call.ts'
 import { status } from '../../grpc/status.ts'
 import { unary } from '../unary.ts'
@@ -20,9 +20,9 @@ export const lock = long<LockRequest>({
   decode: decodeLockRequest,
   async answer(call) {
     const { name, lease } = call.request
-    const line = new Line(call, name)
-    const place = await line.enter(toLease(lease), NO_VALUE)
-    await line.reachFront(place)
+    const queue = new LockQueue(call, name)
+    const place = await queue.enter(toLease(lease), NO_VALUE)
+    await queue.reachFront(place)
     const w = call.begun(call.member.stateMachine.store.revision)
     w.byte(KEY)
     w.bytes(place.key)

@@ -1,5 +1,5 @@
 // Changes of the membership as clients of etcd ask for them, of any voter. That member judges a change by etcd's rules
-// (change-rules.ts) and brings it to the leader (change-desk.ts), together with the epoch in which it has judged.
+// (change-rules.ts) and brings it to the leader (membership-coordinator.ts), together with the epoch in which it has judged.
 //
 // Invariant: a change is made in that epoch or not at all. So it may be brought again, to the next leader too, and is still made
 // at most once.
@@ -12,7 +12,10 @@ import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
 import { type Caller, ROOT } from '../auth-node.ts'
 import type { CallOptions } from '../member-node.ts'
-import { ChangeDesk, type ChangeDeskOptions } from './membership-coordinator.ts'
+import {
+  MembershipCoordinator,
+  type MembershipCoordinatorOptions,
+} from './membership-coordinator.ts'
 import {
   type ChangeRefusal,
   type ClusterRequest,
@@ -35,7 +38,7 @@ const POLL_MS = 10
 /** Before a change that the leader could not make is judged and brought again. */
 const PAUSE_MS = 50
 
-interface ClusterChangesOptions extends ChangeDeskOptions {
+interface ClusterChangesOptions extends MembershipCoordinatorOptions {
   readonly origin: string
   readonly transport: Transport
   readonly clock: Clock
@@ -58,7 +61,7 @@ interface Errand {
 
 export class ClusterChanges {
   readonly #options: ClusterChangesOptions
-  readonly #desk: ChangeDesk
+  readonly #coordinator: MembershipCoordinator
   /** By the number of its question: the verdict, once it has come. */
   readonly #verdicts = new Map<number, Verdict | undefined>()
   readonly #wasAddedAsVoter: boolean
@@ -66,7 +69,7 @@ export class ClusterChanges {
 
   constructor(options: ClusterChangesOptions) {
     this.#options = options
-    this.#desk = new ChangeDesk(options)
+    this.#coordinator = new MembershipCoordinator(options)
     const { token, memberId } = options.member.identity
     this.#wasAddedAsVoter = addedAs(token, memberId) === 'voter'
   }
@@ -87,13 +90,13 @@ export class ClusterChanges {
 
   /** The leader or the membership may be another one. */
   wake(): void {
-    this.#desk.wake()
+    this.#coordinator.wake()
   }
 
   onMessage(from: MemberId, message: MemberAsk | MemberTold): void {
     const { origin, number } = message
     if (message.type === 'MemberAsk') {
-      void this.#desk.answer(message).then((verdict) => {
+      void this.#coordinator.answer(message).then((verdict) => {
         // An answer that is not sent is asked for again.
         return this.#options.transport.sendToNode(from, {
           type: 'MemberTold',
@@ -169,7 +172,7 @@ export class ClusterChanges {
     const number = ++this.#number
     const ask: MemberAsk = { type: 'MemberAsk', origin, number, epoch, ...change }
     if (leader === member.identity.memberId) {
-      void this.#desk.answer(ask).then((verdict) => this.#note(number, verdict))
+      void this.#coordinator.answer(ask).then((verdict) => this.#note(number, verdict))
     } else if (!transport.sendToNode(leader, ask)) return 'again'
     errand.doubtEpoch = epoch
     this.#verdicts.set(number, undefined)

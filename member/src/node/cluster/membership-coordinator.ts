@@ -22,7 +22,7 @@ const QUESTIONS_MAX = 64
 /** Between two looks at a member that waits for its vote. */
 const LOOK_MS = 100
 
-export interface ChangeDeskOptions {
+export interface MembershipCoordinatorOptions {
   readonly member: {
     readonly identity: Identity
     readonly leader: MemberId | undefined
@@ -38,12 +38,12 @@ export interface ChangeDeskOptions {
   readonly log: Logger
 }
 
-export class ChangeDesk {
-  readonly #options: ChangeDeskOptions
+export class MembershipCoordinator {
+  readonly #options: MembershipCoordinatorOptions
   #questionCount = 0
   #isLooking = false
 
-  constructor(options: ChangeDeskOptions) {
+  constructor(options: MembershipCoordinatorOptions) {
     this.#options = options
   }
 

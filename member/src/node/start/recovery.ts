@@ -14,7 +14,7 @@ import type { ConfState, Index } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import { SnapshotStore } from '../../wal/snapshot-file.ts'
 import { Wal } from '../../wal/wal.ts'
-import { Breather } from '../yielder.ts'
+import { Yielder } from '../yielder.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { memberIdOf } from '../identity.ts'
 import { Lives } from './lives.ts'
@@ -57,7 +57,7 @@ export interface Recovered {
 export async function recover(options: RecoverOptions): Promise<Recovered> {
   const { directory, fs, settings, clock, log } = options
   const startMs = clock.monotonicMs()
-  const breather = new Breather(clock, options.timers)
+  const yielder = new Yielder(clock, options.timers)
   const { clusterId, memberId } = directory.identity
   const snapshots = await SnapshotStore.open({ fs, directory: directory.snapshotPath, clusterId })
   const snapshot = await snapshots.newest()
@@ -69,7 +69,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   const stateMachine =
     snapshot === undefined
       ? freshState(options)
-      : await restoreState(snapshots.read(snapshot.path), breather, settings.knownLevel)
+      : await restoreState(snapshots.read(snapshot.path), yielder, settings.knownLevel)
   const { tailBytesMax } = settings
   const tail = new ReplayedTail({ stateMachine, after: snapshot?.meta, tailBytesMax })
   const opened = await Wal.open({
@@ -84,7 +84,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     prng: options.prng,
     onBatch: (batch) => {
       tail.add(batch)
-      return breather.pause()
+      return yielder.pause()
     },
     onFlush: options.onFlush,
     onFailure: options.onFailure,
@@ -100,7 +100,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
   // To unpack a long tail takes a turn, and so does building the member from it.
-  await breather.pauseWholeTurn()
+  await yielder.pauseWholeTurn()
   const { applied, hardState } = raftInitial
   const snapshotIndex = snapshot?.meta.index ?? 0
   const isUnused = opened.hardState === undefined && opened.lastIndex <= snapshotIndex
@@ -127,13 +127,13 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
  */
 export async function restoreState(
   chunks: AsyncIterable<Uint8Array>,
-  breather: Breather,
+  yielder: Yielder,
   knownLevel: number,
 ): Promise<StateMachine> {
   const restorer = new StateMachineRestorer(knownLevel)
   for await (const chunk of chunks) {
     restorer.addChunk(chunk)
-    await breather.pause()
+    await yielder.pause()
   }
   const machine = restorer.finish()
   if (machine.level > knownLevel) {

@@ -15,7 +15,7 @@ import type { FileSystem } from '../../wal/file-system.ts'
 import { METADATA_FILE, readMetadata, writeMetadata } from '../../wal/metadata.ts'
 import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
 import { type OpenedWal, Wal, type WalOptions } from '../../wal/wal.ts'
-import { Breather } from '../yielder.ts'
+import { Yielder } from '../yielder.ts'
 import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../member-node.ts'
 import type { DataDirectory } from './data-directory.ts'
@@ -50,15 +50,15 @@ export class Survivor {
 
   /** Verifies the newest snapshot and the log, in little memory. Rejects with the errors of SnapshotStore and Wal. */
   async readLogEnd(directory: DataDirectory): Promise<LogEnd> {
-    const breather = this.#breather()
+    const yielder = this.#yielder()
     const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
     const snapshot = await snapshots.newest()
-    if (snapshot !== undefined) await verify(snapshots.read(snapshot.path), breather)
+    if (snapshot !== undefined) await verify(snapshots.read(snapshot.path), yielder)
     const start = snapshot?.meta ?? { index: 0, term: 0 }
     let lastLogTerm = start.term
     const { hardState, lastIndex } = await this.#readLog(directory, snapshot?.meta, (batch) => {
       lastLogTerm = (batch.entries.at(-1) ?? batch.snapshot)?.term ?? lastLogTerm
-      return breather.pause()
+      return yielder.pause()
     })
     const committed = Math.min(lastIndex, Math.max(start.index, hardState?.commit ?? 0))
     return { term: Math.max(hardState?.term ?? 0, lastLogTerm), committed, lastIndex, lastLogTerm }
@@ -85,7 +85,7 @@ export class Survivor {
     const staging = await this.#snapshots(join(directory.path, STAGING_DIRECTORY), identity)
     const { path } = await staging.save({ clusterId, meta: capture.meta }, capture.chunks())
     // The old data is given up only for a file that can be read.
-    await verify(staging.read(path), this.#breather())
+    await verify(staging.read(path), this.#yielder())
     const isWanted = options.isWanted()
     if (isWanted) await writeMetadata(fs, directory.path, identity, RECOVERING_FILE)
     await this.finish(directory.path)
@@ -132,18 +132,18 @@ export class Survivor {
     directory: DataDirectory,
     founders: StateMachine,
   ): Promise<{ readonly machine: StateMachine; readonly term: number }> {
-    const breather = this.#breather()
+    const yielder = this.#yielder()
     const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
     const snapshot = await snapshots.newest()
     const after = snapshot?.meta
     const machine =
       snapshot === undefined
         ? founders
-        : await restoreState(snapshots.read(snapshot.path), breather, FEATURE_LEVEL)
+        : await restoreState(snapshots.read(snapshot.path), yielder, FEATURE_LEVEL)
     const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0 })
     const { hardState, lastIndex } = await this.#readLog(directory, after, (batch) => {
       tail.add(batch)
-      return breather.pause()
+      return yielder.pause()
     })
     // A follower learns of a commit later than the client: what it takes for uncommitted may have been acknowledged.
     const term = hardState?.term ?? 0
@@ -175,14 +175,14 @@ export class Survivor {
     return SnapshotStore.open({ fs: this.#options.fs, directory, clusterId })
   }
 
-  #breather(): Breather {
-    return new Breather(this.#options.clock, this.#options.timers)
+  #yielder(): Yielder {
+    return new Yielder(this.#options.clock, this.#options.timers)
   }
 }
 
 /** The pieces of a snapshot are verified as they are read. */
-async function verify(chunks: AsyncIterator<Uint8Array>, breather: Breather): Promise<void> {
-  while ((await chunks.next()).done !== true) await breather.pause()
+async function verify(chunks: AsyncIterator<Uint8Array>, yielder: Yielder): Promise<void> {
+  while ((await chunks.next()).done !== true) await yielder.pause()
 }
 
 /**

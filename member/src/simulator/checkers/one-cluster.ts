@@ -9,7 +9,7 @@ import type { SimMember } from '../member.ts'
 import { type AcknowledgedChange, CheckFailure, type Checker, type View } from './checker.ts'
 
 /** What one member says of the cluster that it is in. */
-export interface Sighting {
+export interface CachedStatus {
   /** What the one who watches calls it: one process on one disk after the other. */
   readonly name: string
   readonly clusterId: string
@@ -37,7 +37,7 @@ export class OneClusterRecord {
     return this.#memberships.size
   }
 
-  saw({ name, clusterId, memberId, incarnation, epoch, members }: Sighting): void {
+  saw({ name, clusterId, memberId, incarnation, epoch, members }: CachedStatus): void {
     this.#clusterId ??= clusterId
     if (clusterId !== this.#clusterId) {
       fail(`${name} is in cluster ${clusterId}, others are in ${this.#clusterId}`)
@@ -66,7 +66,7 @@ export class OneClusterRecord {
     }
   }
 
-  #sawMembership({ name, epoch, members }: Pick<Sighting, 'name' | 'epoch' | 'members'>): void {
+  #sawMembership({ name, epoch, members }: Pick<CachedStatus, 'name' | 'epoch' | 'members'>): void {
     const text = members.toSorted().join(', ')
     const known = this.#memberships.get(epoch)
     if (known !== undefined) {
@@ -153,7 +153,7 @@ export class OneCluster implements Checker {
   }
 }
 
-/** `ID role` of each, as a Sighting has them. */
+/** `ID role` of each, as a CachedStatus has them. */
 export function membersOf({ members, confState }: StateMachine): readonly string[] {
   const { voters, votersOutgoing, learners } = confState
   return [...members.keys()].map((id) => {

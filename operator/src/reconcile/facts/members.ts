@@ -3,7 +3,13 @@
 import { unreachable } from '../../../../lib/assert.ts'
 import { memberName } from '../../api/names.ts'
 import type { MemberRole } from '../../api/raft-cluster.ts'
-import type { ClaimFacts, MemberReport, MemberSighting, Observed, PodFacts } from '../observed.ts'
+import type {
+  ClaimFacts,
+  MemberReport,
+  MemberObservation,
+  Observed,
+  PodFacts,
+} from '../observed.ts'
 import type { Roster, RosterEntry } from './roster.ts'
 import { troubleOf } from './trouble.ts'
 
@@ -43,7 +49,7 @@ export interface MemberView {
 export function reportsOf(observed: Observed): ReadonlyMap<string, MemberReport> {
   return new Map(
     observed.pods.flatMap((pod) => {
-      const report = reportOf(pod, sightingOf(observed, pod.name))
+      const report = reportOf(pod, observationOf(observed, pod.name))
       return report === undefined ? [] : [[pod.name, report] as const]
     }),
   )
@@ -59,12 +65,12 @@ export function viewMembers(
   return Array.from({ length: known.count }, (_, ordinal) => {
     const name = memberName(metadata.name, ordinal)
     const pod = observed.pods.find((candidate) => candidate.name === name)
-    const sighting = sightingOf(observed, name)
-    const report = reportOf(pod, sighting)
+    const observation = observationOf(observed, name)
+    const report = reportOf(pod, observation)
     const claim = observed.claims.find((candidate) => candidate.ordinal === ordinal)
     const own = known.roster.entries.filter((entry) => entry.name === name)
     const { clusterId, roster } = known
-    const trouble = troubleOf(observed, { pod, claim, sighting, report, clusterId, roster })
+    const trouble = troubleOf(observed, { pod, claim, observation, report, clusterId, roster })
     return {
       name,
       ordinal,
@@ -73,7 +79,7 @@ export function viewMembers(
       pod,
       claim,
       report,
-      isFresh: report !== undefined && sighting?.ageSeconds === 0,
+      isFresh: report !== undefined && observation?.ageSeconds === 0,
       role: roleOf(report, hasStartedBefore || pod?.hasStarted === true),
       healthy: trouble === undefined,
       reason: trouble?.reason,
@@ -82,20 +88,20 @@ export function viewMembers(
   })
 }
 
-function sightingOf({ sightings }: Observed, name: string): MemberSighting | undefined {
-  return sightings.find((candidate) => candidate.name === name)
+function observationOf({ statusCache }: Observed, name: string): MemberObservation | undefined {
+  return statusCache.find((candidate) => candidate.name === name)
 }
 
 /** A process that is gone says nothing any more, however young its last report. */
 function reportOf(
   pod: PodFacts | undefined,
-  sighting: MemberSighting | undefined,
+  observation: MemberObservation | undefined,
 ): MemberReport | undefined {
   if (pod === undefined || pod.container !== 'running') return undefined
-  if (sighting?.report === undefined || sighting.ageSeconds >= REPORT_FRESH_SECONDS) {
+  if (observation?.report === undefined || observation.ageSeconds >= REPORT_FRESH_SECONDS) {
     return undefined
   }
-  return sighting.report
+  return observation.report
 }
 
 function roleOf(report: MemberReport | undefined, hasStartedBefore: boolean): MemberRole {

@@ -2,7 +2,13 @@
 // Kubernetes where it has one, and what can be done where that is not to wait. Pure.
 
 import { bytesText } from '../../api/quantity.ts'
-import type { ClaimFacts, MemberReport, MemberSighting, Observed, PodFacts } from '../observed.ts'
+import type {
+  ClaimFacts,
+  MemberReport,
+  MemberObservation,
+  Observed,
+  PodFacts,
+} from '../observed.ts'
 import type { Roster } from './roster.ts'
 
 export interface Trouble {
@@ -13,7 +19,7 @@ export interface Trouble {
 interface Circumstances {
   readonly pod: PodFacts | undefined
   readonly claim: ClaimFacts | undefined
-  readonly sighting: MemberSighting | undefined
+  readonly observation: MemberObservation | undefined
   readonly report: MemberReport | undefined
   readonly clusterId: string
   readonly roster: Roster
@@ -130,9 +136,9 @@ export function wasKilledRecently(observed: Observed, { killedForMemoryAt }: Pod
 }
 
 function ownTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
-  const { pod, sighting, report, clusterId, roster } = found
+  const { pod, observation, report, clusterId, roster } = found
   if (report === undefined) {
-    const message = `it does not answer the operator: ${sighting?.silence ?? 'it was not asked yet'}`
+    const message = `it does not answer the operator: ${observation?.silence ?? 'it was not asked yet'}`
     return {
       reason: 'Unreachable',
       message: pod === undefined ? message : withNode(observed, pod, message),

@@ -17,7 +17,7 @@ export function configurationOf(facts: Facts): Configuration {
     observed.pods.map(({ memoryLimit }) => memoryLimit),
   )
   const recorded = recordedConfiguration(facts)
-  const acknowledged = observed.sightings.map(({ report }) => report?.configFile?.epoch ?? 0)
+  const acknowledged = observed.statusCache.map(({ report }) => report?.configFile?.epoch ?? 0)
   const newest = Math.max(0, ...acknowledged)
   const isSame = recorded !== undefined && isSameJson(recorded.settings, settings)
   if (isSame && recorded.epoch >= newest) return recorded

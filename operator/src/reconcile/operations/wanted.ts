@@ -75,7 +75,7 @@ function epochOf(facts: Facts, draft: RenderContext): number {
   if (recorded !== undefined && isSameTold(recorded, membershipDocument(draft))) {
     return Math.max(recorded.epoch, first)
   }
-  const read = observed.sightings.map(({ report }) => report?.membershipFile?.epoch ?? 0)
+  const read = observed.statusCache.map(({ report }) => report?.membershipFile?.epoch ?? 0)
   const newest = Math.max(recorded?.epoch ?? 0, ...read)
   return Math.max(newest + 1, first)
 }

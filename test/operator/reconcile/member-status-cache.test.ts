@@ -7,7 +7,7 @@ import type {
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { PodFacts } from '../../../operator/src/reconcile/observed.ts'
-import { Sightings } from '../../../operator/src/reconcile/member-status-cache.ts'
+import { MemberStatusCache } from '../../../operator/src/reconcile/member-status-cache.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const POD: PodFacts = {
@@ -62,9 +62,9 @@ class ScriptedMember implements MemberClient {
 function scene(...answers: readonly (MemberAnswer | Promise<MemberAnswer>)[]) {
   const time = new ManualTimers()
   const client = new ScriptedMember(answers)
-  const sightings = new Sightings({ client, clock: time, timers: time })
+  const statusCache = new MemberStatusCache({ client, clock: time, timers: time })
   const { signal } = new AbortController()
-  const look = async (pod: PodFacts = POD) => (await sightings.look('uid', [pod], signal))[0]!
+  const look = async (pod: PodFacts = POD) => (await statusCache.look('uid', [pod], signal))[0]!
   return { time, client, look }
 }
 
