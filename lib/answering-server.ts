@@ -3,10 +3,15 @@
 // are bounded. Listening and closing are the caller's.
 
 import { Buffer } from 'node:buffer'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import {
+  createServer,
+  STATUS_CODES,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from './logger.ts'
-import { createServer, STATUS_CODES } from './node-http.ts'
 import { parseTarget, type Target } from './request-target.ts'
 
 /** Header names are lower-case. */

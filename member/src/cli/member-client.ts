@@ -1,9 +1,14 @@
 // Asks members over their REST API. On node:http, because the built-in fetch costs a command more to load than everything
 // else it does.
 
-import type { Agent as HttpAgent, IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import {
+  Agent,
+  request,
+  type Agent as HttpAgent,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+} from 'node:http'
 import { reasonOf } from '../../../lib/connection-reason.ts'
-import { Agent, request } from '../../../lib/node-http.ts'
 import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import type { Nodes, Problem, Status } from '../rest/contract.ts'
 import { authorizationOf, type ClientLogin, withLoginFlags } from './client-login.ts'

@@ -1,8 +1,7 @@
 // The client URL: gRPC, its JSON gateway, health, probes and versions, as etcd has them. Everything else is told at once where it
 // is served, rather than left to hang.
 
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { STATUS_CODES } from '../../../lib/node-http.ts'
+import { STATUS_CODES, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'

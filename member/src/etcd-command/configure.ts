@@ -40,7 +40,11 @@ const RESOLVE_MS = 30_000
 const RESOLVE_RETRY_MS = 1000
 
 /** With a file, other flags and ETCD_ variables do not count. */
-export async function gather(flags: Given, place: ProcessContext, found: Findings): Promise<Gathered> {
+export async function gather(
+  flags: Given,
+  place: ProcessContext,
+  found: Findings,
+): Promise<Gathered> {
   const { environment, workingDirectory } = place
   const path = flags.get('config-file')?.text || unwrap(environment['ETCD_CONFIG_FILE'] ?? '')
   if (path === '') {

@@ -1,7 +1,7 @@
 // PURE: what is written to a bare socket when the HTTP parser gives up: a problem document like any other, then the end.
 
-import { STATUS_CODES } from '../../../lib/node-http.ts'
 import { Buffer } from 'node:buffer'
+import { STATUS_CODES } from 'node:http'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type Answer, problemAnswer } from './errors.ts'
 

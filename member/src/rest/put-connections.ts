@@ -3,11 +3,16 @@
 // else, `node:http` gets the connection for good. The requests go the same way as all others from their headers on.
 
 import type { Buffer } from 'node:buffer'
-import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
+import {
+  STATUS_CODES,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http'
 import type { Socket } from 'node:net'
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock } from '../../../lib/clock.ts'
-import { STATUS_CODES } from '../../../lib/node-http.ts'
 import type { RestLimits } from './limits.ts'
 import { type ShortPut, ShortPutReader } from './short-put.ts'
 

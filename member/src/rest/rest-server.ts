@@ -2,9 +2,8 @@
 
 import { lookup } from 'node:dns'
 import { once } from 'node:events'
-import type { Server } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import { type AddressInfo, createServer as createListener, type Server as Listener } from 'node:net'
-import { createServer } from '../../../lib/node-http.ts'
 import type { RestLimits } from './limits.ts'
 
 interface Address {

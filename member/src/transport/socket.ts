@@ -2,17 +2,18 @@
 // connection.
 
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns'
-import type {
-  ClientRequest,
-  IncomingHttpHeaders,
-  IncomingMessage,
-  OutgoingHttpHeaders,
-  Server,
-  ServerOptions,
-  ServerResponse,
+import {
+  createServer,
+  request,
+  type ClientRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type Server,
+  type ServerOptions,
+  type ServerResponse,
 } from 'node:http'
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
-import { createServer, request } from '../../../lib/node-http.ts'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
 import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import { AddressOrder } from './address-order.ts'
