@@ -1,50 +1,16 @@
-// A metric registry of our own: counters, gauges and histograms with fixed buckets, written as Prometheus text 0.0.4.
-// Incrementing allocates nothing. Label values are bounded: a family that is full counts the rest under "other". Names are
-// checked when they are registered, and docs/metrics.md lists each of them (test/docs.test.ts).
+// The metrics of a process, registered with and rendered by Prometheus' client library. Counters
+// and histogram buckets are plain numbers that the library collects at a scrape, because every call
+// updates several of them (docs/metrics.md). This file also bounds the series of each metric.
 
+import * as prometheus from '@prometheus-io/client'
 import { InvariantViolation, invariant } from './assert.ts'
 
-type MetricType = 'counter' | 'gauge' | 'histogram'
-
-/** What a name may end in. Counters end in `_total` as well: `raftbase_wal_written_bytes_total`. */
-const UNITS =
-  'seconds|bytes|ratio|info|total|bool|index|term|revision|entries|requests|connections|messages|members|peers|keys|' +
-  'files|segments|batches|reads|watchers|leases|snapshots|records'
-
-/** Names every Prometheus dashboard expects of a process, taken as they are. */
-const STANDARD_NAMES: readonly string[] = [
-  'process_cpu_seconds_total',
-  'process_max_fds',
-  'process_open_fds',
-  'process_resident_memory_bytes',
-  'process_start_time_seconds',
-]
-
-/** Names of the operator's that are counts or states without a unit. */
-const UNITLESS_NAMES: readonly string[] = [
-  'raftbase_operator_cluster_condition',
-  'raftbase_operator_cluster_out_of_date_pods',
-  'raftbase_operator_cluster_phase',
-  'raftbase_operator_cluster_quorum_margin',
-  'raftbase_operator_informer_synced',
-  'raftbase_operator_leader',
-  'raftbase_operator_open_status_streams',
-  'raftbase_operator_workqueue_depth',
-]
-
-const NAME_PATTERN = new RegExp(`^raftbase_[a-z]+(_[a-z0-9]+)+_(${UNITS})$`)
-/** etcd's names are taken as they are, and so are its labels with a capital. */
-const ETCD_NAME_PATTERN = /^(etcd|grpc_server|os_fd)(_[a-z]+)+$/
-const LABEL_PATTERN = /^([a-z][a-z0-9_]*|To|From|Local|Remote)$/
 const SERIES_MAX_DEFAULT = 128
 const OTHER = 'other'
 
-/** Whether `name` reads `raftbase_<module>_<thing>_<unit>`, with `_total` at the end of counters and of nothing else. */
-export function isMetricName(name: string, type: MetricType): boolean {
-  if (name.endsWith('_total') !== (type === 'counter')) return false
-  if (STANDARD_NAMES.includes(name) || UNITLESS_NAMES.includes(name)) return true
-  return NAME_PATTERN.test(name)
-}
+export type Gauge = Pick<prometheus.Gauge.Internal<string>, 'set' | 'inc'>
+
+type Labels = Readonly<Record<string, string>>
 
 export class Counter {
   readonly #slot = new Float64Array(1)
@@ -56,22 +22,6 @@ export class Counter {
   /** Adds `by`, which is not negative. */
   increment(by = 1): void {
     if (!(by >= 0)) throw new InvariantViolation('counter would fall', { by })
-    this.#slot[0]! += by
-  }
-}
-
-export class Gauge {
-  readonly #slot = new Float64Array(1)
-
-  get value(): number {
-    return this.#slot[0]!
-  }
-
-  set(value: number): void {
-    this.#slot[0] = value
-  }
-
-  add(by: number): void {
     this.#slot[0]! += by
   }
 }
@@ -110,17 +60,19 @@ export class Histogram {
   }
 }
 
+interface Series<Metric> {
+  readonly labels: Labels
+  readonly metric: Metric
+}
+
 /** One metric per combination of label values, at most `seriesMax` of them and one more for the rest. */
 export class Family<Metric> {
   readonly labelNames: readonly string[]
   readonly #seriesMax: number
-  readonly #create: () => Metric
-  readonly #series = new Map<string, { readonly labels: string; readonly metric: Metric }>()
+  readonly #create: (labels: Labels) => Metric
+  readonly #series = new Map<string, Series<Metric>>()
 
-  constructor(options: FamilyOptions, create: () => Metric) {
-    for (const label of options.labelNames) {
-      invariant(LABEL_PATTERN.test(label), 'label name is malformed', { label })
-    }
+  constructor(options: FamilyOptions, create: (labels: Labels) => Metric) {
     this.labelNames = options.labelNames
     this.#seriesMax = options.seriesMax ?? SERIES_MAX_DEFAULT
     this.#create = create
@@ -140,13 +92,13 @@ export class Family<Metric> {
     return this.#series.get(other.join('\u0000'))?.metric ?? this.#add(other)
   }
 
-  *series(): Iterable<{ readonly labels: string; readonly metric: Metric }> {
-    yield* this.#series.values()
+  series(): readonly Series<Metric>[] {
+    return [...this.#series.values()]
   }
 
   #add(values: readonly string[]): Metric {
-    const metric = this.#create()
-    const labels = renderLabels(this.labelNames, values)
+    const labels = namedLabels(this.labelNames, values)
+    const metric = this.#create(labels)
     this.#series.set(values.join('\u0000'), { labels, metric })
     return metric
   }
@@ -165,6 +117,8 @@ interface FamilyOptions extends MetricOptions {
   readonly seriesMax?: number
 }
 
+type ReadOptions = MetricOptions & Partial<FamilyOptions>
+
 /** One value of a metric that is read when it is scraped; `labels` in the order of the label names. */
 export interface Sample {
   readonly labels: readonly string[]
@@ -174,24 +128,13 @@ export interface Sample {
 /** What is read when scraped: it returns at once. No samples means that there is nothing to report. */
 type ReadSamples = () => number | readonly Sample[]
 
-interface Registered {
-  readonly name: string
-  readonly type: MetricType
-  readonly help: string
-  readonly lines: (out: string[]) => void
-}
-
-/** Every metric of a process. Names are unique; a second registration of one is a bug. */
+/** Every metric of a process. Registering a name twice throws. */
 export class Registry {
-  readonly #metrics = new Map<string, Registered>()
+  readonly #registry = new prometheus.Registry()
 
-  /** The registered names, sorted. */
-  get names(): readonly string[] {
-    return [...this.#metrics.keys()].sort()
-  }
-
-  typeOf(name: string): MetricType | undefined {
-    return this.#metrics.get(name)?.type
+  /** Lists what is registered, without reading any value. */
+  list(): readonly { readonly name: string; readonly type: string }[] {
+    return this.#registry.getMetricsAsArray().map(({ name, type }) => ({ name, type: `${type}` }))
   }
 
   counter(options: MetricOptions): Counter {
@@ -199,7 +142,11 @@ export class Registry {
   }
 
   counterFamily(options: FamilyOptions): Family<Counter> {
-    return this.#family('counter', options, () => new Counter(), valueLines)
+    const family = new Family(options, () => new Counter())
+    this.#collect(prometheus.Counter, options, () =>
+      family.series().map(({ labels, metric }) => ({ labels, value: metric.value })),
+    )
+    return family
   }
 
   gauge(options: MetricOptions): Gauge {
@@ -207,7 +154,9 @@ export class Registry {
   }
 
   gaugeFamily(options: FamilyOptions): Family<Gauge> {
-    return this.#family('gauge', options, () => new Gauge(), valueLines)
+    const { name, help, labelNames } = options
+    const gauge = new prometheus.Gauge({ name, help, labelNames, registers: [this.#registry] })
+    return new Family(options, (labels) => gauge.labels(labels))
   }
 
   histogram(options: MetricOptions & { readonly bounds: readonly number[] }): Histogram {
@@ -217,111 +166,75 @@ export class Registry {
   histogramFamily(
     options: FamilyOptions & { readonly bounds: readonly number[] },
   ): Family<Histogram> {
-    return this.#family('histogram', options, () => new Histogram(options.bounds), histogramLines)
-  }
-
-  /** A gauge whose value is asked for when it is scraped. */
-  gaugeFrom(options: MetricOptions & Partial<FamilyOptions>, read: ReadSamples): void {
-    this.#callback('gauge', options, read)
-  }
-
-  /** A counter that something else counts; what `read` returns never falls. */
-  counterFrom(options: MetricOptions & Partial<FamilyOptions>, read: ReadSamples): void {
-    this.#callback('counter', options, read)
-  }
-
-  /** Everything in Prometheus text format 0.0.4, sorted by name. */
-  render(): string {
-    const out: string[] = []
-    for (const name of this.names) {
-      const metric = this.#metrics.get(name)!
-      out.push(`# HELP ${name} ${metric.help.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')}`)
-      out.push(`# TYPE ${name} ${metric.type}`)
-      metric.lines(out)
+    const { name, help, bounds } = options
+    const family = new Family(options, () => new Histogram(bounds))
+    const valuesOf = ({ labels, metric }: Series<Histogram>) => {
+      const counts = metric.cumulativeCounts()
+      return [
+        ...counts.map((value, i) => ({
+          metricName: `${name}_bucket`,
+          labels: { ...labels, le: bounds[i] ?? '+Inf' },
+          value,
+        })),
+        { metricName: `${name}_sum`, labels, value: metric.sum },
+        { metricName: `${name}_count`, labels, value: counts.at(-1) },
+      ]
     }
-    return `${out.join('\n')}\n`
-  }
-
-  #family<Metric>(
-    type: MetricType,
-    options: FamilyOptions,
-    create: () => Metric,
-    lines: (out: string[], name: string, labels: string, metric: Metric) => void,
-  ): Family<Metric> {
-    const family = new Family(options, create)
-    this.#register(type, options, (out) => {
-      for (const { labels, metric } of family.series()) lines(out, options.name, labels, metric)
+    // The library's own histogram cannot be given counts, but its registry only calls `get`.
+    const get = async () => ({
+      name,
+      help,
+      type: 'histogram',
+      values: family.series().flatMap(valuesOf),
     })
+    this.#registry.registerMetric({
+      name,
+      type: 'histogram',
+      get,
+    } as unknown as prometheus.Histogram)
     return family
   }
 
-  #callback(
-    type: MetricType,
-    options: MetricOptions & Partial<FamilyOptions>,
-    read: ReadSamples,
+  /** Registers a gauge whose value is read at each scrape. */
+  gaugeFrom(options: ReadOptions, read: ReadSamples): void {
+    this.#collect(prometheus.Gauge, options, () => boundedValues(options, read()))
+  }
+
+  /** Registers a counter that something else counts; what `read` returns never falls. */
+  counterFrom(options: ReadOptions, read: ReadSamples): void {
+    this.#collect(prometheus.Counter, options, () => boundedValues(options, read()))
+  }
+
+  /** Returns every metric in Prometheus text format 0.0.4. */
+  render(): Promise<string> {
+    return this.#registry.metrics()
+  }
+
+  #collect(
+    Metric: typeof prometheus.Counter<string> | typeof prometheus.Gauge<string>,
+    { name, help, labelNames = [] }: ReadOptions,
+    read: () => readonly { readonly labels: Labels; readonly value: number }[],
   ): void {
-    const labelNames = options.labelNames ?? []
-    this.#register(type, options, (out) => {
-      const samples = read()
-      if (typeof samples === 'number') {
-        out.push(line(options.name, '', samples))
-        return
+    const collect = (): void => {
+      metric.reset()
+      // A reset leaves a zero in a metric without labels, which would pass for a reading.
+      metric.remove({})
+      for (const { labels, value } of read()) {
+        if (metric instanceof prometheus.Gauge) metric.set(labels, value)
+        else metric.inc(labels, value)
       }
-      for (const { labels, value } of samples.slice(0, options.seriesMax ?? SERIES_MAX_DEFAULT)) {
-        out.push(line(options.name, renderLabels(labelNames, labels), value))
-      }
-    })
-  }
-
-  #register(type: MetricType, options: MetricOptions, lines: (out: string[]) => void): void {
-    const { name, help } = options
-    invariant(
-      isMetricName(name, type) || ETCD_NAME_PATTERN.test(name),
-      'metric name does not follow the convention',
-      {
-        name,
-        type,
-      },
-    )
-    invariant(!this.#metrics.has(name), 'metric is registered twice', { name })
-    this.#metrics.set(name, { name, type, help, lines })
+    }
+    const metric = new Metric({ name, help, labelNames, collect, registers: [this.#registry] })
   }
 }
 
-function valueLines(
-  out: string[],
-  name: string,
-  labels: string,
-  metric: { readonly value: number },
-): void {
-  out.push(line(name, labels, metric.value))
+function boundedValues(options: ReadOptions, samples: ReturnType<ReadSamples>) {
+  if (typeof samples === 'number') return [{ labels: {}, value: samples }]
+  return samples
+    .slice(0, options.seriesMax ?? SERIES_MAX_DEFAULT)
+    .map(({ labels, value }) => ({ labels: namedLabels(options.labelNames ?? [], labels), value }))
 }
 
-function histogramLines(out: string[], name: string, labels: string, metric: Histogram): void {
-  const counts = metric.cumulativeCounts()
-  const prefix = labels === '' ? '' : `${labels},`
-  for (let i = 0; i < counts.length; i++) {
-    const bound = metric.bounds[i] ?? Number.POSITIVE_INFINITY
-    out.push(line(`${name}_bucket`, `${prefix}le="${renderNumber(bound)}"`, counts[i]!))
-  }
-  out.push(line(`${name}_sum`, labels, metric.sum))
-  out.push(line(`${name}_count`, labels, counts.at(-1)!))
-}
-
-function line(name: string, labels: string, value: number): string {
-  return `${name}${labels === '' ? '' : `{${labels}}`} ${renderNumber(value)}`
-}
-
-function renderLabels(names: readonly string[], values: readonly string[]): string {
-  return names.map((name, i) => `${name}="${escapeLabel(values[i] ?? '')}"`).join(',')
-}
-
-function escapeLabel(value: string): string {
-  return value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
-}
-
-function renderNumber(value: number): string {
-  if (value === Number.POSITIVE_INFINITY) return '+Inf'
-  if (value === Number.NEGATIVE_INFINITY) return '-Inf'
-  return String(value)
+function namedLabels(names: readonly string[], values: readonly string[]): Labels {
+  return Object.fromEntries(names.map((name, i) => [name, values[i] ?? '']))
 }

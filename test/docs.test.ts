@@ -17,6 +17,7 @@ import { registerExpiry } from '../member/src/boot/security.ts'
 import { registerRestMetrics } from '../member/src/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
 import { OWED, PROVEN } from './support/fault-numbers.ts'
+import { isMetricName } from './support/metric-names.ts'
 
 const OWN_PATH = 'test/docs.test.ts'
 
@@ -76,9 +77,13 @@ describe('docs/metrics.md, with the names of etcd in docs/etcd-api.md', () => {
   const pages = read('metrics.md') + read('etcd-api.md')
   const rows = [...pages.matchAll(/^\| `([a-z0-9_]+)` \| (\w+) \|/gm)]
 
-  test('lists each metric with its type, and no other', () => {
+  test('lists each metric with its type, and no other, each named by the convention', () => {
     const documented = rows.map(([, name, type]) => `${name} ${type}`)
-    const registered = registry.names.map((name) => `${name} ${registry.typeOf(name)}`)
+    const registered = registry
+      .list()
+      .map(({ name, type }) => `${name} ${type}`)
+      .sort()
+    expect(rows.filter(([, name, type]) => !isMetricName(name!, type!))).toEqual([])
     expect(documented.sort()).toEqual(registered)
   })
 })

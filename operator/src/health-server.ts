@@ -18,7 +18,7 @@ interface HealthServerOptions {
   /** What keeps it from being alive, or from being ready; empty: nothing. */
   readonly unhealthy: () => readonly string[]
   readonly unready: () => readonly string[]
-  readonly renderMetrics: () => string
+  readonly renderMetrics: () => Promise<string>
   readonly log: Pick<Logger, 'error'>
 }
 
@@ -62,10 +62,10 @@ export class HealthServer {
   }
 }
 
-function answerTo(
+async function answerTo(
   { method, path }: Question,
   { unhealthy, unready, renderMetrics }: HealthServerOptions,
-): ShortAnswer {
+): Promise<ShortAnswer> {
   if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET\n')
   switch (path) {
     case '/healthz':
@@ -73,7 +73,7 @@ function answerTo(
     case '/readyz':
       return verdict(unready())
     case '/metrics':
-      return text(200, renderMetrics(), 'text/plain; version=0.0.4; charset=utf-8')
+      return text(200, await renderMetrics(), 'text/plain; version=0.0.4; charset=utf-8')
     default:
       return text(404, 'there is /healthz, /readyz and /metrics\n')
   }

@@ -12,15 +12,15 @@ function scene(changed: Partial<NodeStatus>) {
   const status: NodeStatus = { ...new MemoryMemberNode().status(), ...changed }
   const admission = { running: 21, runningMax: 22, waiting: 23, refused: 24 }
   metrics.observe({ status: () => status, pendingCount: 20, admission })
-  const shown = (): Record<string, number> => {
-    const lines = registry.render().split('\n')
+  const shown = async (): Promise<Record<string, number>> => {
+    const lines = (await registry.render()).split('\n')
     const series = lines.filter((line) => /^[a-z]/.test(line)).map((line) => line.split(' '))
     return Object.fromEntries(series.map(([name, value]) => [name!, Number(value)]))
   }
   return { metrics, shown }
 }
 
-test('what a scrape reads of the member is what the member says', () => {
+test('what a scrape reads of the member is what the member says', async () => {
   const { shown } = scene({
     term: 1,
     committed: 2,
@@ -38,7 +38,7 @@ test('what a scrape reads of the member is what the member says', () => {
     alarms: ['NOSPACE'],
     role: 'follower',
   })
-  expect(shown()).toMatchObject({
+  expect(await shown()).toMatchObject({
     raftbase_raft_current_term: 1,
     raftbase_raft_committed_index: 2,
     raftbase_raft_last_index: 3,
@@ -65,13 +65,13 @@ test('what a scrape reads of the member is what the member says', () => {
   })
 })
 
-test('what is not known, or has no limit, is left out, and not 0', () => {
+test('what is not known, or has no limit, is left out, and not 0', async () => {
   const { shown } = scene({ isLogRead: false, quotaBytes: undefined, disk: undefined })
-  const names = Object.keys(shown())
+  const names = Object.keys(await shown())
   expect(names.filter((name) => /quota|disk_(size|free)/.test(name))).toEqual([])
 })
 
-test('what happens is counted, and times are in seconds', () => {
+test('what happens is counted, and times are in seconds', async () => {
   const { metrics, shown } = scene({})
   metrics.flushed(50, 1000)
   metrics.flushed(150, 2000)
@@ -83,7 +83,7 @@ test('what happens is counted, and times are in seconds', () => {
   transport.dropped('queueFull')
   transport.refused('CLUSTER_MISMATCH')
   transport.peerDown()
-  expect(shown()).toMatchObject({
+  expect(await shown()).toMatchObject({
     raftbase_wal_flush_seconds_sum: 0.2,
     raftbase_wal_flush_seconds_count: 2,
     raftbase_wal_written_bytes_total: 3000,

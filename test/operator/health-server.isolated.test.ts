@@ -14,7 +14,7 @@ async function start(renderMetrics: () => string) {
     port: 0,
     unhealthy: () => problems,
     unready: () => [],
-    renderMetrics,
+    renderMetrics: async () => renderMetrics(),
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
   })
   onTestFinished(() => server.stop())

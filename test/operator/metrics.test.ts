@@ -7,7 +7,7 @@ import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { ClusterCounts } from '../../operator/src/cluster-counts.ts'
 import { registerOperatorFigures } from '../../operator/src/metrics.ts'
 
-function scrape(status: object): readonly string[] {
+async function scrape(status: object): Promise<readonly string[]> {
   const registry = new Registry()
   const cluster: KubeObject = {
     apiVersion: 'raftbase.io/v1alpha1',
@@ -23,16 +23,13 @@ function scrape(status: object): readonly string[] {
     wallMs: () => Date.parse('2026-03-01T08:10:00Z'),
   })
   const own = /^raftbase_operator_cluster_(\w+)\{namespace="prod",name="demo",?(.*)\} (.*)$/
-  return registry
-    .render()
-    .split('\n')
-    .flatMap((line) => {
-      const [, name, labels, value] = own.exec(line) ?? []
-      return name === undefined ? [] : [`${name} ${labels} ${value}`]
-    })
+  return (await registry.render()).split('\n').flatMap((line) => {
+    const [, name, labels, value] = own.exec(line) ?? []
+    return name === undefined ? [] : [`${name} ${labels} ${value}`]
+  })
 }
 
-test('the figures of a cluster say what its status says', () => {
+test('the figures of a cluster say what its status says', async () => {
   const conditions = [
     { type: 'Progressing', status: 'False', reason: 'Stalled' },
     { type: 'TLSReady', status: 'True', reason: 'Issued' },
@@ -51,7 +48,7 @@ test('the figures of a cluster say what its status says', () => {
     stepStartedAt: '2026-03-01T08:09:30Z',
   }
   const status = { phase: 'Updating', ...counts, members, conditions, operation }
-  expect(scrape(status).toSorted()).toEqual([
+  expect((await scrape(status)).toSorted()).toEqual([
     'condition type="Progressing",status="False",reason="Stalled" 1',
     'condition type="TLSReady",status="True",reason="Issued" 1',
     'members role="Follower" 1',
@@ -64,23 +61,22 @@ test('the figures of a cluster say what its status says', () => {
   ])
 })
 
-test('a status that makes no sense is left out', () => {
+test('a status that makes no sense is left out', async () => {
   const operation = { type: 'Rollout', step: 'WaitReady', startedAt: 'yesterday' }
   const conditions = [{ type: 1 }, null, 'Ready']
   const status = { conditions, replicas: '3', members: 'none', operation }
-  expect(scrape(status)).toEqual([])
+  expect(await scrape(status)).toEqual([])
 })
 
 function begun(member: string, reason = 'Corrupt') {
   return { member, startedAt: '2026-03-01T08:00:00Z', reason }
 }
 
-function counted(): { readonly counts: ClusterCounts; readonly lines: () => readonly string[] } {
+function counted(): { readonly counts: ClusterCounts; readonly lines: () => Promise<string[]> } {
   const registry = new Registry()
   const counts = new ClusterCounts(registry)
-  const lines = () =>
-    registry
-      .render()
+  const lines = async () =>
+    (await registry.render())
       .split('\n')
       .filter((line) => /^raftbase_operator_cluster_\w+_total/.test(line))
       .map((line) => line.replace(/^raftbase_operator_cluster_/, ''))
@@ -89,40 +85,40 @@ function counted(): { readonly counts: ClusterCounts; readonly lines: () => read
 
 describe('what happened to clusters', () => {
   const key = { namespace: 'prod', name: 'demo' }
-  test('a leader that is seen for the first time is no change, and counts from zero', () => {
+  test('a leader that is seen for the first time is no change, and counts from zero', async () => {
     const { counts, lines } = counted()
     counts.led(key, { isChange: false })
-    expect(lines()).toEqual(['leader_changes_total{namespace="prod",name="demo"} 0'])
+    expect(await lines()).toEqual(['leader_changes_total{namespace="prod",name="demo"} 0'])
     counts.led(key, { isChange: true })
-    expect(lines()).toEqual(['leader_changes_total{namespace="prod",name="demo"} 1'])
+    expect(await lines()).toEqual(['leader_changes_total{namespace="prod",name="demo"} 1'])
   })
 
-  test('a replacement counts once, when it is on record, and not when its hour is over', () => {
+  test('a replacement counts once, when it is on record, and not when its hour is over', async () => {
     const { counts, lines } = counted()
     const [one, other] = [begun('demo-1'), begun('demo-2', 'NodeGone')]
     counts.written(key, {}, { replacements: [one] })
     counts.written(key, { replacements: [one] }, { replacements: [one] })
     counts.written(key, { replacements: [one] }, { replacements: [one, other] })
     counts.written(key, { replacements: [one, other] }, {})
-    expect(lines().filter((line) => line.startsWith('replacements'))).toEqual([
+    expect((await lines()).filter((line) => line.startsWith('replacements'))).toEqual([
       'replacements_total{namespace="prod",name="demo",reason="Corrupt"} 1',
       'replacements_total{namespace="prod",name="demo",reason="NodeGone"} 1',
     ])
   })
 
-  test('the figures of a cluster vanish with it', () => {
+  test('the figures of a cluster vanish with it', async () => {
     const { counts, lines } = counted()
     counts.led(key, { isChange: true })
     counts.led({ namespace: 'prod', name: 'other' }, { isChange: false })
     counts.forget(key)
-    expect(lines()).toEqual(['leader_changes_total{namespace="prod",name="other"} 0'])
+    expect(await lines()).toEqual(['leader_changes_total{namespace="prod",name="other"} 0'])
   })
 
-  test('every gate is told, closed or not', () => {
+  test('every gate is told, closed or not', async () => {
     const registry = new Registry()
     const counts = new ClusterCounts(registry)
     counts.denied('Quorum')
-    const told = registry.render().match(/gate_denied_total\{.*$/gm)!
+    const told = (await registry.render()).match(/gate_denied_total\{.*$/gm)!
     expect(told).toHaveLength(GATES.length)
     expect(told).toContain('gate_denied_total{gate="Quorum"} 1')
     expect(told).toContain('gate_denied_total{gate="Manual"} 0')

@@ -57,7 +57,7 @@ export class NodeMetrics implements NodeObserver {
     this.#flushSeconds.observe(durationMs / 1000)
     this.#etcd.flushSeconds.observe(durationMs / 1000)
     this.#writtenBytes.increment(bytes)
-    this.#etcd.writtenBytes.add(bytes)
+    this.#etcd.writtenBytes.inc(bytes)
   }
 
   applied(entries: number): void {

@@ -79,10 +79,7 @@ test('the metrics tell of the last good backup, and of a failure after it', asyn
   await world.run({ take: 'damaged' })
   const registry = new Registry()
   registerBackupFigures(registry, new SimCaches(world.store))
-  const lines = registry
-    .render()
-    .split('\n')
-    .filter((line) => line.startsWith('raftbase_'))
+  const lines = (await registry.render()).split('\n').filter((line) => line.startsWith('raftbase_'))
   const short = lines.map((line) =>
     line.replaceAll(/raftbase_operator_cluster_|namespace="prod",name="demo",?/g, ''),
   )

@@ -1,0 +1,39 @@
+// The naming convention of metrics, which test/docs.test.ts applies to every registered one.
+
+/** What a name may end in. Counters end in `_total` as well: `raftbase_wal_written_bytes_total`. */
+const UNITS =
+  'seconds|bytes|ratio|info|total|bool|index|term|revision|entries|requests|connections|messages|members|peers|keys|' +
+  'files|segments|batches|reads|watchers|leases|snapshots|records'
+
+/** Names every Prometheus dashboard expects of a process, taken as they are. */
+const STANDARD_NAMES: readonly string[] = [
+  'process_cpu_seconds_total',
+  'process_max_fds',
+  'process_open_fds',
+  'process_resident_memory_bytes',
+  'process_start_time_seconds',
+]
+
+/** Names of the operator's that are counts or states without a unit. */
+const UNITLESS_NAMES: readonly string[] = [
+  'raftbase_operator_cluster_condition',
+  'raftbase_operator_cluster_out_of_date_pods',
+  'raftbase_operator_cluster_phase',
+  'raftbase_operator_cluster_quorum_margin',
+  'raftbase_operator_informer_synced',
+  'raftbase_operator_leader',
+  'raftbase_operator_open_status_streams',
+  'raftbase_operator_workqueue_depth',
+]
+
+const NAME_PATTERN = new RegExp(`^raftbase_[a-z]+(_[a-z0-9]+)+_(${UNITS})$`)
+/** etcd's names are taken as they are. */
+const ETCD_NAME_PATTERN = /^(etcd|grpc_server|os_fd)(_[a-z]+)+$/
+
+/** Whether `name` reads `raftbase_<module>_<thing>_<unit>`, with `_total` at the end of counters and of nothing else. */
+export function isMetricName(name: string, type: string): boolean {
+  if (ETCD_NAME_PATTERN.test(name)) return true
+  if (name.endsWith('_total') !== (type === 'counter')) return false
+  if (STANDARD_NAMES.includes(name) || UNITLESS_NAMES.includes(name)) return true
+  return NAME_PATTERN.test(name)
+}
