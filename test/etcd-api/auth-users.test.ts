@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { METHODS } from '../../member/src/etcd-api/methods.ts'
-import { METHOD_NEEDS } from '../../member/src/etcd-api/needs.ts'
+import { METHOD_RULES } from '../../member/src/auth/permission-table.ts'
 import {
   ACCEPTED,
   BAD_TOKEN,
@@ -57,7 +57,7 @@ async function walk(login: Login, paths: readonly string[]): Promise<Record<stri
 }
 
 test('each method says what it needs of its caller', () => {
-  expect([...METHOD_NEEDS.keys()].toSorted()).toEqual([...METHODS.keys()].toSorted())
+  expect([...METHOD_RULES.keys()].toSorted()).toEqual([...METHODS.keys()].toSorted())
 })
 
 onServer(

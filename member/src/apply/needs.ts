@@ -3,6 +3,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { AuthRefusal, AuthStore, Caller, KeyRange, Rights } from '../auth/auth-store.ts'
+import { ENTRY_RULES } from '../auth/permission-table.ts'
 import type { PutRequest, Store, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { RequestBody } from './request.ts'
 
@@ -50,13 +51,14 @@ export function refusalOfRequest(
   caller: Caller | undefined,
   request: RequestBody,
 ): AuthRefusal | undefined {
-  // Only members propose these, each about itself.
-  if (!state.auth.isEnabled || request.type === 'memberAttributes') return undefined
-  return refusalOfNeed(state, caller, needOf(request))
+  if (!state.auth.isEnabled) return undefined
+  const needs = ENTRY_RULES.get(request.type)?.needs ?? 'root'
+  if (needs === 'nothing') return undefined
+  return refusalOfNeed(state, caller, needOfContent(request) ?? (needs === 'user' ? USER : ROOT))
 }
 
-/** A kind of request that is not named here needs root. */
-function needOf(request: RequestBody): Need {
+/** Returns what the request needs for the keys, the lease or the action that it names, if any. */
+function needOfContent(request: RequestBody): Need | undefined {
   switch (request.type) {
     case 'put':
       return needOfOne({ type: 'put', put: request })
@@ -66,13 +68,10 @@ function needOf(request: RequestBody): Need {
       return { type: 'txn', txn: request }
     case 'leaseRevoke':
       return { type: 'leases', use: 'write', ids: [request.id] }
-    case 'leaseGrant':
-    case 'login':
-      return USER
     case 'alarm':
-      return request.action === 'refuseWrite' ? USER : ROOT
+      return request.action === 'refuseWrite' ? undefined : ROOT
     default:
-      return ROOT
+      return undefined
   }
 }
 

@@ -1,11 +1,13 @@
-// Where every call is judged before its method sees it, while authentication is on. One that would be refused waits until this
-// member has caught up: its token or its rights may be newer than the state here. Its messages are kept meanwhile.
+// Authorizes every call before its method sees it. A call waits while its JWT is verified. One that
+// would be refused also waits until this member has caught up, because its token or permissions may
+// be newer than the state here. The messages of a waiting call are buffered.
 
+import { METHOD_RULES } from '../auth/permission-table.ts'
+import type { Verification } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
-import { CallRights } from './call-permissions.ts'
+import { CallPermissions, credentialsOf } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
-import { refusalAt, TOO_MANY_REQUESTS } from './error-map.ts'
-import { METHOD_NEEDS } from './needs.ts'
+import { failureStatus, refusalAt, TOO_MANY_REQUESTS } from './error-map.ts'
 import type { ByteBudget } from '../grpc/byte-budget.ts'
 import { FAILURE, type Status } from '../grpc/status.ts'
 
@@ -21,8 +23,13 @@ interface AuthInterceptorOptions {
 }
 
 export function interceptAuth(call: Call, options: AuthInterceptorOptions): CallHandler {
-  const refusal = new CallRights(call, options.member).refusalOfMethod()
-  return refusal === undefined ? options.serve() : new WaitingCall(call, options)
+  const { member } = options
+  const verification = member.access.verify(credentialsOf(call))
+  if (!(verification instanceof Promise)) {
+    call.verifiedToken = verification
+    if (new CallPermissions(call, member).refusalOfMethod() === undefined) return options.serve()
+  }
+  return new WaitingCall(call, verification, options)
 }
 
 class WaitingCall implements CallHandler {
@@ -35,10 +42,10 @@ class WaitingCall implements CallHandler {
   #isHalfClosed = false
   #isOver = false
 
-  constructor(call: Call, options: AuthInterceptorOptions) {
+  constructor(call: Call, verification: Verification, options: AuthInterceptorOptions) {
     this.#call = call
     this.#options = options
-    void this.#wait()
+    void this.#wait(verification)
   }
 
   get needsMessage(): boolean {
@@ -68,18 +75,21 @@ class WaitingCall implements CallHandler {
     this.#handler?.closed()
   }
 
-  async #wait(): Promise<void> {
+  async #wait(verification: Verification): Promise<void> {
     const { member, onFailure } = this.#options
+    const call = this.#call
+    const check = () => new CallPermissions(call, member).refusalOfMethod()
     try {
-      await member.access.catchUp()
+      if (verification instanceof Promise) call.verifiedToken = await verification
+      if (check() !== undefined) await member.access.catchUp()
       if (this.#isOver) return
-      const refusal = new CallRights(this.#call, member).refusalOfMethod()
-      if (refusal === undefined || METHOD_NEEDS.get(this.#call.path) === 'eachWatcher')
-        this.#serve()
-      else this.#end(refusalAt(this.#call.path, refusal))
+      const refusal = check()
+      if (refusal === undefined || METHOD_RULES.get(call.path)?.isPerMessage) this.#serve()
+      else this.#end(refusalAt(call.path, refusal))
     } catch (error) {
-      onFailure(error)
-      this.#end(FAILURE)
+      const status = failureStatus(error)
+      if (status === undefined) onFailure(error)
+      if (!this.#isOver) this.#end(status ?? FAILURE)
     }
   }
 

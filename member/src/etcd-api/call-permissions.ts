@@ -3,11 +3,12 @@
 
 import type { Need } from '../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
+import { METHOD_RULES } from '../auth/permission-table.ts'
+import { type Credentials, ROOT, USER } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Call } from '../grpc/connection.ts'
-import { needOfMethod } from './needs.ts'
 
-export class CallRights {
+export class CallPermissions {
   readonly #call: Call
   readonly #access: ServingMember['access']
   #caller: Caller | undefined
@@ -22,10 +23,11 @@ export class CallRights {
     return this.#caller
   }
 
-  /** By the table of needs.ts. */
+  /** Checks the method alone. Keys are checked by the state that a request reads or writes. */
   refusalOfMethod(): AuthRefusal | undefined {
-    const need = this.#access.isEnabled ? needOfMethod(this.#call.path) : undefined
-    return need === undefined ? undefined : this.refusalOf(need)
+    if (!this.#access.isEnabled) return undefined
+    const needs = METHOD_RULES.get(this.#call.path)?.needs ?? 'root'
+    return needs === 'nothing' ? undefined : this.refusalOf(needs === 'root' ? ROOT : USER)
   }
 
   /** By the state here; undefined if the caller may. */
@@ -33,17 +35,19 @@ export class CallRights {
     const access = this.#access
     if (!access.isEnabled) return undefined
     const call = this.#call
-    const found =
-      this.#caller ??
-      access.identify({
-        token: call.header('token') ?? call.header('authorization'),
-        commonName: call.commonName,
-      })
+    const found = this.#caller ?? access.identify(credentialsOf(call), call.verifiedToken)
     if (typeof found === 'string') return found
     const refusal = access.refusalOf(found, need)
     // A JWT that was new enough to begin a read stays so for the rest of it.
     const isBegun = refusal === undefined && need.type === 'read' && found.isPinned === true
     this.#caller = isBegun ? { ...found, isPinned: false } : found
     return refusal
+  }
+}
+
+export function credentialsOf(call: Call): Credentials {
+  return {
+    token: call.header('token') ?? call.header('authorization'),
+    commonName: call.commonName,
   }
 }

@@ -7,7 +7,7 @@ import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import type { Slices } from '../mvcc/store.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type { Writer } from '../wire/writer.ts'
-import { CallRights } from './call-permissions.ts'
+import { CallPermissions } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import {
   failureStatus,
@@ -134,7 +134,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
       if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
-      const rights = new CallRights(this.#call, member)
+      const rights = new CallPermissions(this.#call, member)
       this.#mustPass(rights.refusalOfMethod())
       const header = this.#services.headerOf(member)
       const last = await this.#method.answer({

@@ -178,11 +178,12 @@ export class GrpcServer {
     const needsLeader = call.header('hasleader') === 'true'
     const { member } = this.#services
     if (needsLeader && member?.leader === undefined) return refused(call, NO_LEADER)
-    if (member?.access.isEnabled !== true) return method(call, this.#services)
-    return this.#judge(call, method, member)
+    // A JWT is verified while authentication is off too: it may be turned on during the call.
+    const isIntercepted = member?.access.isEnabled || member?.access.hasSignedTokens
+    return isIntercepted ? this.#intercept(call, method, member) : method(call, this.#services)
   }
 
-  #judge(call: Call, method: Method, member: ServingMember): CallHandler {
+  #intercept(call: Call, method: Method, member: ServingMember): CallHandler {
     return interceptAuth(call, {
       member,
       budget: this.budget,

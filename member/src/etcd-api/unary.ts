@@ -11,7 +11,7 @@ import type { PendingProposal } from '../node/requests/proposals.ts'
 import type { WaitingRead } from '../node/requests/reads.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { Writer } from '../wire/writer.ts'
-import { CallRights } from './call-permissions.ts'
+import { CallPermissions } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import {
   DEADLINE_EXCEEDED,
@@ -68,7 +68,7 @@ export class UnaryCall<Request>
   #request: Request | undefined
   #member: ServingMember | undefined
   /** Only while authentication is on. */
-  #rights: CallRights | undefined
+  #rights: CallPermissions | undefined
   /** Whether a place has to be given back. */
   #hasPlace = false
   #isOver = false
@@ -284,8 +284,8 @@ export class UnaryCall<Request>
     this.#finish({ ...known, code, message })
   }
 
-  get #ownRights(): CallRights {
-    return (this.#rights ??= new CallRights(this.#call, this.#member!))
+  get #ownRights(): CallPermissions {
+    return (this.#rights ??= new CallPermissions(this.#call, this.#member!))
   }
 
   /** Asked again after each wait: the rights may be others by then. */

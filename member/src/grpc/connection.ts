@@ -4,6 +4,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { VerifiedToken } from '../node/auth-node.ts'
 import type { ByteBudget } from './byte-budget.ts'
 import type { Code, Status } from './status.ts'
 
@@ -15,6 +16,8 @@ export interface Call {
   header(name: string): string | undefined
   /** Of the client's certificate, if that was verified. */
   readonly commonName?: string | undefined
+  /** The auth interceptor sets this once it has verified the call's JWT. */
+  verifiedToken?: VerifiedToken | undefined
   /**
    * Sends one message, whose first PREFIX_BYTES are free for the connection to fill in. Returns whether the client keeps up:
    * if not, a caller with more to send waits for `ready`. Several calls may be given the same message: none changes the rest of it.

@@ -62,10 +62,19 @@ export interface Passwords {
 /** Tokens that any member can check by their signature. */
 export interface SignedTokens {
   /** Undefined if this member has no private key. */
-  sign(caller: Caller): string | undefined
-  /** Undefined for a token that is forged, malformed or expired. */
-  verify(token: string): Caller | undefined
+  sign(caller: Caller): Promise<string | undefined>
+  /** Gives undefined for a forged or malformed token. May reject with OVERLOADED. */
+  verify(token: string): Verification
 }
+
+/** The claims of a token whose signature is good. Each use must still check the expiry. */
+export interface VerifiedToken {
+  readonly caller: Caller
+  readonly expiresMs: number
+}
+
+/** A cached result comes at once, so that only the first call with a token waits. */
+export type Verification = VerifiedToken | undefined | Promise<VerifiedToken | undefined>
 
 export interface LoginOptions {
   readonly passwords: Passwords

@@ -1,17 +1,23 @@
 // A call at a member that is behind: it waits until the member has caught up, and is judged then.
 
+import { createSecretKey } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { AuthStore } from '../../../member/src/auth/auth-store.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { interceptAuth } from '../../../member/src/etcd-api/auth-interceptor.ts'
 import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { Jwt } from '../../../member/src/login/jwt.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
+import type { LoginOptions } from '../../../member/src/node/auth-node.ts'
 import { Access } from '../../../member/src/node/auth/access.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const BUDGET_BYTES = 10_000
 
-function scene() {
+function scene({ hasJwt = false } = {}) {
+  const clock = new ManualTimers()
+  const jwt = new Jwt({ method: 'HS256', ttlMs: 10_000, key: createSecretKey(Buffer.of(1)), clock })
   const auth = new AuthStore()
   const add = (user: string): void => {
     auth.apply({ action: 'addUser', user, passwordHash: new Uint8Array(0), hasNoPassword: true })
@@ -28,7 +34,8 @@ function scene() {
     stateMachine: () => ({ auth, store: new Store() }),
     requests: { confirm, propose: () => Promise.reject(new Error('nothing is proposed')) },
     hasLeader: () => true,
-    clock: new ManualTimers(),
+    clock,
+    logins: hasJwt ? ({ signedTokens: jwt } as unknown as LoginOptions) : undefined,
     start: { index: 0, term: 0 },
   })
   const budget = new ByteBudget(BUDGET_BYTES)
@@ -42,11 +49,18 @@ function scene() {
   }
   const end: Call['end'] = ({ message }) => void heard.push(message)
   const onFailure = (error: unknown): void => void heard.push(String(error))
-  const arrive = (commonName: string, path = '/etcdserverpb.Maintenance/Hash') => {
-    const call = { path, commonName, header: () => undefined, send: () => true, end }
+  const arrive = (credential: string, path = '/etcdserverpb.Maintenance/Hash') => {
+    const call = {
+      path,
+      commonName: credential,
+      header: () => (hasJwt ? credential : undefined),
+      send: () => true,
+      end,
+    }
     return interceptAuth(call, { member: { access }, budget, serve: () => handler, onFailure })
   }
-  return { add, read, budget, heard, arrive, caughtUp: () => access.catchUp() }
+  const logIn = async () => (await jwt.sign({ user: 'root', revision: auth.revision }))!
+  return { clock, logIn, add, read, budget, heard, arrive, caughtUp: () => access.catchUp() }
 }
 
 test('a user who was added at another member is served, with the messages that came meanwhile', async () => {
@@ -86,4 +100,31 @@ test('what waits has a bound, and gives its budget back', () => {
   gone.closed()
   expect(heard).toEqual(['etcdserver: too many requests'])
   expect(budget.hold(0, BUDGET_BYTES)).toBe(true)
+})
+
+test('calls wait in order for a new JWT, later ones do not wait, and the cached token expires', async () => {
+  const { clock, logIn, read, heard, arrive, caughtUp } = scene({ hasJwt: true })
+  const token = await logIn()
+  for (const length of [1, 2]) arrive(token).message(new Uint8Array(length))
+  await eventually('both calls are served', () => heard.length === 2)
+  clock.advance(9999)
+  arrive(`Bearer ${token}`).message(new Uint8Array(3))
+  expect([read.count, heard.splice(0)]).toEqual([0, ['1 bytes', '2 bytes', '3 bytes']])
+  clock.advance(1)
+  arrive(token).message(new Uint8Array(4))
+  read.resolve()
+  await caughtUp()
+  expect(heard).toEqual(['etcdserver: invalid auth token'])
+})
+
+test('the queue of unverified JWTs has a bound, and empties', async () => {
+  const { logIn, read, heard, arrive } = scene({ hasJwt: true })
+  read.resolve()
+  for (let count = 0; count < 1001; count++) arrive(`forged-${count}`)
+  await eventually('all are refused', () => heard.length === 1001)
+  expect(heard.splice(0).filter((one) => !one.endsWith('invalid auth token'))).toEqual([
+    'etcdserver: too many requests',
+  ])
+  arrive(await logIn()).message(new Uint8Array(1))
+  expect(await eventually('the call is served', () => heard[0])).toBe('1 bytes')
 })

@@ -54,41 +54,51 @@ test.each([
   ['ES512', 'p521', { name: 'ECDSA', hash: 'SHA-512', namedCurve: 'P-521' }],
   ['EdDSA', 'ed', { name: 'Ed25519' }],
 ])('a token of %s is checked with the public key alone', async (method, pair, algorithm) => {
-  const token = open(`jwt,priv-key=${pair}.key,pub-key=${pair}.pub,sign-method=${method}`).sign(
-    CALLER,
-  )!
+  const token = (await open(
+    `jwt,priv-key=${pair}.key,pub-key=${pair}.pub,sign-method=${method}`,
+  ).sign(CALLER))!
   const reader = open(`jwt,pub-key=${pair}.pub,sign-method=${method}`)
-  expect([reader.verify(token), reader.sign(CALLER)]).toEqual([CALLER, undefined])
+  expect([(await reader.verify(token))?.caller, await reader.sign(CALLER)]).toEqual([
+    CALLER,
+    undefined,
+  ])
   const text = token.slice(0, token.lastIndexOf('.'))
   for (const wrong of ['AA', 'A'.repeat(token.length - text.length - 1)]) {
-    expect(reader.verify(`${text}.${wrong}`)).toBeUndefined()
+    expect(await reader.verify(`${text}.${wrong}`)).toBeUndefined()
   }
   const key = PAIRS[pair]!.publicKey.toCryptoKey(algorithm, false, ['verify'])
   const signature = Buffer.from(token.slice(text.length + 1), 'base64url')
   expect(await crypto.subtle.verify(algorithm, key, signature, Buffer.from(text))).toBe(true)
 })
 
-test('a token is valid from its beginning until it expires, if its claims are whole', () => {
+test('a token is valid from its beginning until it expires, if its claims are whole', async () => {
   const setting = 'jwt,priv-key=secret,sign-method=HS256,ttl=1m'
-  const token = open(setting).sign(CALLER)!
-  expect([59_999, 60_000].map((ms) => open(setting, ms).verify(token))).toEqual([CALLER, undefined])
-  const isValid = (claims: unknown): boolean => {
-    const parts = [{ alg: 'HS256' }, claims].map((one) => Buffer.from(JSON.stringify(one)))
+  const token = (await open(setting).sign(CALLER))!
+  expect(await open(setting, 59_999).verify(token)).toEqual({ caller: CALLER, expiresMs: 60_000 })
+  expect(await open(setting, 60_000).verify(token)).toBeUndefined()
+  const isValid = async (claims: unknown, header: unknown = { alg: 'HS256' }) => {
+    const parts = [header, claims].map((one) => Buffer.from(JSON.stringify(one)))
     const text = parts.map((one) => one.toString('base64url')).join('.')
     const signature = createHmac('sha256', SECRET).update(text).digest('base64url')
-    return open(setting).verify(`${text}.${signature}`) !== undefined
+    return (await open(setting).verify(`${text}.${signature}`)) !== undefined
   }
   const whole = { username: 'app', revision: 1 }
   const flaws = [{ nbf: 1 }, { exp: '9' }, { username: '' }, { revision: 0 }, { revision: '1' }]
-  expect(isValid(whole)).toBe(true)
-  expect([null, ...flaws.map((flaw) => ({ ...whole, ...flaw }))].filter(isValid)).toEqual([])
+  expect(await isValid(whole)).toBe(true)
+  for (const claims of [null, ...flaws.map((flaw) => ({ ...whole, ...flaw }))]) {
+    expect([claims, await isValid(claims)]).toEqual([claims, false])
+  }
+  const critical = [['x'], ['b64'], 1].map((crit) => ({ alg: 'HS256', crit }))
+  for (const header of [null, {}, { alg: 'none' }, { alg: 'RS256' }, ...critical]) {
+    expect([header, await isValid(whole, header)]).toEqual([header, false])
+  }
 })
 
-test('keys that Windows has saved, and spaces in the setting, read like clean ones', () => {
-  const token = open('JWT, priv-key = windows.key, pub-key=windows.pub, sign-method=eddsa,').sign(
-    CALLER,
-  )
-  expect(token).toBe(open('jwt,priv-key=ed.key,sign-method=EdDSA').sign(CALLER))
+test('keys that Windows has saved, and spaces in the setting, read like clean ones', async () => {
+  const token = await open(
+    'JWT, priv-key = windows.key, pub-key=windows.pub, sign-method=eddsa,',
+  ).sign(CALLER)
+  expect(token).toBe(await open('jwt,priv-key=ed.key,sign-method=EdDSA').sign(CALLER))
 })
 
 test.each([

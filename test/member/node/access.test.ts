@@ -27,8 +27,8 @@ const NEW_PASSWORD = {
 } as const
 const permission = { type: 'read', key: Buffer.from('a'), rangeEnd: Buffer.from('b') } as const
 const SIGNED: SignedTokens = {
-  sign: (caller) => JSON.stringify({ ...caller, isPinned: true }),
-  verify: (token) => JSON.parse(token) as Caller,
+  sign: async (caller) => JSON.stringify({ ...caller, isPinned: true }),
+  verify: (token) => ({ caller: JSON.parse(token) as Caller, expiresMs: Infinity }),
 }
 
 /** A password is its own hash here. */
@@ -204,14 +204,15 @@ test('a signed token is good for keys although something else changed while its 
   const loggedIn = access.logIn(APP, CALL)
   await confirm()
   const token = await loggedIn
-  const caller = access.identify({ token }) as Caller
+  const verified = await access.verify({ token })
+  const caller = access.identify({ token }, verified) as Caller
   expect(access.refusalOf(caller, { type: 'read', key: permission.key })).toBeUndefined()
   change(NEW_PASSWORD)
-  expect(access.identify({ token })).toBe('oldRevision')
+  expect(access.identify({ token }, verified)).toBe('oldRevision')
 })
 
 test('a member that has no private key says so at a login', async () => {
-  const { access, confirm } = scene({ ...SIGNED, sign: () => undefined })
+  const { access, confirm } = scene({ ...SIGNED, sign: async () => undefined })
   const refused = access.logIn(APP, CALL).catch((error: unknown) => error)
   await confirm()
   expect(await refused).toMatchObject({ details: { reason: 'cannotSign' } })

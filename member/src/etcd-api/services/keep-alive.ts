@@ -5,7 +5,7 @@ import type { Remaining } from '../../lease/lessor.ts'
 import type { WaitingLease } from '../../node/requests/leases.ts'
 import type { ServingMember } from '../../node/serving-member.ts'
 import { decodeLeaseKeepAliveRequest } from '../../wire/lease.gen.ts'
-import { CallRights } from '../call-permissions.ts'
+import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import {
   failureStatus,
@@ -99,7 +99,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
   /** If not, the call has ended. Each renewal shows the token anew, and so keeps it from expiring. */
   #mayRenew(id: bigint): boolean {
     const need = { type: 'leases', use: 'write', ids: [leaseAsked(id)] } as const
-    const refusal = new CallRights(this.#call, this.#member!).refusalOf(need)
+    const refusal = new CallPermissions(this.#call, this.#member!).refusalOf(need)
     if (refusal !== undefined) this.#end(refusalStatus(refusal))
     return refusal === undefined
   }

@@ -12,7 +12,7 @@ import {
   type WatchRequest,
 } from '../../wire/watch.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
-import { CallRights } from '../call-permissions.ts'
+import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import {
   failureStatus,
@@ -171,7 +171,7 @@ class WatchCall implements CallHandler, LastingCall {
     const member = this.#member!
     const interval = intervalOf(request)
     const startRevision = toSafe(request.startRevision)
-    const rights = new CallRights(this.#call, member)
+    const rights = new CallPermissions(this.#call, member)
     const refusal = whyNotAllowed(rights, interval) ?? this.#whyNot(request, interval)
     if (refusal !== undefined) {
       const w = this.begun(this.#revision)
@@ -269,7 +269,7 @@ class OneWatch implements WatchOwner {
   readonly #member: ServingMember
   readonly #id: bigint
   readonly #request: WatchCreateRequest
-  readonly #rights: CallRights
+  readonly #rights: CallPermissions
   readonly #audience: Audience
   #watcher: Watcher | undefined
   #hasHeard = false
@@ -279,7 +279,7 @@ class OneWatch implements WatchOwner {
     member: ServingMember
     id: bigint
     request: WatchCreateRequest
-    rights: CallRights
+    rights: CallPermissions
   }) {
     this.#call = options.call
     this.#member = options.member
@@ -385,7 +385,10 @@ class OneWatch implements WatchOwner {
 }
 
 /** As Go prints a status: etcd's client compares the whole text, and logs in again after some. */
-function whyNotAllowed(rights: CallRights, { key, rangeEnd }: WatchedRange): string | undefined {
+function whyNotAllowed(
+  rights: CallPermissions,
+  { key, rangeEnd }: WatchedRange,
+): string | undefined {
   const refusal = rights.refusalOf({ type: 'read', key, rangeEnd })
   if (refusal === undefined) return undefined
   const { code, message } = refusalStatus(refusal)

@@ -12,7 +12,14 @@ import {
   refusalOfNeed,
 } from '../../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
-import type { AuthNode, Credentials, LoginOptions, NameAndPassword } from '../auth-node.ts'
+import type {
+  AuthNode,
+  Credentials,
+  LoginOptions,
+  NameAndPassword,
+  Verification,
+  VerifiedToken,
+} from '../auth-node.ts'
 import type { CallOptions } from '../member-node.ts'
 import { authError, loginIndex } from '../requests/outcomes.ts'
 import type { Requests } from '../requests/requests.ts'
@@ -78,14 +85,24 @@ export class Access implements AuthNode {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Who shows these credentials, or why nobody does. */
-  identify({ token, commonName }: Credentials): Caller | AuthRefusal {
+  get hasSignedTokens(): boolean {
+    return this.#options.logins?.signedTokens !== undefined
+  }
+
+  /** Checks the signature of a JWT. Other credentials have none, and give undefined. */
+  verify({ token }: Credentials): Verification {
+    return token === undefined ? undefined : this.#options.logins?.signedTokens?.verify(bare(token))
+  }
+
+  /** Returns the caller, or why there is none. `verified` is what `verify` gave for these credentials. */
+  identify({ token, commonName }: Credentials, verified?: VerifiedToken): Caller | AuthRefusal {
     if (token === undefined) {
       return commonName === undefined ? 'userEmpty' : { user: commonName, revision: 0 }
     }
-    const bare = token.startsWith(BEARER) ? token.slice(BEARER.length) : token
-    const signed = this.#options.logins?.signedTokens
-    const caller = signed === undefined ? this.#tokens.use(bare) : signed.verify(bare)
+    if (verified !== undefined && this.#options.clock.wallMs() >= verified.expiresMs) {
+      return 'invalidToken'
+    }
+    const caller = this.hasSignedTokens ? verified?.caller : this.#tokens.use(bare(token))
     if (caller === undefined) return 'invalidToken'
     if (!this.#auth.isVoid(caller)) return caller
     return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
@@ -123,8 +140,9 @@ export class Access implements AuthNode {
     return this.#nextCatchUp
   }
 
-  admit(credentials: Credentials, need: Need): Promise<Caller | undefined> {
-    return this.#admit(need, () => this.identify(credentials))
+  async admit(credentials: Credentials, need: Need): Promise<Caller | undefined> {
+    const verified = await this.verify(credentials)
+    return this.#admit(need, () => this.identify(credentials, verified))
   }
 
   admitByPassword(
@@ -153,7 +171,7 @@ export class Access implements AuthNode {
     if (typeof caller === 'string') throw authError(caller)
     if (this.#auth.isVoid(caller)) throw authError('oldRevision')
     if (signedTokens !== undefined) {
-      const token = signedTokens.sign({ ...caller, revision: this.revision })
+      const token = await signedTokens.sign({ ...caller, revision: this.revision })
       if (token !== undefined) return token
       throw authError('cannotSign')
     }
@@ -200,4 +218,8 @@ export class Access implements AuthNode {
     const matches = await this.#logins.passwords.matches(password, user?.passwordHash, timeoutMs)
     return matches ? { user: name, revision } : 'authFailed'
   }
+}
+
+function bare(token: string): string {
+  return token.startsWith(BEARER) ? token.slice(BEARER.length) : token
 }

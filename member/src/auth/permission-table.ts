@@ -1,0 +1,124 @@
+// The one table of what each operation requires while authentication is on, however it arrives:
+// over REST, as a method of etcd's API (gRPC, JSON gateway or embedding), or as a log entry.
+// Whatever the table does not name requires root.
+
+export interface AccessRule {
+  /** The last three require a user whose roles cover the keys that the request names. */
+  readonly needs: 'nothing' | 'user' | 'root' | 'readKey' | 'writeKey' | 'readPrefix'
+  /**
+   * What is enough instead over REST, at a member that the operator runs. The status requires
+   * nothing there: the operator may have no certificate, and a lost password must not blind it.
+   */
+  readonly operatorShows?: 'certificate' | 'nothing'
+  /** The stream opens for anybody, and each request on it is refused by itself. */
+  readonly isPerMessage?: true
+}
+
+interface Row extends AccessRule {
+  /** The operation ids of /openapi.json. */
+  readonly rest?: readonly string[]
+  readonly methods?: readonly string[]
+  /** Every release must apply an entry alike: moving one to another row needs a feature level. */
+  readonly entries?: readonly string[]
+}
+
+const service =
+  (name: string) =>
+  (...methods: readonly string[]): readonly string[] =>
+    methods.map((method) => `/${name}/${method}`)
+
+const kv = service('etcdserverpb.KV')
+const lease = service('etcdserverpb.Lease')
+const cluster = service('etcdserverpb.Cluster')
+const maintenance = service('etcdserverpb.Maintenance')
+const auth = service('etcdserverpb.Auth')
+
+const TABLE = [
+  {
+    needs: 'nothing',
+    rest: ['getHealth', 'getStartup', 'getLiveness', 'getReadiness', 'getMetrics'],
+    methods: service('grpc.health.v1.Health')('Check', 'Watch'),
+  },
+  { needs: 'nothing', methods: auth('AuthStatus', 'Authenticate') },
+  // Only members propose these entries, each about itself.
+  { needs: 'nothing', entries: ['memberAttributes'] },
+
+  { needs: 'readKey', rest: ['getKey'] },
+  { needs: 'readPrefix', rest: ['getKeys'], methods: kv('Range', 'RangeStream') },
+  {
+    needs: 'readPrefix',
+    rest: ['watchKeys'],
+    methods: service('etcdserverpb.Watch')('Watch'),
+    isPerMessage: true,
+  },
+  {
+    needs: 'writeKey',
+    rest: ['putKey', 'deleteKey'],
+    methods: kv('Put', 'DeleteRange', 'Txn'),
+    entries: ['put', 'deleteRange', 'txn'],
+  },
+  { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive'), entries: ['leaseRevoke'] },
+  { needs: 'writeKey', methods: service('v3lockpb.Lock')('Lock', 'Unlock') },
+  {
+    needs: 'writeKey',
+    methods: service('v3electionpb.Election')('Campaign', 'Proclaim', 'Resign'),
+  },
+  { needs: 'readPrefix', methods: service('v3electionpb.Election')('Leader', 'Observe') },
+
+  { needs: 'user', rest: ['getOpenApi'] },
+  { needs: 'user', entries: ['login'] },
+  {
+    needs: 'user',
+    methods: lease('LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases'),
+    entries: ['leaseGrant'],
+  },
+  {
+    needs: 'user',
+    operatorShows: 'nothing',
+    rest: ['getStatus', 'watchStatus'],
+    methods: maintenance('Status'),
+  },
+  {
+    needs: 'user',
+    operatorShows: 'certificate',
+    rest: ['getCluster', 'getNodes', 'getMembers'],
+    methods: cluster('MemberList'),
+  },
+  // Raising or clearing an alarm requires root on top, and so does reading another's user or role.
+  { needs: 'user', methods: maintenance('Alarm'), entries: ['alarm'] },
+  { needs: 'user', methods: auth('UserGet', 'RoleGet') },
+
+  {
+    needs: 'root',
+    operatorShows: 'certificate',
+    rest: ['addMember', 'removeMember', 'updateMember', 'promoteMember', 'replaceMember'],
+    methods: cluster('MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote'),
+  },
+  {
+    needs: 'root',
+    operatorShows: 'certificate',
+    rest: ['transferLeader'],
+    methods: maintenance('MoveLeader'),
+  },
+  { needs: 'root', operatorShows: 'certificate', rest: ['finalize'], entries: ['finalize'] },
+  { needs: 'root', rest: ['compact'], methods: kv('Compact'), entries: ['compaction'] },
+  { needs: 'root', rest: ['getSnapshot'], methods: maintenance('Snapshot') },
+  { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },
+  { needs: 'root', methods: service('raftbase.Migration')('RaiseRevision') },
+  { needs: 'root', methods: auth('AuthEnable', 'AuthDisable', 'UserGrantRole', 'UserRevokeRole') },
+  { needs: 'root', methods: auth('UserAdd', 'UserList', 'UserDelete', 'UserChangePassword') },
+  { needs: 'root', methods: auth('RoleAdd', 'RoleList', 'RoleDelete') },
+  { needs: 'root', methods: auth('RoleGrantPermission', 'RoleRevokePermission') },
+] as const satisfies readonly Row[]
+
+export type OperationId = Extract<(typeof TABLE)[number], { rest: unknown }>['rest'][number]
+
+export const REST_RULES = Object.fromEntries(rulesBy('rest')) as Readonly<
+  Record<OperationId, AccessRule>
+>
+export const METHOD_RULES = rulesBy('methods')
+export const ENTRY_RULES = rulesBy('entries')
+
+function rulesBy(column: 'rest' | 'methods' | 'entries'): ReadonlyMap<string, AccessRule> {
+  return new Map(TABLE.flatMap((row: Row) => (row[column] ?? []).map((name) => [name, row])))
+}
