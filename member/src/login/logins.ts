@@ -20,9 +20,6 @@ export async function openLogins(config: AuthConfig): Promise<Logins> {
 }
 
 async function openJwt(config: JwtConfig): Promise<SignedTokens> {
-  const [{ Jwt }, { readJwtKey }] = await Promise.all([
-    import('./jwt.ts'),
-    import('../config/jwt-key.ts'),
-  ])
+  const [{ Jwt }, { readJwtKey }] = await Promise.all([import('./jwt.ts'), import('./jwt-key.ts')])
   return new Jwt({ ...config, key: readJwtKey(config), clock: systemClock })
 }

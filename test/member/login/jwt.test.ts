@@ -9,7 +9,7 @@ import { describeProblem } from '../../../lib/config.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import { Jwt } from '../../../member/src/login/jwt.ts'
-import { readJwtKey } from '../../../member/src/config/jwt-key.ts'
+import { readJwtKey } from '../../../member/src/login/jwt-key.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-jwt-'))
 afterAll(() => rmSync(folder, { recursive: true }))
