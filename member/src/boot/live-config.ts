@@ -9,9 +9,10 @@ import type { LogLevel } from '../../../lib/log-level.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { decodeText, whyUnreadable } from '../../../lib/text-file.ts'
 import { type FileContents, NOT_A_FILE, WatchedFiles } from '../../../lib/watched-files.ts'
+import type { AutoCompaction } from '../config/compaction-config.ts'
 import { type LoadedConfig, loadMemberConfig, type MemberConfig } from '../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
-import type { AutoCompaction, ConfigFileStatus } from '../node/member-node.ts'
+import type { ConfigFileStatus } from '../node/member-node.ts'
 import { MEMBER_SETTINGS } from '../config/settings.ts'
 
 /** What may change. */

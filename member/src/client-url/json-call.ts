@@ -4,10 +4,19 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
+import type { ByteBudget } from '../grpc/byte-budget.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
-import { type ByteBudget, TOO_MANY_REQUESTS } from '../etcd-api/server.ts'
-import { CODES, type Code, FAILURE, OK, type Status, status, tooLarge } from '../grpc/status.ts'
+import {
+  type Code,
+  CODES,
+  FAILURE,
+  OK,
+  status,
+  type Status,
+  TOO_MANY_REQUESTS,
+  tooLarge,
+} from '../grpc/status.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { fromJson, toJson } from './json-messages.ts'
 import { JsonPieces } from './json-pieces.ts'

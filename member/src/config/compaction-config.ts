@@ -6,8 +6,12 @@ import {
   COMPACTION_RETENTION_MS_MIN,
   COMPACTION_RETENTION_REVISIONS_MAX,
 } from './limits.ts'
-import type { AutoCompaction } from '../node/member-node.ts'
 import type { SettingsReader } from './setting-values.ts'
+
+/** What is kept of the history; 0 keeps all of it. */
+export type AutoCompaction =
+  | { readonly mode: 'periodic'; readonly retentionMs: number }
+  | { readonly mode: 'revision'; readonly retentionRevisions: number }
 
 const HOUR_MS = 3_600_000
 

@@ -31,7 +31,7 @@ import {
   withoutPlainTwins,
 } from './address.ts'
 import { type ClusterConfig, parseExistingCluster, readCluster } from './cluster-config.ts'
-import { readAutoCompaction } from './compaction-config.ts'
+import { type AutoCompaction, readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
@@ -55,7 +55,6 @@ import {
   WATCH_PROGRESS_MS_MIN,
 } from './limits.ts'
 import { type AuthConfig, readAuth } from './auth-config.ts'
-import type { AutoCompaction } from '../node/member-node.ts'
 import {
   bytesIn,
   inRange,

@@ -1,7 +1,6 @@
 // The settings that bound clients of etcd's API: operations of a transaction, calls of a connection, and pings.
 
 import { type Parsed, parseDuration } from '../../../lib/typed-text.ts'
-import type { PingTimes } from '../etcd-api/server.ts'
 import {
   PING_INTERVAL_MS_DEFAULT,
   PING_MS_MAX,
@@ -13,6 +12,16 @@ import {
   TXN_OPS_MAX,
 } from './limits.ts'
 import { inRange, integerIn, type SettingsReader } from './setting-values.ts'
+
+/** Zero turns each off. */
+export interface PingTimes {
+  /** Silence of a client before it is pinged. */
+  readonly intervalMs: number
+  /** Further silence before it is cut off. */
+  readonly timeoutMs: number
+  /** Least time between two pings of a client that is sent nothing. */
+  readonly spacingMs: number
+}
 
 export interface GrpcConfig {
   readonly txnOpsMax: number

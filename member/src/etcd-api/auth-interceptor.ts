@@ -7,9 +7,9 @@ import type { Verification } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import { CallPermissions, credentialsOf } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
-import { failureStatus, refusalAt, TOO_MANY_REQUESTS } from './error-map.ts'
+import { failureStatus, refusalAt } from './error-map.ts'
 import type { ByteBudget } from '../grpc/byte-budget.ts'
-import { FAILURE, type Status } from '../grpc/status.ts'
+import { FAILURE, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 
 /** What keeping a message costs beside its bytes. */
 const MESSAGE_BYTES = 256

@@ -4,7 +4,7 @@
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
 import type { AuthRefusal } from '../auth/auth-store.ts'
-import { type Status, type StatusDetails, status } from '../grpc/status.ts'
+import { status, type Status, type StatusDetails, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 
 export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
 export const STOPPED = status('unavailable', 'etcdserver: server stopped')
@@ -21,7 +21,6 @@ export const COMPACTED = status(
   'etcdserver: mvcc: required revision has been compacted',
 )
 const TIMEOUT = status('unavailable', 'etcdserver: request timed out')
-export const TOO_MANY_REQUESTS = status('resourceExhausted', 'etcdserver: too many requests')
 const TOO_LARGE = status('invalidArgument', 'etcdserver: request is too large')
 const NO_SPACE = status('resourceExhausted', 'etcdserver: mvcc: database space exceeded')
 const CORRUPT = status('dataLoss', 'etcdserver: corrupt cluster')

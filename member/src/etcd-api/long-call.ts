@@ -9,15 +9,9 @@ import type { ServingMember } from '../node/serving-member.ts'
 import type { Writer } from '../wire/writer.ts'
 import { CallPermissions } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
-import {
-  failureStatus,
-  NO_LEADER,
-  NOT_FOR_LEARNERS,
-  refusalAt,
-  TOO_MANY_REQUESTS,
-} from './error-map.ts'
+import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalAt } from './error-map.ts'
 import type { LastingCall, Method, Services } from './service-context.ts'
-import { FAILURE, OK, status, type Status } from '../grpc/status.ts'
+import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { newMessage } from './unary.ts'
 
 /** Calls of this kind at a time, of all clients. */

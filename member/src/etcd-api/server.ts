@@ -5,6 +5,7 @@ import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import type { PingTimes } from '../config/grpc-config.ts'
 import { STREAMS_DEFAULT } from '../config/limits.ts'
 import type { ServingMember } from '../node/serving-member.ts'
 import type {
@@ -20,17 +21,15 @@ import { NO_LEADER, STOPPED } from './error-map.ts'
 import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
-import { type ByteCounts, Pings, type PingTimes } from '../grpc/pings.ts'
+import { type ByteCounts, Pings } from '../grpc/pings.ts'
 import { ByteBudget } from '../grpc/byte-budget.ts'
 import { type Method, Services, type ServicesOptions } from './service-context.ts'
 import { status, type Status } from '../grpc/status.ts'
 
 export { alarmsOf } from './services/alarm.ts'
 export { registerCallMetrics } from './call-metrics.ts'
-export { failureStatus, TOO_MANY_REQUESTS } from './error-map.ts'
+export { failureStatus } from './error-map.ts'
 export { databaseBytes } from './services/maintenance.ts'
-export type { PingTimes } from '../grpc/pings.ts'
-export type { ByteBudget } from '../grpc/byte-budget.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/

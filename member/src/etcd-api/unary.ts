@@ -21,13 +21,12 @@ import {
   NOT_FOR_LEARNERS,
   refusalAt,
   type StoreRevisions,
-  TOO_MANY_REQUESTS,
 } from './error-map.ts'
 import { lengthOf, type Part, PIECE_BYTES, piecesOf } from './long-answer.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
 import type { Method, Services } from './service-context.ts'
-import { FAILURE, OK, type Status, status } from '../grpc/status.ts'
+import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { timeoutOf } from '../grpc/timeout.ts'
 
 /** What makes a method of its own. `begin` ends in one of `write`, `read`, `answer`, `turnDown` and `end` of the call. */

@@ -2,9 +2,8 @@
 
 import { Buffer } from 'node:buffer'
 import { InvariantViolation } from '../../../lib/assert.ts'
-import { TOO_MANY_REQUESTS } from '../etcd-api/error-map.ts'
 import { PREFIX_BYTES, type Unreadable } from './message-reader.ts'
-import { type Status, status, tooLarge } from './status.ts'
+import { status, type Status, TOO_MANY_REQUESTS, tooLarge } from './status.ts'
 
 /** Fills in the bytes that `send` asks to be free; `length` is given where more of the message follows. */
 export function prefixed(message: Uint8Array, length = message.length - PREFIX_BYTES): Uint8Array {

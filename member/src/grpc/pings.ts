@@ -1,15 +1,7 @@
 // The pings of one connection, both ways: when a silent client is pinged and given up, and when a client pings too often. It
 // goes by the byte counts of the socket, so calls pay nothing for it and both kinds of HTTP/2 behave alike.
 
-/** Zero turns each off. */
-export interface PingTimes {
-  /** Silence of a client before it is pinged. */
-  readonly intervalMs: number
-  /** Further silence before it is cut off. */
-  readonly timeoutMs: number
-  /** Least time between two pings of a client that is sent nothing. */
-  readonly spacingMs: number
-}
+import type { PingTimes } from '../config/grpc-config.ts'
 
 /** A socket counts them; a stream in memory does not. */
 export interface ByteCounts {

@@ -51,3 +51,5 @@ export function tooLarge(bytes: number, bytesMax: number): Status {
   const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`
   return { ...status('resourceExhausted', message), details: { bytes, limitBytes: bytesMax } }
 }
+
+export const TOO_MANY_REQUESTS = status('resourceExhausted', 'etcdserver: too many requests')

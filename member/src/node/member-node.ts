@@ -5,8 +5,6 @@ import type { TlsStatus } from '../tls/holder.ts'
 import type { Caller } from '../auth/auth-store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 
-export type { AutoCompaction } from './cluster/compaction-schedule.ts'
-
 export type MemberPhase =
   /** Before the data directory is known to be this member's. */
   | 'starting'

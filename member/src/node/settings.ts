@@ -1,9 +1,10 @@
 // The tunables of a node and their defaults, derived from the two that users set: heartbeat interval and election timeout.
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
+import type { AutoCompaction } from '../config/compaction-config.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
-import { type AutoCompaction, KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
+import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
 
 /** Ticks in a heartbeat interval: fine enough for early elections, coarse enough to be idle. */
 const TICKS_PER_HEARTBEAT = 10

@@ -3,8 +3,8 @@
 // how a failure is shrunk.
 
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import type { AutoCompaction } from '../node/member-node.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
+import type { AutoCompaction } from '../config/compaction-config.ts'
 import { type NodeSettings, nodeSettings } from '../node/settings.ts'
 import type { DiskSpeed } from './disk.ts'
 import {

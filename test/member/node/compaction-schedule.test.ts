@@ -1,8 +1,8 @@
 // When and how far history is compacted, on a clock of the test.
 
 import { describe, expect, test } from 'vitest'
+import type { AutoCompaction } from '../../../member/src/config/compaction-config.ts'
 import {
-  type AutoCompaction,
   CompactionSchedule,
   lookAgainMs,
 } from '../../../member/src/node/cluster/compaction-schedule.ts'

@@ -25,6 +25,22 @@ export interface ModuleBoundary {
   readonly externals?: readonly string[]
 }
 
+/** What lies in member/src, from the top. Nothing imports from a row above its own. */
+export const LAYERS: readonly (readonly string[])[] = [
+  ['entry.ts', 'main.ts'],
+  ['cli', 'etcd-command', 'embed', 'simulator'],
+  ['backup', 'migrate'],
+  ['boot'],
+  ['client', 'rest-client'],
+  ['rest', 'console', 'client-url', 'metrics'],
+  ['etcd-api', 'login'],
+  ['grpc', 'http2'],
+  ['node'],
+  ['apply', 'wal', 'transport', 'tls', 'wire'],
+  ['raft', 'mvcc', 'lease', 'auth', 'config'],
+  ['version.ts'],
+]
+
 const types = (path: string, names?: readonly string[]): AllowedImport =>
   names === undefined ? { path, typesOnly: true } : { path, typesOnly: true, names }
 
@@ -41,6 +57,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   { path: 'lib/membership-file.ts' },
 ]
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
+const TLS: AllowedImport = { path: 'member/src/tls/' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const RAFT_TYPES: readonly AllowedImport[] = [
@@ -68,7 +85,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   { root: 'member/src/mvcc/', facade: ['store.ts', 'restore.ts'], ...PURE_STATE },
   { root: 'member/src/lease/', facade: ['lessor.ts'], ...PURE_STATE },
-  { root: 'member/src/auth/', facade: ['auth-store.ts'], ...PURE_STATE },
+  { root: 'member/src/auth/', facade: ['auth-store.ts', 'permission-table.ts'], ...PURE_STATE },
   {
     root: 'member/src/apply/',
     facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts'],
@@ -112,7 +129,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     root: 'member/src/transport/',
     facade: ['transport.ts', 'peer-transport.ts', 'tls.ts'],
-    imports: [LIB, LIMITS, WIRE, ...RAFT_TYPES],
+    imports: [LIB, LIMITS, TLS, WIRE, ...RAFT_TYPES],
   },
   {
     root: 'member/src/node/',
@@ -131,6 +148,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       LIMITS,
+      types('member/src/config/'),
+      types('member/src/tls/'),
       { path: 'member/src/raft/' },
       { path: 'member/src/apply/' },
       { path: 'member/src/mvcc/' },
@@ -150,6 +169,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/config/address.ts' },
       WIRE,
       { path: 'member/src/node/' },
+      TLS,
+      { path: 'member/src/auth/permission-table.ts' },
       { path: 'member/src/console/' },
     ],
   },
@@ -172,16 +193,20 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: ['node:buffer', 'node:stream'],
   },
   {
-    // Requests go as they came, results as they are kept: nothing is built in between.
+    // Calls and messages of gRPC. It knows no service.
     root: 'member/src/grpc/',
-    facade: [
-      'server.ts',
-      'connection.ts',
-      'message-reader.ts',
-      'methods.ts',
-      'services.ts',
-      'status.ts',
+    imports: [
+      LIB,
+      TLS,
+      { path: 'member/src/http2/' },
+      types('member/src/config/'),
+      types('member/src/node/auth-node.ts'),
     ],
+  },
+  {
+    // Requests go as they came, results as they are kept: nothing is built in between.
+    root: 'member/src/etcd-api/',
+    facade: ['server.ts', 'methods.ts', 'service-context.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -192,13 +217,22 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/mvcc/' },
       { path: 'member/src/auth/' },
       types('member/src/lease/'),
-      { path: 'member/src/http2/' },
+      types('member/src/config/'),
+      { path: 'member/src/grpc/' },
     ],
   },
   {
     root: 'member/src/client-url/',
     facade: ['client-listener.ts'],
-    imports: [LIB, LIMITS, WIRE, { path: 'member/src/node/' }, { path: 'member/src/grpc/' }],
+    imports: [
+      LIB,
+      LIMITS,
+      TLS,
+      WIRE,
+      { path: 'member/src/node/' },
+      { path: 'member/src/etcd-api/' },
+      { path: 'member/src/grpc/' },
+    ],
   },
   {
     // What programs speak to a cluster with: it knows the messages of etcd's services, and no member.
@@ -217,7 +251,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
-  { root: 'member/src/' },
+  { root: 'member/src/', imports: [LIB] },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
   {
     root: 'operator/src/resources/',
@@ -355,6 +389,8 @@ export const PACKAGE_HOMES: readonly {
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
   { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
+  { name: 'jose', homes: ['member/src/login/jwt.ts'] },
+  { name: '@prometheus-io/client', homes: ['lib/metrics.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },
@@ -374,7 +410,7 @@ export interface Seam {
 }
 
 /** The simulator owns time, randomness, disk and network: a real one in it would make runs differ. */
-const SIMULATOR = 'test/sim/'
+const SIMULATOR = ['member/src/simulator/', 'test/sim/']
 const SIMULATOR_HOMES = [
   'test/sim/main.ts',
   'test/sim/mutate.ts',
@@ -383,7 +419,7 @@ const SIMULATOR_HOMES = [
   'test/sim/seeds.ts',
   'test/sim/checkers/linearizability.test.ts',
 ] as const
-const SOURCES = ['lib/', 'member/src/', 'operator/src/', SIMULATOR] as const
+const SOURCES = ['lib/', 'member/src/', 'operator/src/', ...SIMULATOR] as const
 const SIMULATED = [
   'member/src/raft/',
   'member/src/mvcc/',
@@ -422,7 +458,7 @@ export const SEAMS: readonly Seam[] = [
     name: 'the disk',
     code: /(?!)/,
     modules: ['node:fs', 'node:fs/promises'],
-    within: [...SIMULATED, SIMULATOR],
+    within: [...SIMULATED, ...SIMULATOR],
     homes: ['member/src/wal/disk.ts', ...SIMULATOR_HOMES],
   },
   {
@@ -438,7 +474,7 @@ export const SEAMS: readonly Seam[] = [
       'node:dns',
       'node:dns/promises',
     ],
-    within: [...SIMULATED, SIMULATOR],
+    within: [...SIMULATED, ...SIMULATOR],
     homes: ['member/src/transport/socket.ts', 'member/src/transport/tls.ts'],
   },
   {

@@ -16,6 +16,24 @@ export interface Fixture {
 
 export const FIXTURES: readonly Fixture[] = [
   {
+    rule: 'member/src has layers',
+    shows: 'a tool that imports a command',
+    files: { 'member/src/backup/a.ts': "import type { B } from '../cli/b.ts'" },
+    violation: ['member/src/backup/a.ts:1', 'higher layer'],
+  },
+  {
+    rule: 'member/src has layers',
+    shows: 'a loose file',
+    files: { 'member/src/a.ts': '' },
+    violation: ['belongs to no layer'],
+  },
+  {
+    rule: 'lib/ holds only',
+    shows: 'a file that only the member uses',
+    files: { 'lib/a.ts': '', 'member/src/main.ts': "import '../../lib/a.ts'" },
+    violation: ['lib/a.ts: operator/ does not use it'],
+  },
+  {
     rule: 'a module imports only',
     shows: 'the core that imports a node: module',
     files: { 'member/src/raft/log.ts': "import { Buffer } from 'node:buffer'" },

@@ -4,6 +4,7 @@
 import {
   type AllowedImport,
   BOUNDARIES,
+  LAYERS,
   type ModuleBoundary,
   PACKAGE_ENTRY,
   PACKAGE_HOMES,
@@ -24,6 +25,8 @@ const DEFAULT_EXPORTED = /^vitest(?:\.\w+)?\.config\.ts$/
 
 export const RULES: readonly Rule[] = [
   { name: 'a module imports only what its boundary allows', check: checkBoundaries },
+  { name: 'member/src has layers, and no import runs upwards', check: checkLayers },
+  { name: 'lib/ holds only what member and operator both use', check: checkShared },
   { name: 'another module is imported through its façade', check: checkFacades },
   { name: 'a package is imported in its one home', check: checkPackageHomes },
   {
@@ -133,6 +136,39 @@ function describe(imports: readonly AllowedImport[]): string {
     .join(', ')
 }
 
+/** Returns -1 for a path of member/src that is in no layer, and undefined outside of it. */
+function layerOf(path = ''): number | undefined {
+  const name = /^member\/src\/([^/]+)/.exec(path)?.[1]
+  return name === undefined ? undefined : LAYERS.findIndex((row) => row.includes(name))
+}
+
+function checkLayers(sources: readonly SourceFile[]): string[] {
+  return sources.flatMap((file) => {
+    const own = layerOf(file.path)
+    if (own === undefined) return []
+    if (own === -1) return [`${file.path}: belongs to no layer`]
+    return file.imports
+      .filter(({ specifier }) => (layerOf(resolveImport(file.path, specifier)) ?? own) < own)
+      .map(({ specifier, line }) => `${at(file, line)}: '${specifier}' is in a higher layer`)
+  })
+}
+
+function checkShared(sources: readonly SourceFile[]): string[] {
+  const importsOf = new Map(sources.map(({ path, imports }) => [path, imports]))
+  const below = (root: string) => [...importsOf.keys()].filter((path) => path.startsWith(root))
+  return ['member/', 'operator/'].flatMap((program) => {
+    const used = new Set(below(program))
+    for (const path of used) {
+      for (const { specifier } of importsOf.get(path) ?? []) {
+        used.add(resolveImport(path, specifier) ?? specifier)
+      }
+    }
+    return below('lib/')
+      .filter((path) => !used.has(path))
+      .map((path) => `${path}: ${program} does not use it`)
+  })
+}
+
 function checkFacades(sources: readonly SourceFile[]): string[] {
   const violations: string[] = []
   for (const file of sources) {
@@ -153,9 +189,13 @@ function checkFacades(sources: readonly SourceFile[]): string[] {
   return violations
 }
 
-/** The one place that constructs every module, real seams included; it decides nothing. */
+/** These construct every module: two with the real seams, and the simulator with its own. */
 function isCompositionRoot(path: string): boolean {
-  return path === 'member/src/boot/server.ts' || path === 'member/src/boot/front-ends.ts'
+  return isWithin(path, [
+    'member/src/boot/server.ts',
+    'member/src/boot/front-ends.ts',
+    'member/src/simulator/',
+  ])
 }
 
 function checkPackageHomes(sources: readonly SourceFile[]): string[] {
@@ -270,7 +310,8 @@ function checkBarrels(sources: readonly SourceFile[]): string[] {
 
 function checkModuleState(sources: readonly SourceFile[]): string[] {
   return matches(
-    sources.filter((file) => isProduct(file.path)),
+    // The simulator's drain counts immediates, which belong to the process.
+    sources.filter(({ path }) => isProduct(path) && path !== 'member/src/simulator/drain.ts'),
     /^(?:export\s+)?(?:(?:let|var)\s+\w+|const\s+\w+[^=\n]*=\s*new\s+(?:Map|Set|WeakMap|WeakSet)\b[^(\n]*\(\s*\)|const\s+\w+\b(?!\s*:\s*(?:readonly\b|Readonly))[^=\n]*=\s*\[\]\s*$)/gm,
     (found) =>
       `'${found.trim()}' is state of the module; let a constructor or an options object bring it`,

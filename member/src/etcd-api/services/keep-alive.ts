@@ -7,16 +7,10 @@ import type { ServingMember } from '../../node/serving-member.ts'
 import { decodeLeaseKeepAliveRequest } from '../../wire/lease.gen.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
-import {
-  failureStatus,
-  NO_LEADER,
-  NOT_FOR_LEARNERS,
-  refusalStatus,
-  TOO_MANY_REQUESTS,
-} from '../error-map.ts'
+import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
 import { leaseAsked, writeNumber } from './lease.ts'
 import type { LastingCall, Services } from '../service-context.ts'
-import { OK, status, type Status } from '../../grpc/status.ts'
+import { OK, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
 import { newMessage } from '../unary.ts'
 
 const ID = 2 << 3

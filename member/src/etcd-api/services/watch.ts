@@ -14,17 +14,11 @@ import {
 import type { Writer } from '../../wire/writer.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
-import {
-  failureStatus,
-  NO_LEADER,
-  NOT_FOR_LEARNERS,
-  refusalStatus,
-  TOO_MANY_REQUESTS,
-} from '../error-map.ts'
+import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
 import type { Audience, LastEvents } from '../last-events.ts'
 import { RECORD_OVERHEAD_BYTES, writeEvent } from '../records.ts'
 import type { LastingCall, Services } from '../service-context.ts'
-import { CODES, status, type Status } from '../../grpc/status.ts'
+import { CODES, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
 import { newMessage } from '../unary.ts'
 
 const WATCH_ID = 2 << 3

@@ -1,10 +1,7 @@
 // When history is compacted, and to which revision. Pure: the time is an argument. Every member remembers which
 // revision its state had when, so that the next leader can go on where the one before has stopped.
 
-/** What is kept of the history; 0 keeps all of it. */
-export type AutoCompaction =
-  | { readonly mode: 'periodic'; readonly retentionMs: number }
-  | { readonly mode: 'revision'; readonly retentionRevisions: number }
+import type { AutoCompaction } from '../../config/compaction-config.ts'
 
 export const KEEP_EVERYTHING: AutoCompaction = { mode: 'periodic', retentionMs: 0 }
 
