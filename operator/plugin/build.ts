@@ -1,10 +1,11 @@
 // Makes the plugin's one file, the archive that krew installs, and its manifest: `node build.ts FOLDER [URL]`. URL is where the
-// archive will be published. The only importer of rolldown.
+// archive will be published.
 
 import { createHash } from 'node:crypto'
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
+import { BUNDLE_OPTIONS, noticesOf } from '../bundle.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice } from './command.ts'
 import { yamlOf } from './output.ts'
@@ -13,7 +14,6 @@ import { archiveOf } from './tar.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const PROGRAM = 'kubectl-raftbase'
 const ENTRY = '\0entry'
-const BUNDLED_PACKAGES = ['ws', 'yaml']
 /** It has a paragraph for each reason. */
 const REASONS_PAGE = 'docs/operator.md'
 
@@ -67,15 +67,9 @@ async function bundle(): Promise<string> {
   const advice = adviceIn(REASONS_PAGE, await read(REASONS_PAGE))
   const main = JSON.stringify(join(import.meta.dirname, 'main.ts'))
   const entry = `import { main } from ${main}\nvoid main(${JSON.stringify(advice)})`
-  const notices = await Promise.all(
-    BUNDLED_PACKAGES.map(async (name) => `${name}:\n${await read(`node_modules/${name}/LICENSE`)}`),
-  )
   await using build = await rolldown({
+    ...BUNDLE_OPTIONS,
     input: ENTRY,
-    cwd: ROOT,
-    platform: 'node',
-    // ws tries them, and can do without.
-    external: ['bufferutil', 'utf-8-validate'],
     plugins: [
       {
         name: 'entry',
@@ -84,9 +78,9 @@ async function bundle(): Promise<string> {
       },
     ],
   })
-  const { output } = await build.generate({ format: 'cjs', codeSplitting: false, comments: false })
-  const licences = `raftbase ${VERSION}, Apache License 2.0. It contains:\n\n${notices.join('\n')}`
-  return `${OPENING}\n/*\n${licences}*/\n;((require) => {\n${output[0].code}\n})(${REQUIRE})\n`
+  const built = await build.generate({ format: 'cjs', codeSplitting: false, comments: false })
+  const licences = `raftbase ${VERSION}, Apache License 2.0. It contains:\n\n${noticesOf(built)}`
+  return `${OPENING}\n/*\n${licences.replaceAll('*/', '* /')}*/\n;((require) => {\n${built.output[0].code}\n})(${REQUIRE})\n`
 }
 
 function manifestOf(archive: { readonly uri: string; readonly sha256: string }): object {

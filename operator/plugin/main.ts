@@ -2,6 +2,7 @@
 // one file of this, and gives it the manual's advice.
 
 import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/exit-codes.ts'
+import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { suggest } from '../../lib/suggest.ts'
 import { collectBeforeExit } from '../../lib/v8-settings.ts'
 import { VERSION } from '../src/version.ts'
@@ -19,7 +20,7 @@ import { Failure, isFailure } from './failure.ts'
 import { type Flag, parseArguments } from './flags.ts'
 import { helpOf, overviewOf, rightsOf } from './help.ts'
 import { KubeApi } from './kube/api.ts'
-import { KUBECTL_FLAGS, startProxy } from './kube/proxy.ts'
+import { connect, KUBECTL_FLAGS } from './kube/connection.ts'
 import { Output } from './output.ts'
 
 export const COMMANDS: readonly Command[] = [
@@ -39,6 +40,7 @@ const REQUEST_TIMEOUT_MS = 60_000
 
 export async function main(advice: Advice): Promise<void> {
   collectBeforeExit()
+  reachFarHosts()
   const output = new Output()
   // `| head` has what it wants.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -77,7 +79,7 @@ async function dispatch(
       throw new Failure('usage', `${command.name} takes one name, and has got ${words.join(', ')}`)
     }
     const timeoutMs = flags.durationMs('request-timeout') ?? REQUEST_TIMEOUT_MS
-    const api = new KubeApi(await startProxy(flags), timeoutMs)
+    const api = new KubeApi(await connect(flags, timeoutMs), timeoutMs)
     return await command.run({ name: words[0], flags, api, output, advice })
   } catch (error) {
     if (!isFailure(error, 'usage', 'forbidden')) throw error

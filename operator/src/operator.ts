@@ -21,15 +21,12 @@ import type { Reconciler } from './controller/reconciler.ts'
 import { pause } from './deadline.ts'
 import { HealthServer } from './health-server.ts'
 import { KubeClient } from './kube/client.ts'
-import {
-  type ClusterAccess,
-  openInClusterAccess,
-  SERVICE_ACCOUNT_FOLDER,
-} from './kube/cluster-access.ts'
+import { type ClusterAccess, openAccess, openKubeconfigAccess } from './kube/cluster-access.ts'
 import { KubeError } from './kube/errors.ts'
 import { EventWriter } from './kube/events.ts'
 import { FencedApi, mustLead } from './kube/fenced-api.ts'
 import type { KubeApi } from './kube/kube-api.ts'
+import { loadServiceAccount } from './kube/kubeconfig.ts'
 import { RateLimit } from './kube/rate-limit.ts'
 import { AuthClient } from './member-client/auth-client.ts'
 import { MembershipClient } from './member-client/membership-client.ts'
@@ -64,7 +61,9 @@ export async function startOperator(
   const lifecycle = new Lifecycle({ log })
   const failed = Promise.withResolvers<Error>()
   try {
-    const access = await openAccess(config)
+    const access = await (config.kubeconfig === undefined
+      ? openAccess(loadServiceAccount)
+      : openKubeconfigAccess(config.kubeconfig))
     const parts = build(config, access, log)
     const health = await lifecycle.start({
       name: 'health server',
@@ -241,18 +240,6 @@ function buildLeadership(
   const spread = (signal: AbortSignal): Promise<void> =>
     config.readsNodes ? keepSpread(own, signal) : Promise.resolve()
   return { api, client, election, identity, spread }
-}
-
-async function openAccess(config: OperatorConfig): Promise<ClusterAccess> {
-  if (config.kubeconfig !== undefined) {
-    const { openKubeconfigAccess } = await import('./kube/kubeconfig.ts')
-    return openKubeconfigAccess(config.kubeconfig)
-  }
-  return openInClusterAccess({
-    environment: process.env,
-    clock: systemClock,
-    folder: SERVICE_ACCOUNT_FOLDER,
-  })
 }
 
 function startHealthServer(

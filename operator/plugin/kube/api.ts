@@ -1,12 +1,17 @@
-// Requests to the API server, through the proxy. Each has a deadline, and each refusal becomes a Failure in the server's words.
+// Sends requests to the API server. Each has a deadline, and each refusal becomes a Failure in the
+// server's words.
 
-import { type IncomingMessage, request } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { KubeObject, ResourceType } from '../../src/api/kube-object.ts'
+import type { ClusterAccess, Credentials } from '../../src/kube/cluster-access.ts'
+import { isKubeError } from '../../src/kube/errors.ts'
+import { HttpConnections } from '../../src/kube/http.ts'
+import { VERSION } from '../../src/version.ts'
 import { Failure } from '../failure.ts'
 import { spanOf } from '../output.ts'
-import type { Proxy } from './proxy.ts'
-import { refusalOf } from './refusal.ts'
+import type { Connection } from './connection.ts'
+import { failAs, refusalOf } from './refusal.ts'
 import { objectIn, readAll } from './streams.ts'
 import { openTunnel } from './tunnel.ts'
 
@@ -27,14 +32,15 @@ export class KubeApi {
   readonly namespace: string
   /** Flags for a kubectl command that is printed for the user. */
   readonly where: string
-  readonly #socketPath: string
+  readonly #access: ClusterAccess
+  readonly #connections = new HttpConnections()
   readonly #timeoutMs: number
   #clockOffsetMs = 0
 
-  constructor({ socketPath, namespace, where }: Proxy, timeoutMs: number) {
+  constructor({ access, namespace, where }: Connection, timeoutMs: number) {
     this.namespace = namespace
     this.where = where
-    this.#socketPath = socketPath
+    this.#access = access
     this.#timeoutMs = timeoutMs
   }
 
@@ -112,22 +118,27 @@ export class KubeApi {
       given.map(([name, value]): [string, string] => [name, String(value)]),
     )
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
-    const sent = request({
-      socketPath: this.#socketPath,
-      path: `${path}?${search.toString()}`,
+    const { headers, ...credentials } = await this.#credentials().catch(failAs('broken'))
+    const late = new AbortController()
+    const timer = setTimeout(() => late.abort(), this.#timeoutMs)
+    const request = {
+      ...credentials,
       method,
-      headers: body === undefined ? {} : { 'content-type': type },
-      agent: false,
-      signal,
-    })
-    const timer = setTimeout(() => sent.destroy(this.#late()), this.#timeoutMs)
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      sent.on('response', resolve).on('error', (error) => {
-        const why = `the connection to the API server broke (${error.message})`
-        reject(error instanceof Failure ? error : new Failure('broken', why))
+      url: this.#url(`${path}?${search.toString()}`),
+      headers: body === undefined ? headers : { ...headers, 'content-type': type },
+      body: body === undefined ? undefined : JSON.stringify(body),
+      signal: AbortSignal.any(signal ? [signal, late.signal] : [late.signal]),
+    }
+    // Only reads reuse connections, because only they can be repeated if the server has closed one.
+    const answer = await this.#connections
+      .send({ ...request, isLongLived: method !== 'GET' })
+      .catch((error: unknown) => {
+        if (!isKubeError(error) || error.details['isReused'] !== true) throw error
+        return this.#connections.send({ ...request, isLongLived: true })
       })
-      sent.end(body === undefined ? undefined : JSON.stringify(body))
-    }).finally(() => clearTimeout(timer))
+      .catch((error: unknown) => failAs('broken')(late.signal.aborted ? this.#late() : error))
+      .finally(() => clearTimeout(timer))
+    if (answer.statusCode === 401) this.#access.invalidate()
     const offsetMs = Date.parse(answer.headers.date ?? '') - Date.now()
     if (!Number.isNaN(offsetMs)) this.#clockOffsetMs = offsetMs
     if (answer.statusCode! < 300) return answer
@@ -135,8 +146,20 @@ export class KubeApi {
   }
 
   /** A connection to a port of a pod. */
-  tunnel(podPath: string, port: number): Promise<Duplex> {
-    return openTunnel({ socketPath: this.#socketPath, podPath, port })
+  async tunnel(podPath: string, port: number): Promise<Duplex> {
+    const credentials = await this.#credentials().catch(failAs('unreachable'))
+    const url = this.#url(`${podPath}/portforward?ports=${port}`)
+    return await openTunnel(url, credentials, () => this.#access.invalidate())
+  }
+
+  async #credentials(): Promise<Credentials> {
+    const found = await this.#access.credentials()
+    return { ...found, headers: { ...found.headers, 'user-agent': `kubectl-raftbase/${VERSION}` } }
+  }
+
+  #url(path: string): URL {
+    const { origin, pathname } = this.#access.server
+    return new URL(origin + pathname.replace(/\/+$/, '') + path)
   }
 
   #late(): Failure {

@@ -1,7 +1,8 @@
 // What an answer of the API server means that is no success.
 
 import type { IncomingMessage } from 'node:http'
-import { Failure } from '../failure.ts'
+import { isKubeError } from '../../src/kube/errors.ts'
+import { Failure, messageOf } from '../failure.ts'
 import { objectIn, readAll } from './streams.ts'
 
 const TEXT_LENGTH_MAX = 2000
@@ -33,7 +34,20 @@ export async function refusalOf(answer: IncomingMessage, path: string): Promise<
     return new Failure('refused', `${message}: upgrade the operator with its CRDs`)
   }
   if (code < 500) return new Failure('refused', message)
-  // The proxy says in plain text why it has got no answer.
+  // A proxy says in plain text why it has got no answer.
   const prefix = said === undefined ? 'no answer through the API server: ' : ''
   return new Failure('broken', prefix + message)
+}
+
+/** Returns a handler that rethrows an error of the shared Kubernetes access as a Failure. */
+export function failAs(kind: Failure['kind']): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof Failure) throw error
+    // Node.js throws its own errors for a token or a key that it cannot use.
+    if (!isKubeError(error)) throw new Failure(kind, messageOf(error))
+    const { path, reason, why, server, systemCode } = error.details
+    const cause = systemCode === 'ECONNREFUSED' ? 'connection refused' : error.cause
+    const parts = [error, path, reason, why, server, cause].filter(Boolean)
+    throw new Failure(kind, parts.map(messageOf).join(': '))
+  }
 }

@@ -1,9 +1,9 @@
 // One connection to a port of a pod, by the API server's port-forward over a WebSocket. The first byte of each message is its
 // channel, 0 for data and 1 for errors, and each channel begins with the port in two bytes. The only importer of ws.
 
-import { connect } from 'node:net'
 import { Duplex } from 'node:stream'
-import { WebSocket } from 'ws'
+import { type ClientOptions, WebSocket } from 'ws'
+import type { Credentials } from '../../src/kube/cluster-access.ts'
 import { Failure } from '../failure.ts'
 import { refusalOf } from './refusal.ts'
 
@@ -13,15 +13,14 @@ const PORT_BYTES = 2
 const OPEN_TIMEOUT_MS = 20_000
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
-interface TunnelTarget {
-  readonly socketPath: string
-  readonly podPath: string
-  readonly port: number
-}
-
-export function openTunnel({ socketPath, podPath, port }: TunnelTarget): Promise<Duplex> {
-  const socket = new WebSocket(`ws://localhost${podPath}/portforward?ports=${port}`, PROTOCOL, {
-    createConnection: () => connect(socketPath),
+/** The Kubernetes library's PortForward has no backpressure, and drops the body of a refusal. */
+export function openTunnel(
+  url: URL,
+  { headers, tls, proxy }: Credentials,
+  onUnauthorized: () => void,
+): Promise<Duplex> {
+  const socket = new WebSocket(url, PROTOCOL, {
+    ...({ ...tls, headers, agent: proxy } as ClientOptions),
     handshakeTimeout: OPEN_TIMEOUT_MS,
     maxPayload: MESSAGE_BYTES_MAX,
     perMessageDeflate: false,
@@ -31,7 +30,8 @@ export function openTunnel({ socketPath, podPath, port }: TunnelTarget): Promise
       reject(new Failure('unreachable', `port-forward has failed (${error.message})`))
     })
     socket.once('unexpected-response', (_request, answer) => {
-      void refusalOf(answer, podPath)
+      if (answer.statusCode === 401) onUnauthorized()
+      void refusalOf(answer, url.pathname)
         .then(({ kind, message }) => {
           throw new Failure(kind === 'forbidden' ? kind : 'unreachable', message)
         })

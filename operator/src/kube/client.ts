@@ -271,7 +271,7 @@ export class KubeClient implements KubeApi {
     const startMs = clock.monotonicMs()
     let code = 'unknown'
     try {
-      const { headers, tls } = await access.credentials()
+      const { headers, tls, proxy } = await access.credentials()
       guard?.()
       const answer = await this.#connections.send({
         method,
@@ -284,6 +284,7 @@ export class KubeClient implements KubeApi {
         },
         body: body === undefined ? undefined : JSON.stringify(body),
         tls,
+        proxy,
         signal,
         isLongLived: verb === 'watch',
       })

@@ -3,8 +3,7 @@
 
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
-import { createHash } from 'node:crypto'
-import type { TlsMaterial } from './cluster-access.ts'
+import type { Credentials } from './cluster-access.ts'
 import { troubleWith } from './connection-trouble.ts'
 import { KubeError } from './errors.ts'
 
@@ -15,12 +14,10 @@ const TCP_KEEP_ALIVE_MS = 15_000
 /** The API server closes idle connections after 90 s or more; we do it first, so that a request never meets a closed one. */
 const IDLE_SOCKET_MS = 60_000
 
-export interface HttpRequest {
+export interface HttpRequest extends Credentials {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   readonly url: URL
-  readonly headers: Readonly<Record<string, string>>
   readonly body?: string | undefined
-  readonly tls: TlsMaterial
   readonly signal: AbortSignal
   /** A connection of its own that is not reused. */
   readonly isLongLived: boolean
@@ -29,16 +26,19 @@ export interface HttpRequest {
 /** The answer's head; `message` is consumed or destroyed by the caller. */
 export type HttpAnswer = IncomingMessage
 
-/** Connections by the TLS material they were opened with: rotated credentials get new ones. */
+/**
+ * The agent of @kubernetes/client-node makes a TLS handshake for each request, so it only serves
+ * proxies. Node.js pools connections by their TLS options: rotated certificates get new ones.
+ */
 export class HttpConnections {
   readonly #plain = new http.Agent(agentOptions())
-  #secure: { readonly fingerprint: string; readonly agent: https.Agent } | undefined
+  readonly #secure = new https.Agent(agentOptions())
 
   /** Sends a request and resolves with the head of its answer. */
   send(request: HttpRequest): Promise<HttpAnswer> {
-    const { method, url, headers, body, tls, signal, isLongLived } = request
+    const { method, url, headers, body, tls, proxy, signal, isLongLived } = request
     const isSecure = url.protocol === 'https:'
-    const agent = isLongLived ? false : isSecure ? this.#agentFor(tls) : this.#plain
+    const agent = proxy ?? (isLongLived ? false : isSecure ? this.#secure : this.#plain)
     const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) }
     const options = { method, headers: { ...headers, ...length }, agent, ...(isSecure ? tls : {}) }
     return new Promise((resolve, reject) => {
@@ -47,11 +47,16 @@ export class HttpConnections {
         return
       }
       const sent = isSecure ? https.request(url, options) : http.request(url, options)
-      const onAbort = () => sent.destroy(new KubeError('aborted', 'given up'))
+      const onAbort = () => {
+        const aborted = new KubeError('aborted', 'given up')
+        sent.destroy(aborted)
+        // A request that still waits for its proxy emits no error.
+        reject(aborted)
+      }
       signal.addEventListener('abort', onAbort, { once: true })
       sent.once('close', () => signal.removeEventListener('abort', onAbort))
       sent.once('socket', (socket) => socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS))
-      sent.on('error', (cause) => reject(notAnswered(cause, url, sent.reusedSocket)))
+      sent.on('error', (cause) => reject(notAnswered(cause, request, sent.reusedSocket)))
       sent.once('response', resolve)
       sent.end(body)
     })
@@ -59,16 +64,7 @@ export class HttpConnections {
 
   close(): void {
     this.#plain.destroy()
-    this.#secure?.agent.destroy()
-  }
-
-  #agentFor(tls: TlsMaterial): https.Agent {
-    const fingerprint = fingerprintOf(tls)
-    if (this.#secure?.fingerprint !== fingerprint) {
-      // Requests under way keep their sockets; idle ones of the old material are not used again and time out.
-      this.#secure = { fingerprint, agent: new https.Agent(agentOptions()) }
-    }
-    return this.#secure.agent
+    this.#secure.destroy()
   }
 }
 
@@ -96,10 +92,10 @@ export function broken(cause: unknown): KubeError {
 }
 
 /** `isReused` marks a kept-alive connection that the server had closed: that says nothing about its address. */
-function notAnswered(cause: unknown, url: URL, isReused: boolean): KubeError {
+function notAnswered(cause: Error, { url, proxy }: HttpRequest, isReused: boolean): KubeError {
   if (cause instanceof KubeError) return cause
   if (isReused) return lost(cause, { isReused })
-  const why = troubleWith(url, cause)
+  const why = proxy ? `${url.host} through its proxy: ${cause.message}` : troubleWith(url, cause)
   if (why === undefined) return lost(cause, {})
   const details = { systemCode: systemCodeOf(cause), why }
   return new KubeError('unavailable', 'API server cannot be reached', { details })
@@ -124,12 +120,4 @@ function agentOptions(): http.AgentOptions {
     maxFreeSockets: SOCKETS_MAX,
     timeout: IDLE_SOCKET_MS,
   }
-}
-
-function fingerprintOf(tls: TlsMaterial): string {
-  const hash = createHash('sha256')
-  for (const part of [tls.ca, tls.cert, tls.key, tls.passphrase, tls.servername]) {
-    hash.update(part ?? '').update('\u0000')
-  }
-  return hash.update(String(tls.rejectUnauthorized)).digest('hex')
 }

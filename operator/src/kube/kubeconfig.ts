@@ -1,233 +1,201 @@
-// Access through a kubeconfig, for developers and tests. The only file that loads @kubernetes/client-node, and only when a
-// kubeconfig is used: it knows the ways to log in that a kubeconfig can name, and costs far more memory than a pod needs
-// (docs/decisions/operator.md#0019). Where it reads a kubeconfig otherwise than kubectl does, that is put right here.
+// Chooses the cluster and the user from kubeconfigs or from a pod's ServiceAccount, as
+// @kubernetes/client-node loads them. Its `loadFromDefault` is never called, because it falls back
+// to localhost:8080 and refuses lists of files that kubectl accepts.
 
-import type { RequestOptions as HttpsOptions } from 'node:https'
-import { dirname, resolve } from 'node:path'
-import type { User } from '@kubernetes/client-node'
-import { systemTimers } from '../../../lib/clock.ts'
-import { readRegularText, UnreadableFile } from '../../../lib/text-file.ts'
-import { unwrap } from '../../../lib/typed-text.ts'
-import type { ClusterAccess, Credentials } from './cluster-access.ts'
+import { existsSync } from 'node:fs'
+import { delimiter, dirname, resolve } from 'node:path'
+import { type Cluster, KubeConfig, type User } from '@kubernetes/client-node'
+import { parseAllDocuments } from 'yaml'
+import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
 import { KubeError } from './errors.ts'
-import { type ExecOptions, whyNoLogin, withExecInfo } from './exec-plugin.ts'
-import { type KubeconfigContent, readKubeconfig, whyNoContext } from './kubeconfig-text.ts'
-import { type KubeconfigTls, type ReadTls, readKubeconfigTls } from './kubeconfig-tls.ts'
+import type { ExecOptions } from './exec-plugin.ts'
 
-const TOKEN_BYTES_MAX = 1024 * 1024
-/** A plug-in may have to ask a distant server; one that asks a person never ends. */
-const LOGIN_MS_MAX = 60_000
-
-interface Opened {
-  readonly kubeConfig: {
-    applyToHTTPSOptions(options: HttpsOptions): Promise<void>
+/** The library's cluster and user, with the fields of a kubeconfig that it drops. */
+export interface Target {
+  /** Errors name this kubeconfig. A ServiceAccount has none. */
+  readonly path?: string
+  readonly cluster: Cluster & { readonly execConfig?: unknown }
+  readonly user: Omit<User, 'exec'> & {
+    readonly exec?: ExecOptions | undefined
+    readonly tokenFile?: string | undefined
+    readonly impersonation?: Readonly<Record<string, string | string[]>>
   }
-  readonly server: URL
   readonly namespace: string | undefined
-  readonly tokenFile: string | undefined
-  /** The program that logs in. */
-  readonly command: string | undefined
-  readonly files: KubeconfigTls
-  /** It only names files and values: what is wrong with them shows at once. */
-  readonly isPlain: boolean
 }
 
-/** Opens the current context of the kubeconfig at `path`. Files that it names are read anew for each request. */
-export async function openKubeconfigAccess(path: string): Promise<ClusterAccess> {
-  let opened = await open(path)
-  let isRefused = false
-  const login = async (): Promise<Credentials> => {
-    if (isRefused) opened = await open(path)
-    isRefused = false
-    return await credentialsOf(opened, path)
+interface Entry {
+  readonly name: string
+  readonly context?: Partial<Record<'cluster' | 'user' | 'namespace', string>>
+  readonly cluster?: {
+    readonly server?: string
+    readonly 'insecure-skip-tls-verify'?: boolean | string
+    readonly extensions?: readonly { readonly name: string; readonly extension: unknown }[]
   }
-  let pending: Promise<Credentials> | undefined
-  /** Requests that are sent together log in once. */
-  const credentials = (): Promise<Credentials> => {
-    pending ??= login().finally(() => (pending = undefined))
-    return pending
+  readonly user?: {
+    readonly exec?: ExecOptions
+    readonly tokenFile?: string
+    readonly 'as-uid'?: string
+    readonly 'as-groups'?: string[]
+    readonly 'as-user-extra'?: Record<string, string[]>
   }
-  if (opened.isPlain) await credentials()
-  const { server, namespace } = opened
-  return { server, namespace, credentials, invalidate: () => (isRefused = true) }
 }
 
-async function open(path: string): Promise<Opened> {
-  const [{ KubeConfig }, { load }] = await Promise.all([
-    import('@kubernetes/client-node'),
-    import('js-yaml'),
-  ])
-  const kubeConfig = new KubeConfig()
-  const folder = dirname(path)
-  let content: KubeconfigContent
-  try {
-    const read = readKubeconfig(path, load)
-    content = read.content
-    kubeConfig.loadFromString(read.text)
-    kubeConfig.makePathsAbsolute(folder)
-  } catch (error) {
-    throw new KubeError('malformed', 'kubeconfig cannot be read', {
-      details: { path, reason: reasonOf(error) },
+type Content = Partial<Record<'clusters' | 'contexts' | 'users', readonly Entry[]>> & {
+  readonly 'current-context'?: string
+}
+
+type Choice = Record<'context' | 'cluster' | 'user', string | undefined>
+
+const KUBECONFIG_BYTES_MAX = 16 * 1024 * 1024
+const EXEC_EXTENSION = 'client.authentication.k8s.io/exec'
+const NO_CLUSTER = { name: 'none', server: '', skipTLSVerify: false }
+
+/** `root` is put before the path at which Kubernetes mounts the ServiceAccount. */
+export function loadServiceAccount(root = ''): Target {
+  if (!process.env['KUBERNETES_SERVICE_HOST']) {
+    throw new KubeError('malformed', 'no kubeconfig is given, and this is no pod', {
+      details: { instead: 'name a kubeconfig with -kubeconfig FILE or KUBECONFIG' },
     })
   }
-  const reason = whyNoContext(content)
-  const cluster = kubeConfig.getCurrentCluster()
-  if (reason !== undefined || cluster === null) {
-    throw new KubeError('malformed', 'kubeconfig has no usable current context', {
-      details: { path, context: kubeConfig.getCurrentContext(), reason },
+  const config = new KubeConfig()
+  config.loadFromCluster(root)
+  const cluster = config.getCurrentCluster()!
+  // The library has no default port, and chooses plain HTTP for the ports 80, 8001 and 8080.
+  const server = cluster.server.replace(/^http:/, 'https:').replace(/:undefined$/, '')
+  const namespace = config.contexts[0]?.namespace?.trim()
+  return { cluster: { ...cluster, server }, user: config.getCurrentUser()!, namespace }
+}
+
+/**
+ * The first file that defines a name wins, as in kubectl. A caller that passes kubectl's flags as
+ * `choice` needs no current context, and gets an empty `server` if no cluster is chosen.
+ */
+export function loadKubeconfig(paths: readonly string[], choice?: Choice): Target {
+  const path = paths.join(delimiter)
+  const files = paths.map(loadFile)
+  const context = choice?.context ?? files.find(({ current }) => current)?.current
+  const refusal = (reason: string) =>
+    new KubeError('malformed', 'kubeconfig has no usable current context', {
+      details: { path, context, reason },
     })
+  const find = <T extends { name: string }>(kind: string, entries: T[], name?: string) => {
+    const found = entries.find((entry) => entry.name === name)
+    if (found !== undefined || !name) return found
+    throw refusal(`has no ${kind} ${name}: it has ${namesOf(entries)}`)
   }
-  if (cluster.proxyUrl !== undefined && cluster.proxyUrl !== '') {
-    throw new KubeError('malformed', 'kubeconfig wants a proxy, which is not supported', {
-      details: { path, proxy: cluster.proxyUrl },
-    })
+  const contexts = files.flatMap((file) => file.contexts)
+  const clusters = files.flatMap((file) => file.clusters)
+  const users = files.flatMap((file) => file.users)
+  if (context === undefined && choice === undefined) {
+    const cure = `choose one with "kubectl config use-context NAME" (${namesOf(contexts)})`
+    throw refusal(`has no current context: ${cure}`)
   }
-  const server = URL.parse(cluster.server)
-  if (server === null || !/^https?:$/.test(server.protocol)) {
-    throw new KubeError('malformed', 'kubeconfig has no usable address of a server', {
-      details: { path, server: cluster.server, accepted: 'https://HOST:PORT' },
-    })
-  }
-  const user = kubeConfig.getCurrentUser()
-  const files: KubeconfigTls = { ...pick(cluster, CA_FIELDS), ...pick(user ?? {}, PAIR_FIELDS) }
-  kubeConfig.clusters = kubeConfig.clusters.map((one) => {
-    // The client refuses plain HTTP unless nothing is to be checked, which there never is; kubectl does not.
-    const isPlain = one.server.startsWith('http:')
-    return { ...without(one, CA_FIELDS), skipTLSVerify: isPlain || one.skipTLSVerify }
-  })
-  const { ca } = await readTls(pick(cluster, CA_FIELDS), path)
-  kubeConfig.users = kubeConfig.users.map((one) => {
-    const known = without(one, PAIR_FIELDS)
-    const exec = known.exec as ExecOptions | null | undefined
-    return exec ? { ...known, exec: withExecInfo(exec, { folder, ca, cluster }) } : known
-  })
-  const context = kubeConfig.getContextObject(kubeConfig.getCurrentContext())
-  const tokenFile = tokenFileOf(content, user)
+  const names = find('context', contexts, context)?.context
   return {
-    kubeConfig,
-    server,
-    namespace: context?.namespace,
-    tokenFile: tokenFile === undefined ? undefined : resolve(folder, tokenFile),
-    command: (user?.exec as ExecOptions | null | undefined)?.command,
-    files,
-    isPlain: !user?.exec && !user?.authProvider,
+    path,
+    cluster: find('cluster', clusters, choice?.cluster ?? names?.cluster) ?? NO_CLUSTER,
+    // Without a user, the library would ignore the cluster's CA.
+    user: find('user', users, choice?.user ?? names?.user) ?? { name: 'none' },
+    namespace: names?.namespace || undefined,
   }
 }
 
-/** The client would read them without a look at what they hold. */
-const CA_FIELDS = ['caData', 'caFile'] as const
-const PAIR_FIELDS = ['certData', 'certFile', 'keyData', 'keyFile'] as const
-
-function pick(entry: object, names: readonly (keyof KubeconfigTls)[]): KubeconfigTls {
-  return Object.fromEntries(Object.entries(entry).filter(([name]) => includes(names, name)))
+function namesOf(entries: readonly { readonly name: string }[]): string {
+  return entries.map(({ name }) => name).join(', ') || 'none'
 }
 
-function without<Entry extends object>(
-  entry: Entry,
-  names: readonly (keyof KubeconfigTls)[],
-): Entry {
-  return Object.fromEntries(
-    Object.entries(entry).filter(([name]) => !includes(names, name)),
-  ) as Entry
-}
-
-function includes(names: readonly string[], name: string): boolean {
-  return names.includes(name)
-}
-
-/** The client does not know this field. */
-function tokenFileOf({ users }: KubeconfigContent, user: User | null): string | undefined {
-  const found = users?.find(({ name }) => name === user?.name)?.user?.['tokenFile']
-  return typeof found === 'string' && found !== '' ? found : undefined
-}
-
-async function credentialsOf(opened: Opened, path: string): Promise<Credentials> {
-  const { kubeConfig, tokenFile, command, files } = opened
-  const options: HttpsOptions = { headers: {} }
-  const tls = await readTls(files, path)
+function loadFile(path: string) {
   try {
-    await within(LOGIN_MS_MAX, kubeConfig.applyToHTTPSOptions(options))
-  } catch (error) {
-    const reason = command === undefined ? undefined : whyNoLogin(command, error)
-    throw noCredentials(path, reason ?? reasonOf(error))
-  }
-  const found = toCredentials(options, tls)
-  if (tokenFile === undefined) return found
-  const authorization = `Bearer ${await readToken(tokenFile)}`
-  return { ...found, headers: { ...found.headers, authorization } }
-}
-
-async function readTls(files: KubeconfigTls, path: string): Promise<ReadTls> {
-  try {
-    return await readKubeconfigTls(files)
-  } catch (error) {
-    throw noCredentials(path, reasonOf(error))
-  }
-}
-
-function noCredentials(path: string, reason: string): KubeError {
-  return new KubeError('unauthorized', 'credentials of the kubeconfig cannot be had', {
-    details: { path, reason },
-  })
-}
-
-/** It is exchanged under the running process. */
-async function readToken(path: string): Promise<string> {
-  try {
-    const token = unwrap(await readRegularText(path, TOKEN_BYTES_MAX))
-    if (token === '') throw new UnreadableFile('is empty')
-    if (/[^!-~]/.test(token)) {
-      throw new UnreadableFile(
-        'has a space, a line break or a sign that no token has: save the token alone, on one line',
-      )
+    const content = parse(readTextFile(path, KUBECONFIG_BYTES_MAX))
+    const users = (content.users ?? []).filter(({ name }) => name)
+    // The library refuses the whole file for one cluster without a server. It reads "/" as "".
+    const clusters = (content.clusters ?? [])
+      .filter(({ name }) => name)
+      .map(({ name, cluster }) => ({
+        name,
+        cluster: { ...cluster, server: cluster?.server || '/' },
+      }))
+    const config = new KubeConfig()
+    config.loadFromString(JSON.stringify({ clusters, users }))
+    config.makePathsAbsolute(dirname(path))
+    return {
+      current: content['current-context'],
+      contexts: content.contexts ?? [],
+      clusters: config.clusters.map((one, at) => completeCluster(one, clusters[at]!)),
+      users: config.users.map((one, at) => completeUser(one, users[at]!, dirname(path))),
     }
-    return token
   } catch (error) {
-    throw new KubeError('unauthorized', 'token file of the kubeconfig cannot be used', {
-      details: { path, reason: reasonOf(error) },
-    })
+    const reason =
+      path.includes(delimiter) && !existsSync(path)
+        ? 'names several files: merge them with "kubectl config view --flatten --raw > FILE"'
+        : (error as Error).message
+    throw new KubeError('malformed', 'kubeconfig cannot be read', { details: { path, reason } })
   }
 }
 
-async function within(durationMs: number, work: Promise<void>): Promise<void> {
-  const late = Promise.withResolvers<never>()
-  const timer = systemTimers.after(durationMs, () =>
-    late.reject(new Error(`no credentials within ${durationMs / 1000} s`)),
-  )
-  try {
-    await Promise.race([work, late.promise])
-  } finally {
-    timer.cancel()
-  }
+function completeCluster(loaded: Cluster, { cluster }: Entry): Target['cluster'] {
+  // kubectl reads YAML 1.1, which has more words for true.
+  const skipTLSVerify = /^(y|yes|on)$/i.test(String(cluster?.['insecure-skip-tls-verify']))
+  const execConfig = cluster?.extensions?.find(({ name }) => name === EXEC_EXTENSION)?.extension
+  return { ...loaded, skipTLSVerify: loaded.skipTLSVerify || skipTLSVerify, execConfig }
 }
 
-function reasonOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message.trim() : String(cause)
-}
-
-/** A program to log in may have given another certificate than the kubeconfig. */
-function toCredentials(options: HttpsOptions, given: ReadTls): Credentials {
-  const headers: Record<string, string> = {}
-  for (const [name, value] of Object.entries(options.headers ?? {})) {
-    if (typeof value === 'string') headers[name.toLowerCase()] = value.trim()
+function completeUser(loaded: User, { user }: Entry, folder: string): Target['user'] {
+  const { exec, tokenFile, 'as-uid': uid, 'as-groups': groups, 'as-user-extra': extra } = user ?? {}
+  const impersonation: Record<string, string | string[]> = {}
+  if (uid) impersonation['impersonate-uid'] = uid
+  if (groups) impersonation['impersonate-group'] = groups
+  for (const [key, values] of Object.entries(extra ?? {})) {
+    impersonation[`impersonate-extra-${encodeURIComponent(key)}`] = values
   }
-  if (typeof options.auth === 'string') {
-    headers['authorization'] = `Basic ${Buffer.from(options.auth).toString('base64')}`
-  }
-  const { cert, key, passphrase, servername, rejectUnauthorized } = options
   return {
-    headers,
-    tls: {
-      ca: given.ca,
-      cert: material(cert) ?? given.cert,
-      key: material(key) ?? given.key,
-      passphrase: typeof passphrase === 'string' ? passphrase : undefined,
-      servername,
-      rejectUnauthorized,
-    },
+    ...loaded,
+    // A command with a slash is relative to the kubeconfig. Any other is looked up in PATH.
+    exec: exec?.command?.includes('/') ? { ...exec, command: resolve(folder, exec.command) } : exec,
+    tokenFile: tokenFile && resolve(folder, tokenFile),
+    impersonation,
   }
 }
 
-function material(value: unknown): string | Buffer | undefined {
-  return typeof value === 'string' || Buffer.isBuffer(value) ? value : undefined
+/** Accepts what kubectl accepts: an empty file, merge keys, repeated keys and further documents. */
+function parse(text: string): Content {
+  const [document] = parseAllDocuments(text, { merge: true, uniqueKeys: false, logLevel: 'error' })
+  const [error] = document?.errors ?? []
+  if (error) throw new UnreadableFile(whyNotYaml(text, (error.linePos?.[0].line ?? 1) - 1))
+  const content: unknown = document?.toJS() ?? {}
+  if (typeof content !== 'object' || content === null || Array.isArray(content)) {
+    throw new UnreadableFile('is no kubeconfig: that begins with "apiVersion: v1"')
+  }
+  checkLists(content)
+  return content
+}
+
+/** A dash too few or too many is still YAML. */
+function checkLists(content: Content): void {
+  for (const field of ['clusters', 'contexts', 'users'] as const) {
+    const entries: unknown = content[field] ?? []
+    if (!Array.isArray(entries)) {
+      throw new UnreadableFile(`has no list under ${field}: begin each entry with "- "`)
+    }
+    if (entries.includes(null)) {
+      throw new UnreadableFile(`has an empty entry under ${field}: remove its "-"`)
+    }
+  }
+}
+
+/** The parser's own message quotes the text, which holds passwords and tokens. */
+function whyNotYaml(text: string, line: number): string {
+  const lines = text.split(/\r\n|\r|\n/)
+  // Both come with text that is copied from a page or a chat, and YAML complains of them lines later.
+  const before = lines.slice(0, line + 1)
+  const fence = before.findIndex((one) => one.trimStart().startsWith('```'))
+  if (fence >= 0)
+    return `cannot be understood: line ${fence + 1} has \`\`\`, which is no YAML: remove it`
+  const space = before.findIndex((one) => one.includes('\u00A0'))
+  if (space >= 0) {
+    return `cannot be understood: line ${space + 1} has a non-breaking space: type an ordinary one there`
+  }
+  const isTab = /^ *\t/.test(lines[line] ?? '')
+  const cure = isTab ? 'begins with a tab: put spaces there' : 'or the one before it is no YAML'
+  return `cannot be understood: line ${line + 1} ${cure}`
 }

@@ -7,22 +7,23 @@ import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { describeError } from '../../../lib/logger.ts'
 import { CONFIG_MAPS } from '../../../operator/src/api/resource-types.ts'
-import { openInClusterAccess } from '../../../operator/src/kube/cluster-access.ts'
+import { openAccess, openKubeconfigAccess } from '../../../operator/src/kube/cluster-access.ts'
 import { isKubeError, type KubeError } from '../../../operator/src/kube/errors.ts'
-import { openKubeconfigAccess } from '../../../operator/src/kube/kubeconfig.ts'
-import { ManualTimers } from '../../support/manual-timers.ts'
+import { loadServiceAccount } from '../../../operator/src/kube/kubeconfig.ts'
 import { clientOf } from '../support.ts'
 
 const KEY = { namespace: 'default', name: 'a' }
 
+let root: string
 let folder: string
 let server: Server | undefined
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'raftbase-access-'))
+  root = mkdtempSync(join(tmpdir(), 'raftbase-access-'))
+  folder = root
 })
 
 afterEach(async () => {
@@ -31,7 +32,9 @@ afterEach(async () => {
     server === undefined ? resolve() : server.close(() => resolve()),
   )
   server = undefined
-  rmSync(folder, { recursive: true, force: true })
+  vi.unstubAllEnvs()
+  vi.useRealTimers()
+  rmSync(root, { recursive: true, force: true })
 })
 
 /** A certificate that vouches for itself. */
@@ -65,12 +68,10 @@ function mount(files: Record<string, string>): void {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
 }
 
-function open(port: number, clock = new ManualTimers()) {
-  const environment = {
-    KUBERNETES_SERVICE_HOST: '127.0.0.1',
-    KUBERNETES_SERVICE_PORT: String(port),
-  }
-  return openInClusterAccess({ environment, clock, folder })
+function open(port: number | undefined, host = '127.0.0.1') {
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', host)
+  vi.stubEnv('KUBERNETES_SERVICE_PORT', port?.toString())
+  return openAccess(() => loadServiceAccount(root))
 }
 
 async function failureOf(request: Promise<unknown>): Promise<KubeError> {
@@ -83,6 +84,11 @@ async function failureOf(request: Promise<unknown>): Promise<KubeError> {
 }
 
 describe('in a pod', () => {
+  beforeEach(() => {
+    folder = join(root, 'var/run/secrets/kubernetes.io/serviceaccount')
+    mkdirSync(folder, { recursive: true })
+  })
+
   test('the token, the authority and the namespace are those that are mounted', async () => {
     const identity = certificate('one')
     const api = await serve(identity)
@@ -98,13 +104,13 @@ describe('in a pod', () => {
     const identity = certificate('one')
     const api = await serve(identity)
     mount({ token: 'first', 'ca.crt': identity.cert, namespace: 'ops' })
-    const clock = new ManualTimers()
-    const access = await open(api.port, clock)
+    vi.setSystemTime(Date.now())
+    const access = await open(api.port)
     const client = clientOf(access)
     await client.get(CONFIG_MAPS, KEY)
     mount({ token: 'second' })
     await client.get(CONFIG_MAPS, KEY)
-    clock.advance(60_000)
+    vi.setSystemTime(Date.now() + 60_001)
     api.state.token = 'second'
     await client.get(CONFIG_MAPS, KEY)
     mount({ token: 'third' })
@@ -119,8 +125,7 @@ describe('in a pod', () => {
     const [one, two] = [certificate('one'), certificate('two')]
     const first = await serve(one)
     mount({ token: 'first', 'ca.crt': one.cert, namespace: 'ops' })
-    const clock = new ManualTimers()
-    const client = clientOf(await open(first.port, clock))
+    const client = clientOf(await open(first.port))
     await client.get(CONFIG_MAPS, KEY)
     server?.closeAllConnections()
     await new Promise<void>((resolve) => server!.close(() => resolve()))
@@ -128,7 +133,6 @@ describe('in a pod', () => {
     expect((await failureOf(client.get(CONFIG_MAPS, KEY))).code).toBe('unavailable')
     expect(second.seen).toEqual([])
     mount({ 'ca.crt': two.cert })
-    clock.advance(60_000)
     expect(await client.get(CONFIG_MAPS, KEY)).toBeUndefined()
     client.close()
     expect(second.seen).toEqual(['Bearer first'])
@@ -149,21 +153,28 @@ describe('in a pod', () => {
   })
 
   test('outside a pod, and with files missing, it says what is missing', async () => {
-    const clock = new ManualTimers()
-    const outside = await failureOf(openInClusterAccess({ environment: {}, clock, folder }))
+    const outside = await failureOf(open(1, ''))
     expect(outside.message).toBe('no kubeconfig is given, and this is no pod')
     const bare = await failureOf(open(1))
     expect(bare.details).toEqual({
-      path: join(folder, 'namespace'),
+      path: join(folder, 'ca.crt'),
       reason: 'does not exist: the pod needs automountServiceAccountToken',
     })
   })
 
   test('an address of IPv6 is put in brackets', async () => {
     mount({ token: 'a', 'ca.crt': 'b', namespace: 'c' })
-    const environment = { KUBERNETES_SERVICE_HOST: 'fd00::1', KUBERNETES_SERVICE_PORT: '6443' }
-    const access = await openInClusterAccess({ environment, clock: new ManualTimers(), folder })
+    const access = await open(6443, 'fd00::1')
     expect(access.server.href).toBe('https://[fd00::1]:6443/')
+  })
+
+  test('the address has TLS on every port, and HTTPS_PROXY does not divert it', async () => {
+    mount({ token: 'a', 'ca.crt': 'b', namespace: 'c' })
+    vi.stubEnv('HTTPS_PROXY', 'http://proxy.invalid')
+    expect((await open(8001, 'api.invalid')).server.href).toBe('https://api.invalid:8001/')
+    const access = await open(undefined, 'api.invalid')
+    expect(access.server.href).toBe('https://api.invalid/')
+    expect((await access.credentials()).proxy).toBeUndefined()
   })
 })
 
@@ -190,12 +201,11 @@ describe('a kubeconfig', () => {
     ['is not there', undefined, 'kubeconfig cannot be read'],
     ['is not YAML', '{', 'kubeconfig cannot be read'],
     ['has no context', { 'current-context': 'gone' }, 'kubeconfig has no usable current context'],
+    ['is empty', '', 'kubeconfig has no usable current context'],
     [
-      'wants a proxy',
-      kubeconfigWith({
-        clusters: [{ name: 'x', cluster: { server: 'https://a', 'proxy-url': 'http://p' } }],
-      }),
-      'kubeconfig wants a proxy, which is not supported',
+      'has no server',
+      kubeconfigWith({ clusters: [{ name: 'x' }] }),
+      'kubeconfig has no usable address of a server',
     ],
   ])('that %s is refused with the reason', async (_what, config, message) => {
     if (typeof config === 'string') writeFileSync(kubeconfigPath(), config)
@@ -218,7 +228,16 @@ describe('a kubeconfig', () => {
     const user = { 'client-certificate-data': certData, 'client-key-data': keyData }
     writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user }] }))
     const { tls } = await (await openKubeconfigAccess(kubeconfigPath())).credentials()
-    expect([tls.cert, tls.key]).toEqual([cert, key])
+    expect([tls.cert, tls.key].map(String)).toEqual([cert, key])
+  })
+
+  test('that has switched to another server does not give its token to the first', async () => {
+    writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { token: 'first' } }] }))
+    const access = await openKubeconfigAccess(kubeconfigPath())
+    const clusters = [{ name: 'x', cluster: { server: 'https://other.invalid' } }]
+    writeKubeconfig(kubeconfigWith({ clusters, users: [{ name: 'x', user: { token: 'other' } }] }))
+    access.invalidate()
+    expect((await access.credentials()).headers).toEqual({ authorization: 'Bearer first' })
   })
 
   test('gives the token of a file, which is exchanged under it, and wins over one of its own', async () => {
@@ -250,16 +269,16 @@ describe('a kubeconfig', () => {
     )
     const access = await openKubeconfigAccess(kubeconfigPath())
     const { tls } = await access.credentials()
-    expect([tls.ca, tls.cert, tls.key]).toEqual([ca!.cert, mine!.cert, mine!.key])
+    expect([tls.ca, tls.cert, tls.key].map(String)).toEqual([ca!.cert, mine!.cert, mine!.key])
     mount({ 'my.crt': renewed!.cert, 'my.key': renewed!.key })
-    expect((await access.credentials()).tls.cert).toBe(renewed!.cert)
+    expect((await access.credentials()).tls.cert).toEqual(Buffer.from(renewed!.cert))
     mount({ 'my.key': inside!.key })
     const data = { 'client-certificate-data': Buffer.from(inside!.cert).toString('base64') }
     writeKubeconfig(
       kubeconfigWith({ clusters, users: [{ name: 'x', user: { ...files, ...data } }] }),
     )
     access.invalidate()
-    expect((await access.credentials()).tls.cert).toBe(inside!.cert)
+    expect((await access.credentials()).tls.cert).toEqual(Buffer.from(inside!.cert))
   })
 
   test.each<[string, object, RegExp]>([

@@ -4,12 +4,10 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const FOLDERS = [join(ROOT, 'lib/'), join(ROOT, 'operator/src/')]
-const CLIENT = '@kubernetes/client-node'
+const FOLDERS = ['lib/', 'member/src/', 'operator/'].map((folder) => join(ROOT, folder))
 const ENTRY = '\0entry'
 /** Node.js itself writes its compile cache at the end of the process, which a killed one never reaches. */
 const ENTRY_CODE = `
@@ -34,15 +32,10 @@ function version(): string {
 
 async function build(path: string): Promise<void> {
   const { rolldown } = await import('rolldown')
+  const { BUNDLE_OPTIONS } = await import('../../../operator/bundle.ts')
   await using bundle = await rolldown({
+    ...BUNDLE_OPTIONS,
     input: ENTRY,
-    platform: 'node',
-    // The part that reads kubeconfigs is all that the operator uses of the client.
-    resolve: {
-      alias: { [CLIENT]: fileURLToPath(import.meta.resolve(`${CLIENT}/dist/config.js`)) },
-    },
-    // Generated classes for every kind of object.
-    treeshake: { moduleSideEffects: (id) => !id.includes('/dist/gen/') },
     transform: { define: { 'import.meta.main': 'false' } },
     plugins: [
       {

@@ -1,15 +1,14 @@
 // What kubectl and krew expect of a plugin: flags, exit codes, one file, an archive and a manifest.
 
 import { createHash } from 'node:crypto'
-import { mkdir, mkdtemp, readdir, readFile, stat, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { VERSION } from '../../../operator/src/version.ts'
 import { runCommand } from '../../support/command.ts'
-import { eventually } from '../../support/eventually.ts'
 import { freePorts } from '../../support/free-ports.ts'
+import { startProxy } from '../support/proxy.ts'
 import { type Scene, WAIT } from '../support/scene.ts'
 
 export function conventionCases(scene: Scene): void {
@@ -85,19 +84,31 @@ export function conventionCases(scene: Scene): void {
     expect(stdout).toMatch(/^demo in namespace secure /)
   })
 
-  test('the way to the API server is closed to other users, and gone when the plugin is killed', async (context) => {
-    const TMPDIR = await mkdtemp(join(tmpdir(), 'plugin-'))
-    context.onTestFinished(() => runCommand('rm', ['-r', TMPDIR], WAIT).then(() => undefined))
-    const running = scene.plugin.start('logs -f -n secure', { TMPDIR })
-    context.onTestFinished(() => running.kill())
-    await running.prints(/demo-0/)
-    const [folder] = await readdir(TMPDIR)
-    expect((await stat(join(TMPDIR, folder!))).mode & 0o777).toBe(0o700)
-    await running.kill()
-    await eventually(
-      'the folder is gone',
-      async () => (await readdir(TMPDIR)).length === 0 || undefined,
-      WAIT,
+  test('every bundled package is a production dependency, which the bill of materials lists', async () => {
+    const program = await readFile(join(scene.plugin.folder, 'kubectl-raftbase'), 'utf8')
+    const lock = await readFile(new URL('../../../package-lock.json', import.meta.url), 'utf8')
+    const { packages } = JSON.parse(lock) as {
+      packages: Record<string, { version: string; dev?: true }>
+    }
+    const listed = Object.entries(packages)
+      .filter(([, { dev }]) => !dev)
+      .map(([path, { version }]) => `${path.split('node_modules/').at(-1)}@${version}`)
+    const bundled = Array.from(program.matchAll(/^Package (\S+@\S+) \(/gm), ([, name]) => name!)
+    expect(bundled.join(' ')).toMatch(/@kubernetes\/client-node@.* ws@.* yaml@/)
+    expect(bundled.filter((name) => !listed.includes(name))).toEqual([])
+  })
+
+  test.for(['http', 'socks5'] as const)('port-forward passes a %s proxy', async (kind) => {
+    await using proxy = await startProxy(kind, scene.server.url)
+    const text = await readFile(scene.server.kubeconfig, 'utf8')
+    const KUBECONFIG = join(scene.plugin.folder, `${kind}.kubeconfig`)
+    // Only the proxy can reach the server under this address.
+    const [port] = await freePorts(1)
+    const fields = `https://127.0.0.1:${port}","proxy-url":"${proxy.url}`
+    await writeFile(KUBECONFIG, text.replace(scene.server.url, fields))
+    const input = `put ${kind} proxied\nget ${kind}\ndel ${kind}\n`
+    expect(await scene.plugin.must('shell -n plain', { input, env: { KUBECONFIG } })).toContain(
+      'proxied',
     )
   })
 }
