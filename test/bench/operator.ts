@@ -1,13 +1,14 @@
 // What the operator costs: 200 RaftClusters of three members each on one API server. Memory, CPU when nothing changes, and
-// how long a change takes to show. It is started as its image starts it, from what `make build` has compiled; without that from
-// the sources, which costs memory of its own. Needs KUBEBUILDER_ASSETS (etcd and kube-apiserver); pods and members are played by this
+// how long a change takes to show. It is started as its image starts it, from a bundle.
+// Needs KUBEBUILDER_ASSETS (etcd and kube-apiserver); pods and members are played by this
 // process, on loopback addresses, on port 8080. Where that is taken: `unshare --net`, then `ip link set lo up` and, because the
 // API server wants an address of its own, `ip addr add 192.0.2.1/24 dev lo` and `ip route add default dev lo`.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { bundleOperator } from '../../operator/bundle.ts'
 import { RAFT_CLUSTERS } from '../../operator/src/api/resource-types.ts'
-import { openKubeconfigAccess } from '../../operator/src/kube/kubeconfig.ts'
+import { openKubeconfigAccess } from '../../operator/src/kube/cluster-access.ts'
 import { clientOf } from '../operator/support.ts'
 import { OperatorProcess } from '../operator/support/operator-process.ts'
 import { ApiServer, hasApiServer } from '../support/api-server.ts'
@@ -24,7 +25,8 @@ const CHURN = Number(process.env['RAFTBASE_BENCH_CHURN'] ?? 2000)
 if (hasApiServer('the benchmark of the operator') !== undefined) process.exit(0)
 
 const OPERATOR = new URL('../../operator/', import.meta.url)
-const COMPILED = fileURLToPath(new URL('../../dist/operator/src/entry.js', import.meta.url))
+const BUNDLE = fileURLToPath(new URL('../../dist/operator-bundle', import.meta.url))
+await bundleOperator(BUNDLE)
 
 /** What the image starts, with what it sets for Node.js. */
 function asInItsImage() {
@@ -34,7 +36,7 @@ function asInItsImage() {
   // To try others, with nothing else that the image sets.
   const tried = process.env['RAFTBASE_BENCH_NODE_FLAGS']?.split(' ').filter((flag) => flag !== '')
   const arenas = /MALLOC_ARENA_MAX=(\d+)/.exec(dockerfile)?.[1]
-  const program = existsSync(COMPILED) ? COMPILED : fileURLToPath(new URL('src/entry.ts', OPERATOR))
+  const program = `${BUNDLE}/entry.js`
   console.log(`${program} with ${(tried ?? flags).join(' ') || 'no flags'}`)
   return {
     program: [...(tried ?? flags), program],

@@ -107,19 +107,19 @@ async function buildImages(): Promise<void> {
 async function buildOlderOperator(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-older-operator-'))
   try {
-    const inside = '/app/operator/src/resources/render.js'
-    const file = join(directory, 'render.js')
+    const inside = '/app/operator/src/main.js'
+    const file = join(directory, 'main.js')
     const container = (await run('docker', ['create', RUN.operatorImage], 20_000)).trim()
     await run('docker', ['cp', `${container}:${inside}`, file], 20_000)
     await run('docker', ['rm', container], 20_000)
     const text = readFileSync(file, 'utf8')
     const older = text.replace(
-      /^(export const RENDERER_REVISION = )\d+\b/m,
+      /^((?:const|var) RENDERER_REVISION = )\d+\b/m,
       (_, rest: string) => `${rest}1`,
     )
-    if (older === text) throw new Error('render.js names no newer RENDERER_REVISION')
+    if (older === text) throw new Error('main.js names no newer RENDERER_REVISION')
     writeFileSync(file, older)
-    const dockerfile = `FROM ${RUN.operatorImage}\nCOPY render.js ${inside}\n`
+    const dockerfile = `FROM ${RUN.operatorImage}\nCOPY main.js ${inside}\n`
     writeFileSync(join(directory, 'Dockerfile'), dockerfile)
     await run('docker', ['build', '--tag', RUN.olderOperatorImage, directory], 60_000)
   } finally {
