@@ -325,6 +325,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       { path: 'operator/src/api/' },
+      { path: 'operator/bundle.ts' },
+      { path: 'operator/src/kube/' },
       { path: 'operator/src/pki/' },
       { path: 'operator/src/version.ts' },
       types('member/src/rest/contract.ts'),
@@ -341,17 +343,17 @@ export const PACKAGE_HOMES: readonly {
   readonly homes: readonly string[]
 }[] = [
   { name: '@kubernetes/client-node', homes: ['operator/src/kube/'] },
-  { name: 'js-yaml', homes: ['operator/src/kube/kubeconfig.ts'] },
   {
     name: 'yaml',
     homes: [
       'member/src/etcd-command/config-file.ts',
       'operator/generate-alerts.ts',
       'operator/plugin/output.ts',
+      'operator/src/kube/kubeconfig.ts',
     ],
   },
   { name: 'ws', homes: ['operator/plugin/kube/tunnel.ts'] },
-  { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
+  { name: 'rolldown', homes: ['operator/bundle.ts', 'operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
   { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
