@@ -22,7 +22,7 @@ const GOAL = '<= 300 MB'
 /** Changes in quick succession afterwards, to see whether memory grows with them. */
 const CHURN = Number(process.env['RAFTBASE_BENCH_CHURN'] ?? 2000)
 
-if (hasApiServer('the benchmark of the operator') !== undefined) process.exit(0)
+if (!hasApiServer('the benchmark of the operator')) process.exit(0)
 
 const OPERATOR = new URL('../../operator/', import.meta.url)
 const BUNDLE = fileURLToPath(new URL('../../dist/operator-bundle', import.meta.url))
