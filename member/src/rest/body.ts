@@ -1,11 +1,17 @@
-// Request bodies as raw bytes. A declared length above the limit is refused before anything is read, a chunked body as soon
-// as it passes the limit, and memory follows what has arrived, never what was promised.
+// The content-type parsers. Unlike Fastify's own, they charge a body to the budget that all
+// requests share. A declared length above the limit is refused before anything is read, and memory
+// follows what has arrived, never what was declared.
 
 import { Buffer } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { parseJson } from '../../../lib/json-text.ts'
+import { decodeText } from '../../../lib/text-file.ts'
+import type { Gate } from './gate.ts'
 import type { RequestLedger, RequestScope } from './ledger.ts'
+import type { Services } from './plugin.ts'
 
 const FIRST_BYTES = 16_384
 
@@ -18,8 +24,45 @@ interface ReadBodyOptions {
   readonly limitBytes: number
 }
 
+/** Makes `parse` the parser of all bodies in a plugin, whatever type they declare. */
+export function parseBodies(
+  app: FastifyInstance,
+  parse: (request: FastifyRequest) => Promise<unknown>,
+): void {
+  app.addContentTypeParser('*', (request, _payload, done) => {
+    parse(request).then(
+      // oxlint-disable-next-line promise/no-callback-in-promise -- A failure must not reach `done`.
+      (body) => done(null, body),
+      // Fastify closes the connection after a parser's error, and a client that is still sending
+      // would miss the answer. So the error goes straight to the error handler.
+      (error: unknown) => void request.scope.reply.send(error),
+    )
+  })
+}
+
+/** Parses all bodies in a plugin as JSON. An empty body counts as an empty object. */
+export function parseJsonBodies(app: FastifyInstance, { limits, ledger, gate }: Services): void {
+  const limitBytes = limits.jsonBytesMax
+  parseBodies(app, async ({ scope }) => {
+    const bytes = await receiveBody(gate, { scope, ledger, limitBytes, bodyBytesMax: limitBytes })
+    if (bytes.length === 0) return {}
+    const decoded = decodeText(bytes)
+    const parsed = decoded.ok ? parseJson(decoded.text) : decoded
+    if (parsed.ok) return parsed.value
+    throw new RaftbaseError('INVALID_ARGUMENT', `the body of the request ${parsed.reason}`, {
+      details: { field: 'body', accepted: 'a JSON object in UTF-8, like {"name":"value"}' },
+    })
+  })
+}
+
+/** Returns the whole body. Rejects as `readBody` and `Gate.receive` do. */
+export async function receiveBody(gate: Gate, options: ReadBodyOptions): Promise<Uint8Array> {
+  const arrived = mayHaveArrived(options) ? await arrivedBody(options) : undefined
+  return arrived ?? gate.receive(options.scope, () => readBody(options))
+}
+
 /** Whether a body of a length that is accepted may have come together with the headers. */
-export function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOptions): boolean {
+function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOptions): boolean {
   const bytes = Number(request.headers['content-length'] ?? 0)
   return bytes > 0 && bytes <= bodyBytesMax && !awaitsContinue(request)
 }
@@ -28,7 +71,7 @@ export function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOpt
  * The whole body if it has come together with the headers, as a short one does: it needs no listener and no timer then.
  * Otherwise undefined, and nothing has been read. Rejects as `readBody` does.
  */
-export async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
+async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
   const { scope, ledger } = options
   const { request } = scope
   const bytes = Number(request.headers['content-length'])
@@ -49,7 +92,7 @@ export async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array 
  * with INVALID_ARGUMENT when it breaks off. What a refused client still sends is read and dropped, so that it gets to see
  * the answer; the request timeout bounds for how long.
  */
-export async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
+async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
   const { request } = options.scope
   const declared = request.headers['content-length']
   const declaredBytes = declared === undefined ? undefined : Number(declared)

@@ -3,16 +3,86 @@
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
 import type { MemberNode, NodeInfo } from '../node/member-node.ts'
-import type { Cluster, FinalizeResult, Nodes, TransferRequest, TransferResult } from './contract.ts'
-import { type Answer, jsonAnswer } from './errors.ts'
-import { invalid, isMemberId, jsonBody } from './json-body.ts'
-import type { Call } from './route.ts'
-import { malformed } from './target.ts'
+import { parseJsonBodies } from './body.ts'
+import {
+  type Cluster,
+  FinalizeRequestSchema,
+  type FinalizeResult,
+  type Nodes,
+  TransferRequestSchema,
+  type TransferResult,
+} from './contract.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY, problems } from './schemas.ts'
+import { invalid } from './validation.ts'
 
-const LEVEL_MAX = 65_535
+const GET_CLUSTER = {
+  operationId: 'getCluster',
+  summary: 'Ids, term, leader and revision',
+  querystring: NO_QUERY,
+  response: { 200: json('Cluster', 'The cluster as this member sees it.') },
+}
 
-export function getNodes({ services }: Call): Answer {
-  const nodes = services.node.nodes().map((node) => ({
+const GET_NODES = {
+  operationId: 'getNodes',
+  summary: 'Every member as this one sees it',
+  querystring: NO_QUERY,
+  response: { 200: json('Nodes', 'The members, by name.') },
+}
+
+const TRANSFER = {
+  operationId: 'transferLeader',
+  summary: 'Hand leadership over; answered once the new leader is confirmed. Leader only',
+  querystring: CHANGE_QUERY,
+  body: TransferRequestSchema,
+  response: { 200: json('TransferResult', 'The new leader.'), ...CHANGE_PROBLEMS },
+}
+
+const FINALIZE = {
+  operationId: 'finalize',
+  summary: 'Raise the feature level of the cluster, after which no older version can take part',
+  querystring: CHANGE_QUERY,
+  body: FinalizeRequestSchema,
+  response: {
+    200: json('FinalizeResult', 'It is so high, or was higher already. Safe to repeat.'),
+    ...CHANGE_PROBLEMS,
+    ...problems(507),
+  },
+}
+
+export async function clusterRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node } = services
+  parseJsonBodies(app, services)
+
+  app.get('/cluster', { schema: GET_CLUSTER }, () => clusterOf(node))
+
+  app.get('/cluster/nodes', { schema: GET_NODES, config: { isProbe: true } }, () => nodesOf(node))
+
+  app.post('/cluster/leader', { schema: TRANSFER }, async (request): Promise<TransferResult> => {
+    const options = request.callOptions()
+    const { target, from } = request.body
+    const chosen = target === undefined ? undefined : findVoter(node.nodes(), target)
+    mustBeEpoch(node, request.query.expectedEpoch)
+    const { leader, memberId } = node.status()
+    // If this member leads in place of `from`, the transfer has already happened.
+    const isDone = target === undefined && from !== undefined && from !== memberId
+    if (isDone && leader !== undefined && leader === memberId) return leaderFields(node, leader)
+    try {
+      return leaderFields(node, await node.mustServe().transferLeader(chosen?.id, options))
+    } catch (error) {
+      throw hasCode(error, 'NOT_LEADER') ? notLeader(node, error) : error
+    }
+  })
+
+  app.post('/cluster/finalize', { schema: FINALIZE }, async (request): Promise<FinalizeResult> => {
+    const asked = defined({ level: request.body.level, expectedEpoch: request.query.expectedEpoch })
+    const { level, epoch } = await node.mustServe().finalize(asked, request.callOptions())
+    return { featureLevel: level, epoch }
+  })
+}
+
+function nodesOf(member: MemberNode): Nodes {
+  const nodes = member.nodes().map((node) => ({
     id: node.id,
     name: node.name,
     status: node.status,
@@ -21,63 +91,23 @@ export function getNodes({ services }: Call): Answer {
     apiUrls: [...node.apiUrls],
     version: node.version,
   }))
-  return jsonAnswer({ nodes } satisfies Nodes)
+  return { nodes }
 }
 
-export function getCluster({ services }: Call): Answer {
-  const { clusterId, memberId, name, term, leader, revision, state } = services.node.status()
+function clusterOf(node: MemberNode): Cluster {
+  const { clusterId, memberId, name, term, leader, revision, state } = node.status()
   if (clusterId === undefined || memberId === undefined) {
     const details = { reason: state }
     throw new RaftbaseError('NOT_READY', 'member does not know its cluster yet', { details })
   }
-  return jsonAnswer({
+  return {
     clusterId,
     memberId,
     name,
     term,
-    ...(leader === undefined ? {} : leaderFields(services.node, leader)),
+    ...(leader === undefined ? {} : leaderFields(node, leader)),
     revision,
-  } satisfies Cluster)
-}
-
-/** Answers when the new leader is confirmed. */
-export async function postLeader(call: Call): Promise<Answer> {
-  const { node, limits } = call.services
-  const options = call.options()
-  const bytes = await call.body({ limitBytes: limits.jsonBytesMax, overheadBytes: 0 })
-  const { target, from } = parseTransferRequest(bytes)
-  const chosen = target === undefined ? undefined : findVoter(node.nodes(), target)
-  mustBeEpoch(call)
-  const { leader, memberId } = node.status()
-  // Somebody else than the one to be relieved leads: what was asked for has happened.
-  const isDone = target === undefined && from !== undefined && from !== memberId
-  if (isDone && leader !== undefined && leader === memberId) {
-    return jsonAnswer(leaderFields(node, leader) satisfies TransferResult)
   }
-  try {
-    const leader = await node.mustServe().transferLeader(chosen?.id, options)
-    return jsonAnswer(leaderFields(node, leader) satisfies TransferResult)
-  } catch (error) {
-    if (hasCode(error, 'NOT_LEADER')) throw notLeader(node, error)
-    throw error
-  }
-}
-
-/**
- * The body of POST /cluster/leader: nothing, or a JSON object with a `target`, a `from` and no other property. By hand, because
- * a schema compiler would cost more memory than everything else here.
- */
-export function parseTransferRequest(bytes: Uint8Array): TransferRequest {
-  const { target, from } = jsonBody(bytes, ['target', 'from'])
-  if (from !== undefined && !isMemberId(from)) {
-    throw invalid('from', 'the id of a member, 16 hex digits')
-  }
-  const meant = from === undefined ? {} : { from }
-  if (target === undefined) return meant
-  if (typeof target !== 'string' || target === '') {
-    throw invalid('target', 'the id or the name of a voting member')
-  }
-  return { ...meant, target }
 }
 
 /** An id goes before a name: a member may be called what another one's id is. */
@@ -95,40 +125,12 @@ function leaderFields(node: MemberNode, leader: string) {
   return name === undefined ? { leader } : { leader, leaderName: name }
 }
 
-/** The membership that a call means, by its parameter `expectedEpoch`. */
-export function expectedEpochOf({ query }: Call): number | undefined {
-  const text = query.get('expectedEpoch')
-  if (text === undefined) return undefined
-  if (!/^[0-9]{1,15}$/.test(text)) throw malformed('expectedEpoch', 'a whole number from 0')
-  return Number(text)
-}
-
-function mustBeEpoch(call: Call): void {
-  const expectedEpoch = expectedEpochOf(call)
-  const { membershipEpoch: epoch } = call.services.node.status()
+function mustBeEpoch(node: MemberNode, expectedEpoch: number | undefined): void {
+  const { membershipEpoch: epoch } = node.status()
   if (expectedEpoch === undefined || expectedEpoch === epoch) return
   throw new RaftbaseError('MEMBERSHIP_CONFLICT', 'the membership is another one by now', {
     details: { expectedEpoch, epoch },
   })
-}
-
-/** Answers when the feature level of the cluster is what was asked for, or more. */
-export async function finalize(call: Call): Promise<Answer> {
-  const { node, limits } = call.services
-  const expectedEpoch = expectedEpochOf(call)
-  const options = call.options()
-  const bytes = await call.body({ limitBytes: limits.jsonBytesMax, overheadBytes: 0 })
-  const level = levelIn(jsonBody(bytes, ['level']))
-  const request = defined({ level, expectedEpoch })
-  const result = await node.mustServe().finalize(request, options)
-  return jsonAnswer({ featureLevel: result.level, epoch: result.epoch } satisfies FinalizeResult)
-}
-
-function levelIn({ level }: Readonly<Record<string, unknown>>): number | undefined {
-  if (level === undefined) return undefined
-  const isLevel = typeof level === 'number' && Number.isInteger(level) && level >= 0
-  if (!isLevel || level > LEVEL_MAX) throw invalid('level', `a whole number up to ${LEVEL_MAX}`)
-  return level
 }
 
 /** Tells the client which member to ask instead. */

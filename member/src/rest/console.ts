@@ -2,12 +2,10 @@
 // state needs what /cluster/nodes needs; for keys it calls the API as any client does.
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { ClusterView } from '../console/cluster-view.ts'
 import type { ConsoleFile } from '../console/files.ts'
 import { ACCESS_RULES } from './access.ts'
-import { CONSOLE_FILE_PATH, CONSOLE_PREFIX, CONSOLE_STATE_PATH } from './endpoints.ts'
-import { type Answer, jsonAnswer, textAnswer } from './errors.ts'
-import type { Call, Route } from './route.ts'
+import type { Answer } from './errors.ts'
+import type { Services, TypedApp } from './plugin.ts'
 import { noSuchPath } from './wrong-path.ts'
 
 /** Nothing but our own files, nothing inline, no text that becomes markup, and no frame of another page around it. */
@@ -28,34 +26,21 @@ const PAGE_HEADERS = {
   'referrer-policy': 'same-origin',
 } as const
 
-export function consoleRoutes(view: ClusterView): readonly Route[] {
+export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<void> {
+  if (view === undefined) return
+  const schema = { hide: true }
   let files: ReadonlyMap<string, ConsoleFile> | undefined
-  const getFile = async ({ path }: Call): Promise<Answer> => {
-    files ??= await (await import('../console/files.ts')).readConsoleFiles()
-    const file = files.get(path.slice(CONSOLE_PREFIX.length))
-    if (file === undefined) throw noSuchPath(path)
-    const answer = textAnswer(file.text, file.type)
-    return { ...answer, headers: { ...answer.headers, ...PAGE_HEADERS } }
-  }
-  const getState = async (): Promise<Answer> => jsonAnswer(await view.state())
-  const common = {
-    id: 'console',
-    methods: ['GET', 'HEAD'],
-    parameters: undefined,
-    isProbe: false,
-    isAdmitted: false,
-  } as const
-  return [
-    { ...common, path: CONSOLE_FILE_PATH, rule: { needs: 'nothing' }, handle: getFile },
-    { ...common, path: CONSOLE_STATE_PATH, rule: ACCESS_RULES.getNodes, handle: getState },
-  ]
-}
 
-/** For a person who typed the bare address. The target is relative, because a proxy may have put a prefix before the path. */
-export function redirectToConsole(path: string, headers: IncomingHttpHeaders): Answer | undefined {
-  const isBrowser = headers.accept?.includes('text/html') === true
-  if (path !== '/console' && !(path === '/' && isBrowser)) return undefined
-  return { status: 302, headers: { location: 'console/' }, body: '' }
+  app.get('/console/state', { schema, config: { rule: ACCESS_RULES.getNodes } }, () => view.state())
+
+  const open = { schema, config: { rule: ACCESS_RULES.getHealth } }
+  app.get<{ Params: { '*': string } }>('/console/*', open, async ({ params, url }, reply) => {
+    files ??= await (await import('../console/files.ts')).readConsoleFiles()
+    const file = files.get(params['*'])
+    if (file === undefined) throw noSuchPath(url, '/console/')
+    reply.type(file.type).headers(PAGE_HEADERS)
+    return file.text
+  })
 }
 
 /** A browser answers the challenge Basic with a dialog of its own, and the console has a login. */

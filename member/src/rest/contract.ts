@@ -1,13 +1,25 @@
-// The REST API's JSON, as TypeBox schemas and the static types that follow from them. /openapi.json is generated from this
-// file; the operator imports its types and nothing else of the member. The server imports types only, so that the schema
-// library is not loaded until somebody asks for /openapi.json.
+// The JSON documents of the REST API, as TypeBox schemas and their static types. The schemas
+// validate requests and describe responses in /openapi.json; clients import only the types. A
+// refusal quotes the `x-accepted` annotation, so every property of a request has one.
 
 import { type Static, Type } from 'typebox'
 
-const memberId = Type.String({
+export const MEMBER_ID = {
   pattern: '^[0-9a-f]{16}$',
   description: 'Member identity, 16 hex digits; never reused.',
-})
+}
+const PEER_URLS = {
+  minItems: 1,
+  maxItems: 8,
+  'x-accepted': 'a list of 1 to 8 URLs, like ["http://HOST:2380"]',
+}
+
+export function positiveInteger(description: string, maximum = Number.MAX_SAFE_INTEGER) {
+  const accepted = `an integer from 1 to ${maximum}`
+  return Type.Integer({ minimum: 1, maximum, description, 'x-accepted': accepted })
+}
+
+const memberId = Type.String(MEMBER_ID)
 const count = (description: string) => Type.Integer({ minimum: 0, description })
 const strings = (description: string) => Type.Array(Type.String(), { description })
 
@@ -41,13 +53,18 @@ export type Cluster = Static<typeof ClusterSchema>
 export const TransferRequestSchema = Type.Object(
   {
     target: Type.Optional(
-      Type.String({ minLength: 1, description: 'Id or name; the most caught-up voter if absent.' }),
+      Type.String({
+        minLength: 1,
+        description: 'Id or name; the most caught-up voter if absent.',
+        'x-accepted': 'the id or the name of a voting member',
+      }),
     ),
     from: Type.Optional(
       Type.String({
         pattern: '^[0-9a-f]{16}$',
         description:
           'The leader that is to hand over. Done already when another one leads, so that repeating is safe.',
+        'x-accepted': 'the id of a member, 16 hex digits',
       }),
     ),
   },
@@ -265,6 +282,7 @@ export const FinalizeRequestSchema = Type.Object(
         minimum: 0,
         maximum: 65_535,
         description: 'The highest that every member understands, if absent.',
+        'x-accepted': 'a whole number up to 65535',
       }),
     ),
   },
@@ -280,15 +298,19 @@ export type FinalizeResult = Static<typeof FinalizeResultSchema>
 
 export const AddMemberRequestSchema = Type.Object(
   {
-    name: Type.String({ minLength: 1, maxLength: 63 }),
+    name: Type.String({
+      minLength: 1,
+      maxLength: 63,
+      pattern: '^[A-Za-z0-9][A-Za-z0-9._-]*$',
+      'x-accepted':
+        'letters, digits, dots, dashes and underscores, 63 at the most, the first a letter or a digit',
+    }),
     incarnation: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        description:
-          'Which disk of this name it is; 1 unless given. Never that of a removed member.',
-      }),
+      positiveInteger(
+        'Which disk of this name it is; 1 unless given. Never that of a removed member.',
+      ),
     ),
-    peerUrls: Type.Array(Type.String(), { minItems: 1, maxItems: 8 }),
+    peerUrls: Type.Array(Type.String(), PEER_URLS),
   },
   { additionalProperties: false },
 )
@@ -299,6 +321,7 @@ export const PromoteRequestSchema = Type.Object(
     together: Type.Optional(
       Type.Array(memberId, {
         description: 'Other learners, in the same change: 1 to 3 voters at once.',
+        'x-accepted': 'ids of learners, 16 hex digits each',
       }),
     ),
   },
@@ -309,8 +332,7 @@ export type PromoteRequest = Static<typeof PromoteRequestSchema>
 export const UpdateRequestSchema = Type.Object(
   {
     peerUrls: Type.Array(Type.String(), {
-      minItems: 1,
-      maxItems: 8,
+      ...PEER_URLS,
       description: 'Where the other members reach it from now on.',
     }),
   },
@@ -319,7 +341,7 @@ export const UpdateRequestSchema = Type.Object(
 export type UpdateRequest = Static<typeof UpdateRequestSchema>
 
 export const ReplaceRequestSchema = Type.Object(
-  { by: memberId },
+  { by: Type.String({ ...MEMBER_ID, 'x-accepted': 'the id of a learner, 16 hex digits' }) },
   { additionalProperties: false, description: 'The learner that takes its place.' },
 )
 export type ReplaceRequest = Static<typeof ReplaceRequestSchema>
@@ -363,10 +385,9 @@ export type KeyList = Static<typeof KeyListSchema>
 
 export const CompactionRequestSchema = Type.Object(
   {
-    revision: Type.Integer({
-      minimum: 1,
-      description: 'The oldest that can still be read afterwards; up to the current one.',
-    }),
+    revision: positiveInteger(
+      'The oldest that can still be read afterwards; up to the current one.',
+    ),
   },
   { additionalProperties: false },
 )

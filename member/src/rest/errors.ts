@@ -1,10 +1,12 @@
-// PURE: what each error code means over HTTP, as an RFC 9457 problem document. Two promises: a client always learns
+// Defines what each error code means over HTTP, as an RFC 9457 problem document. Two promises: a client always learns
 // whether a write certainly did not happen or may have happened, and nothing but whitelisted details leaves the process.
 
+import { Buffer } from 'node:buffer'
+import type { FastifyReply } from 'fastify'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Problem } from './contract.ts'
 
-/** What a handler gives back; app.ts writes it. Header names are lower-case. */
+/** A whole response, which Fastify, the probe listener or a bare socket can send. */
 export interface Answer {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
@@ -139,9 +141,9 @@ export function isFault(error: unknown): boolean {
   return error.code === 'INTERNAL' || MEANINGS[error.code] === BROKEN
 }
 
-export function jsonAnswer(value: object, status = 200): Answer {
-  const headers = { 'content-type': 'application/json' }
-  return { status, headers, body: JSON.stringify(value) }
+export function sendAnswer(reply: FastifyReply, { status, headers, body }: Answer): void {
+  // Fastify would add a charset to the media type of a string.
+  reply.code(status).headers(headers).send(Buffer.from(body))
 }
 
 export function textAnswer(text: string, contentType = 'text/plain; charset=utf-8'): Answer {

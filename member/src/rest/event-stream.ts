@@ -10,6 +10,11 @@ const BLOCKED_HEARTBEATS_MAX = 3
 /** A browser, or a client that goes by the standard, comes back after this time. */
 const RETRY_MS = 500
 
+/** Formats one event. `data` is JSON, which never contains a line break. */
+export function formatEvent(name: string, data: string, id?: number): string {
+  return `event: ${name}\n${id === undefined ? '' : `id: ${id}\n`}data: ${data}\n\n`
+}
+
 export class EventStream {
   readonly #response: ServerResponse
   #blockedHeartbeats = 0

@@ -1,13 +1,10 @@
-// Where requests wait for their turn when there is too much to do, or are refused: after the headers, before the framework
-// and before the body. What is refused here is answered from prepared bytes, at a fifth of the price of a request that is
-// carried out. Whose turn it is decides node/requests/admission.ts. A body that is slow to arrive keeps no place from others.
+// Admission control for REST: under overload a request waits in the queue, or is refused, before
+// its body is read. node/requests/admission.ts decides whose turn it is. A request gives up its
+// place while it waits for a slow body or for a password check.
 
-import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
-import type { Admission, NotBegun, Waiter } from '../node/requests/admission.ts'
-import { problemAnswer } from './errors.ts'
+import type { Admission, NotBegun } from '../node/requests/admission.ts'
 import type { RequestLedger, RequestScope } from './ledger.ts'
 import type { RestLimits } from './limits.ts'
 import { parseDuration } from './target.ts'
@@ -22,35 +19,34 @@ interface GateOptions {
   readonly ledger: RequestLedger
   readonly limits: RestLimits
   readonly timers: Timers
-  readonly isClosing: () => boolean
 }
 
 export class Gate {
   readonly #options: GateOptions
-  readonly #refusals: Readonly<Record<NotBegun, Refusal>>
+  /** These are created once, because a stack trace would be the largest cost of a refusal. */
+  readonly #refusals: Readonly<Record<NotBegun | 'gone', RaftbaseError>> = {
+    overloaded: new RaftbaseError('OVERLOADED', 'too many requests are waiting'),
+    timeout: new RaftbaseError('TIMEOUT', 'not begun before its deadline'),
+    gone: new RaftbaseError('INVALID_ARGUMENT', 'client has gone'),
+  }
 
   constructor(options: GateOptions) {
     this.#options = options
-    this.#refusals = {
-      overloaded: refusal(notBegun('overloaded')),
-      timeout: refusal(notBegun('timeout')),
-    }
   }
 
-  /** Calls `begin`, now or when it is the request's turn, with a place in its scope; or answers that it never will be. */
-  pass(scope: RequestScope, begin: () => void): void {
-    const { admission, ledger, limits } = this.#options
-    if (scope.route?.isAdmitted !== true || scope.standing !== 'answered') return begin()
-    if (ledger.inFlightCount > limits.requestsInFlightMax) return this.#refuse(scope, 'overloaded')
-    if (admission.maybeEnter()) {
-      scope.hasPlace = true
-      return begin()
-    }
-    // What of the body arrives by itself is held meanwhile.
-    if (!ledger.maybeHold(scope, unreadBytes(scope))) return this.#refuse(scope, 'overloaded')
-    // Whatever ends the request now, it was not applied.
-    scope.isReading = true
-    admission.wait(this.#waiter(scope, begin))
+  /** Calls `done` once the request has a place, or with the reason why it will not get one. */
+  pass(scope: RequestScope, done: (refusal?: Error) => void): void {
+    const { ledger, limits } = this.#options
+    if (ledger.inFlightCount > limits.requestsInFlightMax) return done(this.#refusals.overloaded)
+    if (this.#maybeEnter(scope)) return done()
+    // Node.js buffers the beginning of the body while the request waits.
+    if (!ledger.maybeHold(scope, unreadBytes(scope))) return done(this.#refusals.overloaded)
+    this.#wait(scope, done, (waitedMs) => {
+      scope.waitedMs = waitedMs
+      ledger.release(scope)
+      // A request that fails at once admits the next one, so a direct call could overflow the stack.
+      queueMicrotask(done)
+    })
   }
 
   /**
@@ -96,98 +92,58 @@ export class Gate {
     this.#options.admission.leave()
   }
 
-  #enterAgain(scope: RequestScope): Promise<void> {
+  #maybeEnter(scope: RequestScope): boolean {
+    scope.hasPlace = this.#options.admission.maybeEnter()
+    return scope.hasPlace
+  }
+
+  async #enterAgain(scope: RequestScope): Promise<void> {
+    if (scope.isAborted) throw this.#refusals.gone
+    if (this.#maybeEnter(scope)) return
+    await new Promise((resolve, reject) => {
+      scope.addEventListener('abort', () => reject(this.#refusals.gone))
+      this.#wait(scope, reject, resolve)
+    })
+  }
+
+  /** Neither callback is called if the client goes away first. */
+  #wait(
+    scope: RequestScope,
+    refuse: (error: Error) => void,
+    begin: (waitedMs: number) => void,
+  ): void {
     const { admission, limits } = this.#options
-    const entered = Promise.withResolvers<void>()
-    const begin = (): void => {
-      scope.isReading = false
-      scope.hasPlace = true
-      entered.resolve()
-    }
-    if (admission.maybeEnter()) {
-      begin()
-      return entered.promise
-    }
-    // Still nothing has been asked of the cluster.
     scope.isReading = true
-    // Then neither of the two below is called.
-    const gone = new RaftbaseError('INVALID_ARGUMENT', 'client has gone')
-    if (scope.isAborted) return Promise.reject(gone)
-    scope.signal.addEventListener('abort', () => entered.reject(gone), { once: true })
     admission.wait({
       timeoutMs: Math.max(1, timeoutMsOf(scope, limits) - scope.waitedMs),
       get isAborted() {
         return scope.isAborted
       },
-      begin,
-      refuse: (reason) => entered.reject(notBegun(reason)),
-    })
-    return entered.promise
-  }
-
-  #waiter(scope: RequestScope, begin: () => void): Waiter {
-    const { ledger, limits } = this.#options
-    return {
-      timeoutMs: timeoutMsOf(scope, limits),
-      get isAborted() {
-        return scope.isAborted
-      },
-      begin: (waitedMs) => {
+      begin(waitedMs) {
         scope.isReading = false
         scope.hasPlace = true
-        scope.waitedMs = waitedMs
-        ledger.release(scope)
-        begin()
+        begin(waitedMs)
       },
-      refuse: (reason) => this.#refuse(scope, reason),
-    }
-  }
-
-  #refuse({ request, response }: RequestScope, reason: NotBegun): void {
-    const { status, headers, body } = this.#refusals[reason]
-    if (this.#options.isClosing()) response.setHeader('connection', 'close')
-    response.writeHead(status, headers)
-    response.end(request.method === 'HEAD' ? undefined : body)
+      refuse: (reason) => refuse(this.#refusals[reason]),
+    })
   }
 }
 
-interface Refusal {
-  readonly status: number
-  readonly headers: Readonly<Record<string, string | number>>
-  /** As text: head and body leave in one piece. */
-  readonly body: string
+/** Returns what `?timeout=` asks for. Throws INVALID_ARGUMENT. */
+export function requestedTimeoutMs({ reply }: RequestScope, limits: RestLimits): number {
+  const { timeout } = reply.request.query as { readonly timeout?: unknown }
+  if (typeof timeout !== 'string') return limits.deadlineMsDefault
+  const { deadlineMsMin: minMs, deadlineMsMax: maxMs } = limits
+  return parseDuration(timeout, { field: 'timeout', minMs, maxMs })
 }
 
-function notBegun(reason: NotBegun): RaftbaseError {
-  if (reason === 'timeout') return new RaftbaseError('TIMEOUT', 'not begun before its deadline')
-  return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
-}
-
-function refusal(error: RaftbaseError): Refusal {
-  const { status, headers, body } = problemAnswer(error)
-  const text = String(body)
-  return {
-    status,
-    headers: {
-      ...headers,
-      'content-length': Buffer.byteLength(text),
-      'cache-control': 'no-store',
-      'x-content-type-options': 'nosniff',
-    },
-    body: text,
-  }
-}
-
-/** The request's own patience; what is malformed is found later, by the handler. */
-export function timeoutMsOf({ target }: RequestScope, limits: RestLimits): number {
-  const { query } = parseTarget(target)
-  const text = /(?:^|&)timeout=([0-9a-z]+)(?:&|$)/.exec(query ?? '')?.[1]
-  if (text === undefined) return limits.deadlineMsDefault
+/** Returns how long a request may wait before it has been validated. */
+export function timeoutMsOf(scope: RequestScope, limits: RestLimits): number {
   try {
-    const [minMs, maxMs] = [limits.deadlineMsMin, limits.deadlineMsMax]
-    return parseDuration(text, { field: 'timeout', minMs, maxMs })
+    return requestedTimeoutMs(scope, limits)
   } catch {
-    return limits.deadlineMsDefault // As above.
+    // The client is told of its mistake once it has been admitted and authenticated.
+    return limits.deadlineMsDefault
   }
 }
 

@@ -2,11 +2,14 @@
 // the process only, so that a member without a quorum is not restarted; /startupz says whether the start is over, /readyz
 // whether requests should be sent here.
 
+import type { FastifySchema } from 'fastify'
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import type { MemberNode } from '../node/member-node.ts'
-import { type Answer, problemAnswer, textAnswer } from './errors.ts'
+import { type Answer, problemAnswer, sendAnswer, textAnswer } from './errors.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { content, problems } from './schemas.ts'
 
 const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
@@ -22,8 +25,43 @@ export interface ProbeServices {
   readonly timers: Timers
 }
 
-interface ProbeCall {
-  readonly services: ProbeServices
+const OK = { 200: content('text/plain', { type: 'string' }, 'The text `ok`.') }
+const OK_OR_NOT_READY = { ...OK, ...problems(503) }
+
+export type Probe = (services: ProbeServices) => Answer | Promise<Answer>
+
+/** These routes have no query schema, because the probes of other systems add parameters. */
+export async function healthRoutes(app: TypedApp, services: Services): Promise<void> {
+  const serve = (url: string, probe: Probe, schema: FastifySchema): void => {
+    app.get(url, { schema, config: { isProbe: true } }, async (_request, reply) => {
+      sendAnswer(reply, await probe(services))
+    })
+  }
+  serve('/healthz', getHealth, {
+    operationId: 'getHealth',
+    summary: 'Whether the process answers; says nothing about the cluster',
+    response: OK,
+  })
+  serve('/startupz', getStartup, {
+    operationId: 'getStartup',
+    summary: 'Whether the start is over: the member takes part, or is parked for a known reason',
+    response: OK_OR_NOT_READY,
+  })
+  serve('/livez', getLiveness, {
+    operationId: 'getLiveness',
+    summary: 'Whether the process works; never depends on quorum, disk or load',
+    response: OK_OR_NOT_READY,
+  })
+  serve('/readyz', getReadiness, {
+    operationId: 'getReadiness',
+    summary: 'Whether this member can serve linearizable requests',
+    response: OK_OR_NOT_READY,
+  })
+  serve('/metrics', getMetrics, {
+    operationId: 'getMetrics',
+    summary: 'Metrics in Prometheus text format 0.0.4',
+    response: { 200: content('text/plain', { type: 'string' }, 'See docs/metrics.md.') },
+  })
 }
 
 export function getHealth(): Answer {
@@ -31,14 +69,14 @@ export function getHealth(): Answer {
 }
 
 /** Over when the member takes part, or is parked for a reason it knows. */
-export function getStartup({ services }: ProbeCall): Answer {
+export function getStartup(services: ProbeServices): Answer {
   const { startupPhase } = services.node.status()
   if (startupPhase === 'complete' || startupPhase === 'parked') return textAnswer('ok')
   return notReady('the start is not over', startupPhase)
 }
 
 /** Never looks at quorum, disk or load: an answer says that the event loop turns, and the tick that the core gets its time. */
-export async function getLiveness({ services }: ProbeCall): Promise<Answer> {
+export async function getLiveness(services: ProbeServices): Promise<Answer> {
   const { node, timers } = services
   if (isTickStale(node))
     await new Promise<void>((resolve) => void timers.after(SECOND_LOOK_MS, resolve))
@@ -48,20 +86,14 @@ export async function getLiveness({ services }: ProbeCall): Promise<Answer> {
     : textAnswer('ok')
 }
 
-export function getReadiness({ services }: ProbeCall): Answer {
+export function getReadiness(services: ProbeServices): Answer {
   const reason = services.node.notReadyReason()
   if (reason === undefined) return textAnswer('ok')
   return notReady('member cannot serve linearizable requests', reason)
 }
 
-export function getMetrics({ services }: ProbeCall): Answer {
+export function getMetrics(services: ProbeServices): Answer {
   return textAnswer(services.metrics.render(), METRICS_CONTENT_TYPE)
-}
-
-/** Loaded when first asked for: the schemas and their library stay out of a member that nobody asks. */
-export async function getOpenApi(): Promise<Answer> {
-  const { renderOpenApi } = await import('./openapi.ts')
-  return { ...textAnswer(renderOpenApi(), 'application/json') }
 }
 
 function isTickStale(node: MemberNode): boolean {

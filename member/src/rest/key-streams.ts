@@ -7,7 +7,7 @@ import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../node/auth-node.ts'
 import type { KeyChange, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
-import { EventStream, HEARTBEAT_MS } from './event-stream.ts'
+import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 import { entryJson, keyJson } from './key-json.ts'
 
 interface KeyStreamsOptions {
@@ -102,7 +102,7 @@ class KeyStream implements KeyListener {
   }
 
   compacted(compactRevision: number): void {
-    this.#events?.write(`event: compacted\ndata: ${JSON.stringify({ compactRevision })}\n\n`)
+    this.#events?.write(formatEvent('compacted', JSON.stringify({ compactRevision })))
     this.ended()
   }
 
@@ -118,7 +118,7 @@ class KeyStream implements KeyListener {
 
 function eventOf({ key, modRevision, kv }: KeyChange, next: KeyChange | undefined): string {
   const type = kv === undefined ? 'delete' : 'put'
-  const id = next?.modRevision === modRevision ? '' : `id: ${modRevision}\n`
+  const id = next?.modRevision === modRevision ? undefined : modRevision
   const data = kv === undefined ? { ...keyJson(key), modRevision } : entryJson(kv)
-  return `event: ${type}\n${id}data: ${JSON.stringify(data)}\n\n`
+  return formatEvent(type, JSON.stringify(data), id)
 }

@@ -1,48 +1,90 @@
 // /v1/kv and /v1/watch: the keys below a prefix, as they are and as they change.
 
 import { Buffer } from 'node:buffer'
-import type { KeyList } from './contract.ts'
-import { type Answer, jsonAnswer } from './errors.ts'
+import { Type } from 'typebox'
+import { defined } from '../../../lib/defined.ts'
+import { type KeyList, positiveInteger } from './contract.ts'
 import { entryJson } from './key-json.ts'
-import type { Call, StreamedAnswer } from './route.ts'
-import { consistencyOf, malformed, parsePositiveInteger } from './target.ts'
+import { KeyStreams } from './key-streams.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { events, json, problems, query, READ_PARAMETERS } from './schemas.ts'
+import { parsePositiveInteger } from './target.ts'
 
 const LIMIT_DEFAULT = 100
 const LIMIT_MAX = 1_000
 
-export async function getKeys(call: Call): Promise<Answer> {
-  const { query, services } = call
-  const [limit, revision, after] = ['limit', 'revision', 'after'].map((name) => query.get(name))
-  const request = {
-    prefix: prefixOf(call),
-    consistency: consistencyOf(query),
-    limit: limit === undefined ? LIMIT_DEFAULT : parseLimit(limit),
-    ...(revision === undefined ? {} : { revision: parsePositiveInteger(revision, 'revision') }),
-    ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
-  }
-  const { revision: read, kvs, more } = await services.node.keys.list(request, call.options())
-  const last = more ? kvs.at(-1) : undefined
-  const next = last === undefined ? {} : { next: Buffer.from(last.key).toString('base64url') }
-  return jsonAnswer({ revision: read, keys: kvs.map(entryJson), ...next } satisfies KeyList)
+const PREFIX = Type.String({
+  default: '',
+  description: 'What the keys begin with; every key unless given.',
+})
+
+const GET_KEYS = {
+  operationId: 'getKeys',
+  summary: 'List the keys below a prefix, with their values',
+  querystring: query({
+    prefix: PREFIX,
+    after: Type.String({ description: 'Only keys behind this one: `next` of the list before.' }),
+    limit: Type.Integer({
+      ...positiveInteger('So many keys at most.', LIMIT_MAX),
+      default: LIMIT_DEFAULT,
+    }),
+    ...READ_PARAMETERS,
+  }),
+  response: {
+    200: json('KeyList', 'At most so many as `limit` says, and 4 MiB.'),
+    ...problems(410, 500),
+  },
 }
 
-/** A browser that comes back says where it was. */
-export function watchKeys(call: Call): StreamedAnswer {
-  const { query, headers, services, access } = call
-  const last = headers['last-event-id']
-  const since = typeof last === 'string' && last !== '' ? last : query.get('since')
-  const from = since === undefined ? {} : { since: parsePositiveInteger(since, 'since') }
-  return {
-    stream: services.keyStreams.open({ prefix: prefixOf(call), ...from, caller: access.caller }),
-  }
+const WATCH_KEYS = {
+  operationId: 'watchKeys',
+  summary: 'Changes of the keys below a prefix, as server-sent events, each once and in order',
+  querystring: query({
+    prefix: PREFIX,
+    since: positiveInteger(
+      'Changes after this revision; from now on unless given. `Last-Event-ID` counts more.',
+    ),
+  }),
+  response: {
+    200: events(
+      'KeyEntry',
+      'Events named `put`, with a KeyEntry as data, and `delete`, with key and `modRevision` of one. `compacted` ends the stream: read anew. The id is the revision, for `Last-Event-ID` or `since`.',
+    ),
+    ...problems(410),
+  },
 }
 
-function prefixOf({ query }: Call): Uint8Array {
-  return Buffer.from(query.get('prefix') ?? '')
-}
+export async function prefixRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node, timers, limits } = services
+  const streams = new KeyStreams({ keys: node.keys, timers, streamsMax: limits.keyStreamsMax })
+  app.addHook('preClose', async () => streams.close())
 
-function parseLimit(text: string): number {
-  const limit = parsePositiveInteger(text, 'limit')
-  if (limit > LIMIT_MAX) throw malformed('limit', `an integer from 1 to ${LIMIT_MAX}`)
-  return limit
+  app.get('/v1/kv', { schema: GET_KEYS, config: { isQueued: true } }, async (request) => {
+    const {
+      prefix = '',
+      consistency = 'linearizable',
+      limit = LIMIT_DEFAULT,
+      after,
+    } = request.query
+    const range = {
+      prefix: Buffer.from(prefix),
+      consistency,
+      limit,
+      ...defined({ revision: request.query.revision }),
+      ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
+    }
+    const { revision, kvs, more } = await node.keys.list(range, request.callOptions())
+    const last = more ? kvs.at(-1) : undefined
+    const next = last === undefined ? {} : { next: Buffer.from(last.key).toString('base64url') }
+    return { revision, keys: kvs.map(entryJson), ...next } satisfies KeyList
+  })
+
+  app.get('/v1/watch', { schema: WATCH_KEYS, exposeHeadRoute: false }, (request, reply) => {
+    // A browser that reconnects sends the id of the last event that it received.
+    const last = String(request.headers['last-event-id'] ?? '')
+    const since = last === '' ? request.query.since : parsePositiveInteger(last, 'since')
+    const prefix = Buffer.from(request.query.prefix ?? '')
+    const begin = streams.open({ prefix, ...defined({ since }), caller: request.access.caller })
+    begin(reply.hijack().raw)
+  })
 }

@@ -1,94 +1,159 @@
 // /v1/kv/{key}: raw bytes in and out of the replicated state. The key is everything after the prefix, percent-decoded.
-// /v1/compaction: how far back it can be read.
 
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
+import type { FastifyRequest } from 'fastify'
+import { Type } from 'typebox'
+import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { conditionFailed, type KeyCondition } from '../node/key-node.ts'
-import type { CallOptions, KeyValue } from '../node/member-node.ts'
-import type { CompactionResult, DeleteResult, PutResult } from './contract.ts'
-import { KV_PREFIX } from './endpoints.ts'
-import { type Answer, jsonAnswer, problemAnswer } from './errors.ts'
-import { invalid, jsonBody } from './json-body.ts'
-import type { Call } from './route.ts'
-import { consistencyOf, parsePositiveInteger, percentDecode } from './target.ts'
+import type { KeyValue } from '../node/member-node.ts'
+import { parseBodies, receiveBody } from './body.ts'
+import type { DeleteResult, PutResult } from './contract.ts'
+import { REST_LIMITS } from './limits.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { BINARY, content, json, problems, query, READ_PARAMETERS, timeout } from './schemas.ts'
+import { KV_PREFIX, percentDecode } from './target.ts'
 
 const ETAG_DIGITS = 16
 
 /** Ignoring one of these would do what the client asked not to be done. */
 const REFUSED_WRITE_HEADERS = ['if-modified-since', 'if-unmodified-since', 'content-range'] as const
 
-export async function putKey(call: Call): Promise<Answer> {
-  const key = keyOf(call)
-  refuseConditions(call)
-  const { node, limits } = call.services
-  const options = call.options()
-  const value = await call.body({ limitBytes: limits.requestBytesMax, overheadBytes: key.length })
-  const condition = hasCondition(call) ? await conditionOf(call, key, options) : undefined
-  const result = await (condition === undefined
-    ? node.mustServe().put({ key, value }, options)
-    : node.keys.putIf({ key, value, condition }, options))
-  const { revision, version, createRevision } = result
-  return jsonAnswer({ revision, version, createRevision } satisfies PutResult)
+const KEY_PARAMS = Type.Object({
+  '*': Type.String({
+    description: `The rest of the path, slashes included, percent-decoded to 1 to ${REST_LIMITS.keyBytesMax} bytes.`,
+  }),
+})
+
+const GET_KEY = {
+  operationId: 'getKey',
+  summary: 'Read a value',
+  params: KEY_PARAMS,
+  querystring: query(READ_PARAMETERS),
+  response: {
+    200: {
+      ...content('application/octet-stream', BINARY, 'The value as it was put.'),
+      headers: {
+        ETag: Type.String({
+          description: 'Of this value, put at this revision; the same from every member.',
+        }),
+        'Raftbase-Revision': Type.Integer({ description: 'Of the state when the value was read.' }),
+        'Raftbase-Create-Revision': Type.Integer({ description: 'At which the key was created.' }),
+        'Raftbase-Mod-Revision': Type.Integer({ description: 'At which the value was put.' }),
+        'Raftbase-Version': Type.Integer({ description: 'Puts since the key was created.' }),
+        'Raftbase-Lease': Type.String({
+          description: 'Id of the lease of the key, in hex; absent without one.',
+        }),
+      },
+    },
+    304: Type.Null({ description: 'The value still has a tag that If-None-Match names.' }),
+    ...problems(404, 410, 413, 500),
+  },
 }
 
-export async function getKey(call: Call): Promise<Answer> {
-  const key = keyOf(call)
-  const consistency = consistencyOf(call.query)
-  const revisionText = call.query.get('revision')
-  const asked =
-    revisionText === undefined ? {} : { revision: parsePositiveInteger(revisionText, 'revision') }
-  const { kv, revision } = await call.services.node
-    .mustServe()
-    .get({ key, consistency, ...asked }, call.options())
-  const headers = { 'raftbase-revision': String(revision) }
-  if (kv === undefined) {
-    const error = new RaftbaseError('NOT_FOUND', 'key does not exist', { details: { revision } })
-    return problemAnswer(error, { headers })
-  }
-  return valueAnswer(call, kv, headers)
+const PUT_KEY = {
+  operationId: 'putKey',
+  summary: 'Write a value: the body as it is, whatever its type',
+  params: KEY_PARAMS,
+  querystring: query({ timeout }),
+  consumes: ['*/*'],
+  response: {
+    200: json('PutResult', 'Written, flushed by a majority.'),
+    ...problems(412, 413, 500, 507),
+  },
 }
 
-export async function deleteKey(call: Call): Promise<Answer> {
-  const key = keyOf(call)
-  refuseConditions(call)
-  if (call.headers['if-none-match'] !== undefined) throw notAccepted('if-none-match', 'If-Match')
-  const { node } = call.services
-  const options = call.options()
-  const condition = await conditionOf(call, key, options)
-  const { deleted, revision } = await (condition === undefined
-    ? node.mustServe().delete({ key }, options)
-    : node.keys.deleteIf({ key, condition }, options))
-  return jsonAnswer({ deleted, revision } satisfies DeleteResult)
+const DELETE_KEY = {
+  operationId: 'deleteKey',
+  summary: 'Delete a key',
+  params: KEY_PARAMS,
+  querystring: query({ timeout }),
+  response: {
+    200: json('DeleteResult', 'Deleted, or there was none.'),
+    ...problems(412, 413, 500, 507),
+  },
 }
 
-/** Answers when earlier revisions cannot be read any more; their memory comes back by and by. */
-export async function compact(call: Call): Promise<Answer> {
-  const { node, limits } = call.services
-  const options = call.options()
-  const bytes = await call.body({ limitBytes: limits.jsonBytesMax, overheadBytes: 0 })
-  const { revision: asked } = jsonBody(bytes, ['revision'])
-  if (typeof asked !== 'number' || !Number.isSafeInteger(asked) || asked < 1) {
-    throw invalid('revision', `an integer from 1 to ${Number.MAX_SAFE_INTEGER}`)
-  }
-  const { revision } = await node.mustServe().compact({ revision: asked }, options)
-  return jsonAnswer({ compactRevision: asked, revision } satisfies CompactionResult)
+/** Key and value share one size limit, so the body parser decodes both. */
+interface Put {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
 }
 
-function valueAnswer(call: Call, kv: KeyValue, revision: Record<string, string>): Answer {
-  const etag = etagOf(kv)
-  const headers = {
-    ...revision,
+export async function keyRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node, limits, ledger, gate } = services
+  const url = `${KV_PREFIX}*`
+  const config = { isQueued: true }
+
+  parseBodies(app, async (request): Promise<Put> => {
+    const key = keyOf(request, limits.keyBytesMax)
+    const limitBytes = limits.requestBytesMax
+    const bodyBytesMax = limitBytes - key.length
+    const value = await receiveBody(gate, {
+      scope: request.scope,
+      ledger,
+      limitBytes,
+      bodyBytesMax,
+    })
+    return { key, value }
+  })
+
+  app.get(url, { schema: GET_KEY, config }, async (request, reply) => {
+    const read = {
+      key: keyOf(request, limits.keyBytesMax),
+      consistency: request.query.consistency ?? 'linearizable',
+      ...defined({ revision: request.query.revision }),
+    }
+    const { kv, revision } = await node.mustServe().get(read, request.callOptions())
+    reply.header('raftbase-revision', String(revision))
+    if (kv === undefined) {
+      throw new RaftbaseError('NOT_FOUND', 'key does not exist', { details: { revision } })
+    }
+    const headers = valueHeaders(kv)
+    reply.headers(headers)
+    if (matchesTag(request.headers['if-none-match'], headers.etag)) {
+      reply.code(304)
+      // Fastify gives every HEAD response a length, which must be that of the value.
+      if (request.method === 'GET') return reply.send()
+    }
+    // The value is copied, because the store may reuse its memory while the socket still sends.
+    return Buffer.from(kv.value)
+  })
+
+  app.put<{ Body: Put }>(url, { schema: PUT_KEY, config }, async (request): Promise<PutResult> => {
+    refuseConditions(request)
+    const put = request.body
+    const condition = hasCondition(request)
+      ? await conditionOf(request, put.key, services)
+      : undefined
+    const { revision, version, createRevision } = await (condition === undefined
+      ? node.mustServe().put(put, request.callOptions())
+      : node.keys.putIf({ ...put, condition }, request.callOptions()))
+    return { revision, version, createRevision }
+  })
+
+  app.delete(url, { schema: DELETE_KEY, config }, async (request): Promise<DeleteResult> => {
+    const key = keyOf(request, limits.keyBytesMax)
+    refuseConditions(request)
+    if ('if-none-match' in request.headers) throw notAccepted('if-none-match', 'If-Match')
+    const condition = await conditionOf(request, key, services)
+    const { deleted, revision } = await (condition === undefined
+      ? node.mustServe().delete({ key }, request.callOptions())
+      : node.keys.deleteIf({ key, condition }, request.callOptions()))
+    return { deleted, revision }
+  })
+}
+
+function valueHeaders(kv: KeyValue) {
+  return {
     'content-type': 'application/octet-stream',
-    etag,
+    etag: etagOf(kv),
     'raftbase-create-revision': String(kv.createRevision),
     'raftbase-mod-revision': String(kv.modRevision),
     'raftbase-version': String(kv.version),
     ...(kv.lease === undefined || kv.lease === '' ? {} : { 'raftbase-lease': kv.lease }),
   }
-  if (matchesTag(call.headers['if-none-match'], etag)) return { status: 304, headers, body: '' }
-  // A copy: the socket may still be sending it when the state's own memory is written again.
-  return { status: 200, headers, body: Buffer.from(kv.value) }
 }
 
 /**
@@ -100,9 +165,8 @@ function etagOf({ modRevision, value }: KeyValue): string {
 }
 
 /** The key's bytes. Throws INVALID_ARGUMENT when it is empty or malformed, REQUEST_TOO_LARGE when it is too long. */
-function keyOf(call: Call): Uint8Array {
-  const key = percentDecode(call.path.slice(KV_PREFIX.length), 'key')
-  const limitBytes = call.services.limits.keyBytesMax
+function keyOf({ params }: FastifyRequest, limitBytes: number): Uint8Array {
+  const key = percentDecode((params as { '*': string })['*'], 'key')
   if (key.length === 0) {
     throw new RaftbaseError('INVALID_ARGUMENT', 'key is empty', {
       details: { field: 'key', accepted: `1 to ${limitBytes} bytes` },
@@ -116,7 +180,7 @@ function keyOf(call: Call): Uint8Array {
   return key
 }
 
-function hasCondition({ headers }: Call): boolean {
+function hasCondition({ headers }: FastifyRequest): boolean {
   return headers['if-match'] !== undefined || headers['if-none-match'] !== undefined
 }
 
@@ -125,11 +189,11 @@ function hasCondition({ headers }: Call): boolean {
  * whether it still has it when the write happens is up to the write.
  */
 async function conditionOf(
-  call: Call,
+  request: FastifyRequest,
   key: Uint8Array,
-  options: CallOptions,
+  { node }: Services,
 ): Promise<KeyCondition | undefined> {
-  const { 'if-match': match, 'if-none-match': noneMatch } = call.headers
+  const { 'if-match': match, 'if-none-match': noneMatch } = request.headers
   if (noneMatch !== undefined) {
     if (noneMatch.trim() === '*' && match === undefined) return { type: 'absent' }
     throw notAccepted('if-none-match', '*, without If-Match beside it')
@@ -137,7 +201,7 @@ async function conditionOf(
   if (match === undefined) return undefined
   if (match.trim() === '*') return { type: 'present' }
   const read = { key, consistency: 'linearizable' } as const
-  const { kv, revision } = await call.services.node.mustServe().get(read, options)
+  const { kv, revision } = await node.mustServe().get(read, request.callOptions())
   const tags = match.split(',').map((tag) => tag.trim())
   if (kv === undefined || !tags.includes(etagOf(kv))) throw conditionFailed(revision)
   return { type: 'unchanged', modRevision: kv.modRevision }
@@ -149,9 +213,9 @@ function notAccepted(field: string, accepted: string): RaftbaseError {
   })
 }
 
-function refuseConditions(call: Call): void {
+function refuseConditions(request: FastifyRequest): void {
   for (const field of REFUSED_WRITE_HEADERS) {
-    if (call.headers[field] === undefined) continue
+    if (request.headers[field] === undefined) continue
     throw notAccepted(field, 'If-Match, or If-None-Match: *')
   }
 }

@@ -4,16 +4,11 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { CallOptions } from '../node/member-node.ts'
-import type { Route } from './route.ts'
 
 /** Undefined status: the client had gone before it was answered. */
 type OnLeave = (scope: RequestScope, status: number | undefined) => void
-
-/** On the request, not in a WeakMap: a scope points to its request, and V8 frees such a pair only in a full collection. */
-const SCOPE = Symbol('scope')
-
-type Scoped = IncomingMessage & { [SCOPE]?: RequestScope }
 
 interface Connection {
   /** Oldest first; few. */
@@ -27,10 +22,9 @@ interface Connection {
 export class RequestScope {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** As on the request line: the framework puts a constant path in its place. */
-  readonly target: string
-  /** Undefined when no route has this path and method. */
-  readonly route: Route | undefined
+  readonly reply: FastifyReply
+  /** Fastify builds this object anew on every access, so it is kept here. */
+  readonly route: FastifyRequest['routeOptions']
   readonly startedAtMs: number
   /** Of its body, as charged to the ledger. */
   heldBytes = 0
@@ -45,12 +39,12 @@ export class RequestScope {
   #onAbort: (() => void)[] | undefined
   #isAborted = false
 
-  constructor(options: EnterOptions) {
-    this.request = options.request
-    this.response = options.response
-    this.target = options.request.url ?? '/'
-    this.route = options.route
-    this.startedAtMs = options.nowMs
+  constructor(reply: FastifyReply, nowMs: number) {
+    this.request = reply.request.raw
+    this.response = reply.raw
+    this.reply = reply
+    this.route = reply.request.routeOptions
+    this.startedAtMs = nowMs
   }
 
   /** Whether the client has gone. */
@@ -76,13 +70,6 @@ export class RequestScope {
     this.#isAborted = true
     for (const listener of this.#onAbort?.splice(0) ?? []) listener()
   }
-}
-
-interface EnterOptions {
-  readonly request: IncomingMessage
-  readonly response: ServerResponse
-  readonly route: Route | undefined
-  readonly nowMs: number
 }
 
 export class RequestLedger {
@@ -111,25 +98,20 @@ export class RequestLedger {
     return this.#heldBytes
   }
 
-  enter(options: EnterOptions): RequestScope {
-    const scope = new RequestScope(options)
-    ;(options.request as Scoped)[SCOPE] = scope
-    const connection = this.#connectionOf(options.request)
+  enter(reply: FastifyReply, nowMs: number): RequestScope {
+    const scope = new RequestScope(reply, nowMs)
+    const connection = this.#connectionOf(scope.request)
     if (connection.isOver) scope.standing = 'ignored'
     else if (connection.active.length >= this.#pipelinedMax) {
       connection.isOver = true
       scope.standing = 'last'
-      options.request.socket.pause()
+      scope.request.socket.pause()
     }
     connection.active.push(scope)
     this.#inFlightCount++
-    options.response.on('finish', () => this.#leave(scope, options.response.statusCode))
-    options.response.on('close', () => this.#leave(scope, undefined))
+    scope.response.on('finish', () => this.#leave(scope, scope.response.statusCode))
+    scope.response.on('close', () => this.#leave(scope, undefined))
     return scope
-  }
-
-  scopeOf(request: IncomingMessage): RequestScope | undefined {
-    return (request as Scoped)[SCOPE]
   }
 
   /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */

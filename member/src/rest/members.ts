@@ -1,86 +1,145 @@
 // /cluster/members: who the members are, and changing that at the leader. Each call is safe to repeat after an answer that
 // was lost, and refused when the membership is not the one its caller means.
 
+import type { FastifyRequest } from 'fastify'
+import { type Static, Type } from 'typebox'
 import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { MembershipRequest, NodeInfo } from '../node/member-node.ts'
 import { parsePeerUrl } from '../config/address.ts'
-import { expectedEpochOf, notLeader } from './cluster.ts'
-import type { Membership } from './contract.ts'
-import { memberIn } from './endpoints.ts'
-import { type Answer, jsonAnswer } from './errors.ts'
-import { invalid, isMemberId, jsonBody } from './json-body.ts'
-import type { Call } from './route.ts'
+import { mustBeAllowed } from './auth-hooks.ts'
+import { parseJsonBodies } from './body.ts'
+import { notLeader } from './cluster.ts'
+import {
+  AddMemberRequestSchema,
+  MEMBER_ID,
+  type Membership,
+  PromoteRequestSchema,
+  ReplaceRequestSchema,
+  UpdateRequestSchema,
+} from './contract.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY } from './schemas.ts'
+import { invalid } from './validation.ts'
 
 type MemberId = NodeInfo['id']
 
-const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
-const NAME_ACCEPTED =
-  'letters, digits, dots, dashes and underscores, 63 at the most, the first a letter or a digit'
-const URLS_MAX = 8
+/** Without the pattern, the router would also match an empty id. */
+const MEMBER_URL = '/cluster/members/:id(.+)'
 
-export function getMembers(call: Call): Answer {
-  return jsonAnswer(membership(call))
+const MEMBER_PARAMS = Type.Object({
+  id: Type.Unsafe<MemberId>(
+    Type.String({
+      ...MEMBER_ID,
+      'x-accepted': '16 hex digits; GET /cluster/members lists ids and names',
+    }),
+  ),
+})
+
+const LIST = {
+  operationId: 'getMembers',
+  summary: 'The configuration: who has a vote, who learns, and the epoch of the newest change',
+  querystring: NO_QUERY,
+  response: { 200: json('Membership', 'As this member has it.') },
 }
 
-export async function addMember(call: Call): Promise<Answer> {
-  const body = await readBody(call, ['name', 'incarnation', 'peerUrls'])
-  return change(call, parseAddition(body))
+const ADD = {
+  operationId: 'addMember',
+  summary: 'Add a learner. Leader only, as all changes; safe to repeat',
+  querystring: CHANGE_QUERY,
+  body: AddMemberRequestSchema,
+  response: {
+    200: json('Membership', 'Added, or it was a member already; `id` is its id.'),
+    ...CHANGE_PROBLEMS,
+  },
 }
 
-export async function removeMember(call: Call): Promise<Answer> {
-  return change(call, { type: 'remove', id: idInPath(call) })
+const REMOVE = {
+  operationId: 'removeMember',
+  summary: 'Remove a member; its id is never used again',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  response: { 200: json('Membership', 'Removed, or it was no member.'), ...CHANGE_PROBLEMS },
 }
 
-export async function promoteMember(call: Call): Promise<Answer> {
-  const { together } = await readBody(call, ['together'])
-  const others = together === undefined ? [] : idList(together)
-  return change(call, { type: 'promote', ids: [...new Set([idInPath(call), ...others])] })
+const UPDATE = {
+  operationId: 'updateMember',
+  summary: 'Change where the other members reach a member',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: UpdateRequestSchema,
+  response: { 200: json('Membership', 'They dial it there from now on.'), ...CHANGE_PROBLEMS },
 }
 
-export async function replaceMember(call: Call): Promise<Answer> {
-  const { by } = await readBody(call, ['by'])
-  if (!isMemberId(by)) throw invalid('by', 'the id of a learner, 16 hex digits')
-  return change(call, { type: 'replace', removed: idInPath(call), promoted: by })
+const PROMOTE = {
+  operationId: 'promoteMember',
+  summary: 'Give a learner that has caught up a vote',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: PromoteRequestSchema,
+  response: { 200: json('Membership', 'It has a vote.'), ...CHANGE_PROBLEMS },
 }
 
-export async function updateMember(call: Call): Promise<Answer> {
-  const { peerUrls } = await readBody(call, ['peerUrls'])
-  return change(call, { type: 'update', id: idInPath(call), peerUrls: parsePeerUrls(peerUrls) })
+const REPLACE = {
+  operationId: 'replaceMember',
+  summary: 'A learner that has caught up takes the place of a voter, in one change',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: ReplaceRequestSchema,
+  response: { 200: json('Membership', 'Replaced.'), ...CHANGE_PROBLEMS },
 }
 
-/** The body of POST /cluster/members. */
-function parseAddition(body: Readonly<Record<string, unknown>>): MembershipRequest {
-  const { name, incarnation = 1, peerUrls } = body
-  if (typeof name !== 'string' || !NAME.test(name)) throw invalid('name', NAME_ACCEPTED)
-  if (typeof incarnation !== 'number' || !Number.isSafeInteger(incarnation) || incarnation < 1) {
-    throw invalid('incarnation', 'a whole number from 1')
-  }
-  return { type: 'add', name, incarnation, peerUrls: parsePeerUrls(peerUrls) }
-}
+export async function memberRoutes(app: TypedApp, services: Services): Promise<void> {
+  parseJsonBodies(app, services)
 
-function parsePeerUrls(peerUrls: unknown): readonly string[] {
-  if (!Array.isArray(peerUrls) || peerUrls.length === 0 || peerUrls.length > URLS_MAX) {
-    throw invalid('peerUrls', `a list of 1 to ${URLS_MAX} URLs, like ["http://HOST:2380"]`)
-  }
-  return peerUrls.map((url: unknown) => {
-    const parsed = typeof url === 'string' ? parsePeerUrl(url) : undefined
-    if (parsed?.ok !== true) throw invalid('peerUrls', 'http://HOST:PORT or https://HOST:PORT')
-    return parsed.value
+  app.get('/cluster/members', { schema: LIST }, () => membership(services))
+
+  app.post('/cluster/members', { schema: ADD }, (request) => {
+    const { name, incarnation = 1 } = request.body
+    const peerUrls = request.body.peerUrls.map(peerUrlOf)
+    return change(services, request, { type: 'add', name, incarnation, peerUrls })
+  })
+
+  app.delete(MEMBER_URL, { schema: REMOVE }, (request) =>
+    change(services, request, { type: 'remove', id: request.params.id }),
+  )
+
+  app.patch(MEMBER_URL, { schema: UPDATE }, (request) => {
+    const peerUrls = request.body.peerUrls.map(peerUrlOf)
+    return change(services, request, { type: 'update', id: request.params.id, peerUrls })
+  })
+
+  app.post(`${MEMBER_URL}/promote`, { schema: PROMOTE }, (request) => {
+    const ids = [...new Set([request.params.id, ...(request.body.together ?? [])])] as MemberId[]
+    return change(services, request, { type: 'promote', ids })
+  })
+
+  app.post(`${MEMBER_URL}/replace`, { schema: REPLACE }, (request) => {
+    const promoted = request.body.by as MemberId
+    return change(services, request, { type: 'replace', removed: request.params.id, promoted })
   })
 }
 
-async function change(call: Call, request: MembershipRequest): Promise<Answer> {
-  const { node } = call.services
-  const expectedEpoch = expectedEpochOf(call)
-  const mustBeAllowed = (): void => {
-    const refusal = call.access.refusal()
-    if (refusal !== undefined) throw refusal
+function peerUrlOf(url: string): string {
+  const parsed = parsePeerUrl(url)
+  if (!parsed.ok) throw invalid('peerUrls', 'http://HOST:PORT or https://HOST:PORT')
+  return parsed.value
+}
+
+async function change(
+  services: Services,
+  request: FastifyRequest<{ Querystring: Static<typeof CHANGE_QUERY> }>,
+  asked: MembershipRequest,
+): Promise<Membership> {
+  const { node } = services
+  const options = {
+    ...request.callOptions(),
+    ...defined({ expectedEpoch: request.query.expectedEpoch }),
+    mustBeAllowed: () => mustBeAllowed(request),
   }
-  const options = { ...call.options(), ...defined({ expectedEpoch }), mustBeAllowed }
   try {
-    const { epoch, id } = await node.mustServe().changeMembership(request, options)
-    return jsonAnswer({ ...membership(call), epoch, ...defined({ id }) })
+    const { epoch, id } = await node.mustServe().changeMembership(asked, options)
+    return { ...membership(services), epoch, ...defined({ id }) }
   } catch (error) {
     if (hasCode(error, 'NOT_LEADER')) throw notLeader(node, error)
     if (hasCode(error, 'MEMBER_REMOVED')) {
@@ -102,8 +161,8 @@ async function change(call: Call, request: MembershipRequest): Promise<Answer> {
   }
 }
 
-function membership({ services }: Call): Membership {
-  const { membershipEpoch, members } = services.node.status()
+function membership({ node }: Services): Membership {
+  const { membershipEpoch, members } = node.status()
   return {
     epoch: membershipEpoch,
     members: members.map((member) => ({
@@ -113,32 +172,4 @@ function membership({ services }: Call): Membership {
       apiUrls: [...member.apiUrls],
     })),
   }
-}
-
-async function readBody(
-  call: Call,
-  names: readonly string[],
-): Promise<Readonly<Record<string, unknown>>> {
-  const { limits } = call.services
-  const bytes = await call.body({ limitBytes: limits.jsonBytesMax, overheadBytes: 0 })
-  return jsonBody(bytes, names)
-}
-
-function idInPath({ path }: Call): MemberId {
-  const id = memberIn(path)
-  if (isMemberId(id)) return id
-  throw new RaftbaseError(
-    'INVALID_ARGUMENT',
-    'the path names a member by something else than its id',
-    {
-      details: { field: 'id', accepted: '16 hex digits; GET /cluster/members lists ids and names' },
-    },
-  )
-}
-
-function idList(value: unknown): readonly MemberId[] {
-  if (!Array.isArray(value) || !value.every(isMemberId)) {
-    throw invalid('together', 'ids of learners, 16 hex digits each')
-  }
-  return value
 }

@@ -2,8 +2,6 @@
 // and every series exists from the start.
 
 import type { Counter, Family, Histogram, Registry } from '../../../lib/metrics.ts'
-import type { Route } from './route.ts'
-import { ROUTES } from './routes.ts'
 
 const OTHER = 'other'
 const SERIES_MAX = 256
@@ -31,12 +29,14 @@ interface RestGauges {
 export interface RestMetrics {
   readonly malformedRequests: Counter
   readonly droppedConnections: Counter
+  /** Creates the series of a route. Requests of a route that was not added count as "other". */
+  readonly addRoute: (route: string, method: string) => void
   /** Counts one finished request; undefined status: aborted. Undefined route: no route has this path and method. */
   readonly count: (request: FinishedRequest) => void
 }
 
 interface FinishedRequest {
-  readonly route: Route | undefined
+  readonly route: string | undefined
   readonly method: string
   readonly status: number | undefined
   readonly durationMs: number
@@ -57,7 +57,7 @@ export function registerRestMetrics(registry: Registry, gauges: RestGauges): Res
     bounds: DURATION_BOUNDS,
   })
   registerGauges(registry, gauges)
-  const table = routeTable(requests, durations)
+  const table = new Map<string | undefined, Map<string, RouteMetrics>>()
   const unmatched = routeMetrics(requests, durations, [OTHER, OTHER])
   return {
     malformedRequests: registry.counter({
@@ -68,8 +68,13 @@ export function registerRestMetrics(registry: Registry, gauges: RestGauges): Res
       name: 'raftbase_rest_dropped_connections_total',
       help: 'Connections closed at once because there were too many.',
     }),
+    addRoute(route, method) {
+      const methods = table.get(route) ?? new Map<string, RouteMetrics>()
+      methods.set(method, routeMetrics(requests, durations, [route, method]))
+      table.set(route, methods)
+    },
     count({ route, method, status, durationMs }) {
-      const metrics = (route && table.get(route)?.get(method)) ?? unmatched
+      const metrics = table.get(route)?.get(method) ?? unmatched
       metrics.requests[resultOf(status)].increment()
       metrics.duration.observe(durationMs / 1000)
     },
@@ -89,17 +94,6 @@ function registerGauges(registry: Registry, gauges: RestGauges): void {
     { name: 'raftbase_rest_open_connections', help: 'Connections to the REST API.' },
     gauges.openConnections,
   )
-}
-
-function routeTable(requests: Family<Counter>, durations: Family<Histogram>) {
-  const table = new Map<Route, ReadonlyMap<string, RouteMetrics>>()
-  for (const route of ROUTES) {
-    const methods = route.methods.map(
-      (method) => [method, routeMetrics(requests, durations, [route.path, method])] as const,
-    )
-    table.set(route, new Map(methods))
-  }
-  return table
 }
 
 function routeMetrics(

@@ -15,6 +15,7 @@ import {
   getMetrics,
   getReadiness,
   getStartup,
+  type Probe,
   type ProbeServices,
 } from './health.ts'
 
@@ -23,10 +24,7 @@ const IDLE_TIMEOUT_MS = 30_000
 const CONNECTIONS_MAX = 256
 const HEADER_BYTES_MAX = 8 * 1024
 
-const PROBES: ReadonlyMap<
-  string,
-  (call: { readonly services: ProbeServices }) => Answer | Promise<Answer>
-> = new Map(
+const PROBES: ReadonlyMap<string, Probe> = new Map(
   Object.entries({
     '/startupz': getStartup,
     '/livez': getLiveness,
@@ -70,5 +68,5 @@ function answerTo({ method, path }: Question, services: ProbeServices): Answer |
     })
     return problemAnswer(error, { headers: { allow: 'GET, HEAD' } })
   }
-  return probe({ services })
+  return probe(services)
 }

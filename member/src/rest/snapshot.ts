@@ -1,20 +1,75 @@
-// GET /v1/snapshot: the whole state as a file, streamed. Only the file's own end says that it is complete: an answer that is
-// cut off, by the client's connection, a deadline or a stop, ends without it, and its chunked encoding without a last chunk.
+// The maintenance routes: compaction, and the whole state as a streamed file. Only the file's own
+// trailer says that it is complete. A response that is cut off lacks it, and lacks the last chunk.
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
+import { Type } from 'typebox'
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { SnapshotExport } from '../node/member-node.ts'
+import { parseJsonBodies } from './body.ts'
+import { CompactionRequestSchema, type CompactionResult } from './contract.ts'
 import type { RestLimits } from './limits.ts'
-import type { Call, StreamedAnswer } from './route.ts'
-import { consistencyOf } from './target.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { BINARY, consistency, content, json, problems, query, timeout } from './schemas.ts'
 
-export async function getSnapshot(call: Call): Promise<StreamedAnswer> {
-  const consistency = consistencyOf(call.query)
-  const { node, limits, timers } = call.services
-  const snapshot = await node.mustServe().exportSnapshot({ consistency }, call.options())
-  return { stream: (response) => send(response, { snapshot, limits, timers }) }
+const GET_SNAPSHOT = {
+  operationId: 'getSnapshot',
+  summary: 'The whole state as a file, for `raftbase snapshot restore`',
+  querystring: query({ consistency, timeout }),
+  response: {
+    200: {
+      ...content(
+        'application/octet-stream',
+        BINARY,
+        'The file; complete only if its end is, which says its SHA-256.',
+      ),
+      headers: {
+        'Raftbase-Snapshot-Format': Type.Integer({ description: 'Version of the file.' }),
+        'Raftbase-Cluster-Id': Type.String({ description: 'Of the cluster it is of.' }),
+        'Raftbase-Revision': Type.Integer({ description: 'Of the state in it.' }),
+        'Raftbase-Raft-Index': Type.Integer({
+          description: 'Log position that the state stands for.',
+        }),
+        'Raftbase-Raft-Term': Type.Integer({ description: 'Of the log entry at that position.' }),
+        'Raftbase-Member-Count': Type.Integer({
+          description: 'Members of the cluster at that position, learners included.',
+        }),
+      },
+    },
+  },
+}
+
+const COMPACT = {
+  operationId: 'compact',
+  summary: 'Forget history: earlier revisions cannot be read any more',
+  querystring: query({ timeout }),
+  body: CompactionRequestSchema,
+  response: {
+    200: json('CompactionResult', 'In force on every member; their memory comes back by and by.'),
+    ...problems(410, 413, 500, 507),
+  },
+}
+
+export async function maintenanceRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node, limits, timers, log } = services
+  parseJsonBodies(app, services)
+
+  const download = { schema: GET_SNAPSHOT, exposeHeadRoute: false }
+  app.get('/v1/snapshot', download, async (request, reply) => {
+    const read = { consistency: request.query.consistency ?? 'linearizable' }
+    const snapshot = await node.mustServe().exportSnapshot(read, request.callOptions())
+    try {
+      await sendSnapshot(reply.hijack().raw, { snapshot, limits, timers })
+    } catch (err) {
+      log.warn({ err, route: request.routeOptions.url }, 'answer cut off')
+    }
+  })
+
+  app.post('/v1/compaction', { schema: COMPACT }, async (request): Promise<CompactionResult> => {
+    const { revision } = await node.mustServe().compact(request.body, request.callOptions())
+    return { compactRevision: request.body.revision, revision }
+  })
 }
 
 interface Sending {
@@ -24,7 +79,7 @@ interface Sending {
 }
 
 /** Resolves when the client has everything, or has gone. Rejects with what cut the answer off. */
-async function send(response: ServerResponse, sending: Sending): Promise<void> {
+export async function sendSnapshot(response: ServerResponse, sending: Sending): Promise<void> {
   const { snapshot, limits, timers } = sending
   const ended = new AbortController()
   response.once('close', () => ended.abort(CLIENT_GONE))

@@ -7,7 +7,7 @@ import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { MemberNode } from '../node/member-node.ts'
 import type { StatusEvent } from './contract.ts'
-import { EventStream, HEARTBEAT_MS } from './event-stream.ts'
+import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 
 interface Watcher {
   readonly stream: EventStream
@@ -68,7 +68,7 @@ export class StatusStreams {
     this.#unsubscribe ??= this.#options.node.onChange(() => this.#tellSoon())
     this.#heartbeat ??= this.#options.timers.every(HEARTBEAT_MS, () => this.#beat())
     const data = JSON.stringify(statusEvent(this.#options.node))
-    if (data === this.#newest) this.#send(watcher, this.#format(data))
+    if (data === this.#newest) this.#send(watcher, formatEvent('status', data, this.#number))
     else this.#tell()
   }
 
@@ -88,12 +88,8 @@ export class StatusStreams {
     if (data === this.#newest) return
     this.#newest = data
     this.#number++
-    const event = this.#format(data)
+    const event = formatEvent('status', data, this.#number)
     for (const watcher of this.#watchers) this.#send(watcher, event)
-  }
-
-  #format(data: string): string {
-    return `event: status\nid: ${this.#number}\ndata: ${data}\n\n`
   }
 
   #send(watcher: Watcher, event: string): void {

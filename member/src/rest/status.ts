@@ -4,15 +4,48 @@ import { defined } from '../../../lib/defined.ts'
 import type { TlsStatus } from '../tls/holder.ts'
 import type { DiskRoom, NodeStatus, TlsReport } from '../node/member-node.ts'
 import type { Status } from './contract.ts'
-import { type Answer, jsonAnswer } from './errors.ts'
-import type { Call, StreamedAnswer } from './route.ts'
+import type { Services, TypedApp } from './plugin.ts'
+import { events, json, NO_QUERY } from './schemas.ts'
+import { StatusStreams } from './status-stream.ts'
 
-export function getStatus({ services }: Call): Answer {
-  const { node } = services
+const GET_STATUS = {
+  operationId: 'getStatus',
+  summary: 'Everything about this member; never waits for the cluster',
+  querystring: NO_QUERY,
+  response: { 200: json('Status', 'Its status.') },
+}
+
+const WATCH_STATUS = {
+  operationId: 'watchStatus',
+  summary: 'Changes of role, term, leader, state, readiness and membership, as server-sent events',
+  querystring: NO_QUERY,
+  response: {
+    200: events(
+      'StatusEvent',
+      'Events named `status`; the data of each is a StatusEvent. Comments in between.',
+    ),
+  },
+}
+
+export async function statusRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node, timers, limits } = services
+  const streams = new StatusStreams({ node, timers, streamsMax: limits.statusStreamsMax })
+  app.addHook('preClose', async () => streams.close())
+
+  app.get('/v1/status', { schema: GET_STATUS, config: { isProbe: true } }, () => statusOf(services))
+
+  const watch = { schema: WATCH_STATUS, exposeHeadRoute: false }
+  app.get('/v1/status/stream', watch, ({ access }, reply) => {
+    const begin = streams.admit(() => access.refusal() === undefined)
+    begin(reply.hijack().raw)
+  })
+}
+
+function statusOf({ node }: Services): Status {
   const status = node.status()
   const notReadyReason = node.notReadyReason()
   const { logEnd, ...dataDirectory } = status.dataDirectory
-  const body: Status = {
+  return {
     ...identityOf(status),
     name: status.name,
     version: status.version,
@@ -41,14 +74,9 @@ export function getStatus({ services }: Call): Answer {
       ...peer,
       ...defined({ problem, match, progress, active }),
     })),
-    uptimeSeconds: services.uptimeSeconds(),
+    uptimeSeconds: process.uptime(),
     residentBytes: process.memoryUsage.rss(),
   }
-  return jsonAnswer(body)
-}
-
-export function watchStatus({ services, access }: Call): StreamedAnswer {
-  return { stream: services.streams.admit(() => access.refusal() === undefined) }
 }
 
 function identityOf({ clusterId, memberId, incarnation }: NodeStatus) {

@@ -1,9 +1,30 @@
-// PURE: what stands in a request target. Keys are bytes, not text: `%FF`, `%00`, `%2F` and a literal
-// slash each stand for themselves, so the path is taken apart here and not by a router that expects UTF-8.
+// PURE: decodes the parts of a request target. Keys are bytes, not text: `%FF`, `%00`, `%2F` and a
+// literal slash each stand for one byte, so they are decoded here and not by the router.
 
 import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Consistency } from '../node/member-node.ts'
+import { parseTarget } from '../../../lib/request-target.ts'
+
+export const KV_PREFIX = '/v1/kv/'
+export const PERCENT_ACCEPTED = '%XX with two hex digits; %25 is a percent sign'
+
+const MALFORMED_TEXT = /%(?![0-9a-fA-F]{2})|[\u0100-\uffff]/
+
+/**
+ * Fastify's router decodes a path as UTF-8, which would refuse the key `%FF`, and ends it at `#`.
+ * With both characters escaped once more, a route gets its parameters as the client wrote them.
+ */
+export function escapeForRouter(target: string): string {
+  const { path, query } = parseTarget(target)
+  const escaped = path.replaceAll('%', '%25').replaceAll('#', '%23')
+  const rooted = escaped.startsWith('/') ? escaped : `/${escaped}`
+  return query === undefined ? rooted : `${rooted}?${query}`
+}
+
+/** Returns the URL of a route as OpenAPI, metrics and messages spell it, such as `/v1/kv/{key}`. */
+export function pathTemplate(url: string): string {
+  return url.replace(`${KV_PREFIX}*`, `${KV_PREFIX}{key}`).replace(/:(\w+)[^/]*/, '{$1}')
+}
 
 /**
  * The bytes that `text` stands for. Every character of a request line is one byte (Node.js reads it as Latin-1), so what
@@ -17,8 +38,7 @@ export function percentDecode(text: string, field: string): Uint8Array {
     if (byte === 0x25) {
       const high = hexDigit(text.charCodeAt(i + 1))
       const low = hexDigit(text.charCodeAt(i + 2))
-      if (high === -1 || low === -1)
-        throw malformed(field, '%XX with two hex digits; %25 is a percent sign')
+      if (high === -1 || low === -1) throw malformed(field, PERCENT_ACCEPTED)
       byte = high * 16 + low
       i += 2
     }
@@ -31,33 +51,24 @@ export function percentDecode(text: string, field: string): Uint8Array {
 }
 
 /**
- * The query's parameters, decoded as UTF-8. Throws INVALID_ARGUMENT naming the parameter when one is not among `names`,
- * comes twice, or is malformed. A parameter without an equals sign has the empty value.
+ * Parses a query for the router, and never throws. Unlike in a form, a plus sign is not a space. A
+ * malformed value becomes null and a repeated parameter a list, both of which the schemas refuse.
  */
-export function parseQuery(
-  query: string | undefined,
-  names: readonly string[],
-): ReadonlyMap<string, string> {
-  const parameters = new Map<string, string>()
-  if (query === undefined || query === '') return parameters
+export function parseQuery(query: string): Record<string, unknown> {
+  if (query === '') return {}
+  const parameters = new Map<string, unknown>()
   for (const part of query.split('&')) {
     if (part === '') continue
-    const mark = part.indexOf('=')
-    const name = decodeText(mark === -1 ? part : part.slice(0, mark), 'query')
-    if (!names.includes(name)) {
-      const accepted = names.length === 0 ? 'no parameters' : names.join(', ')
-      throw new RaftbaseError('INVALID_ARGUMENT', 'unknown query parameter', {
-        details: { field: name.slice(0, 64), accepted },
-      })
-    }
-    if (parameters.has(name)) {
-      throw new RaftbaseError('INVALID_ARGUMENT', 'query parameter is repeated', {
-        details: { field: name, accepted: 'the parameter once' },
-      })
-    }
-    parameters.set(name, mark === -1 ? '' : decodeText(part.slice(mark + 1), name))
+    const [written = ''] = part.split('=', 1)
+    const name = decodeText(written) ?? 'query'
+    const value = decodeText(part.slice(written.length + 1))
+    parameters.set(name, parameters.has(name) ? [value] : value)
   }
-  return parameters
+  return Object.fromEntries(parameters)
+}
+
+export function durationAccepted(minMs: number, maxMs: number): string {
+  return `a duration like 500ms or 5s, from ${minMs}ms to ${maxMs / 1000}s`
 }
 
 /** Milliseconds from `500ms`, `5s` or `1m`. Throws INVALID_ARGUMENT when malformed or outside [min, max]. */
@@ -69,8 +80,7 @@ export function parseDuration(
   const unitMs = match === null ? 0 : { ms: 1, s: 1000, m: 60_000 }[match[2] as 'ms' | 's' | 'm']
   const durationMs = match === null ? -1 : Number(match[1]) * unitMs
   if (durationMs < options.minMs || durationMs > options.maxMs) {
-    const accepted = `a duration like 500ms or 5s, from ${options.minMs}ms to ${options.maxMs / 1000}s`
-    throw malformed(options.field, accepted)
+    throw malformed(options.field, durationAccepted(options.minMs, options.maxMs))
   }
   return durationMs
 }
@@ -84,8 +94,8 @@ export function parsePositiveInteger(text: string, field: string): number {
   return value
 }
 
-function decodeText(text: string, field: string): string {
-  return Buffer.from(percentDecode(text, field)).toString('utf8')
+function decodeText(text: string): string | null {
+  return MALFORMED_TEXT.test(text) ? null : Buffer.from(percentDecode(text, 'query')).toString()
 }
 
 function hexDigit(code: number): number {
@@ -94,20 +104,18 @@ function hexDigit(code: number): number {
   return letter >= 0x61 && letter <= 0x66 ? letter - 0x57 : -1
 }
 
-/** Of the key in the path, or of a query parameter. */
+/** Returns the refusal of the key in the path, or of a query parameter. */
 export function malformed(field: string, accepted: string): RaftbaseError {
   const message =
     field === 'key'
       ? 'the key in the path is malformed'
       : 'a query parameter has a value that is not accepted'
-  return new RaftbaseError('INVALID_ARGUMENT', message, {
-    details: { field, accepted },
-  })
+  return invalidArgument(message, { field, accepted })
 }
 
-/** What `?consistency=` asks for. Throws INVALID_ARGUMENT. */
-export function consistencyOf(query: ReadonlyMap<string, string>): Consistency {
-  const text = query.get('consistency') ?? 'linearizable'
-  if (text === 'linearizable' || text === 'serializable') return text
-  throw malformed('consistency', 'linearizable, serializable')
+export function invalidArgument(
+  message: string,
+  details: { readonly field: string; readonly accepted: string },
+): RaftbaseError {
+  return new RaftbaseError('INVALID_ARGUMENT', message, { details })
 }

@@ -1,26 +1,58 @@
-// PURE: what a path that is not served was probably meant to be, for the one who typed it.
+// Answers requests that match no route: with the methods that the path takes, or with the path
+// that the client probably meant.
 
+import type { FastifyInstance } from 'fastify'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { parseTarget } from '../../../lib/request-target.ts'
 import { suggest } from '../../../lib/suggest.ts'
-import { ENDPOINTS, KV_PATH, methodsAt } from './endpoints.ts'
+import { escapeForRouter, KV_PREFIX, pathTemplate } from './target.ts'
 
+const KV_PATH = `${KV_PREFIX}{key}`
+const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH']
 /** Of etcd: its JSON gateway, the API before it, and its gRPC services. */
 const ETCD_PATH = /^\/+(v2|v3|v3alpha|v3beta|v3lockpb|v3electionpb|etcdserverpb)[./]/
 /** A key in the path may be long. */
 const INSTEAD_CHARACTERS_MAX = 256
 
-export function noSuchPath(path: string): RaftbaseError {
+export function handleNotFound(app: FastifyInstance): void {
+  const templates = new Set<string>()
+  app.addHook('onRoute', ({ url, schema }) => {
+    if (schema?.hide !== true) templates.add(pathTemplate(url))
+  })
+  app.setNotFoundHandler(({ originalUrl, method, headers }, reply) => {
+    const { path } = parseTarget(originalUrl)
+    const isBrowser = headers.accept?.includes('text/html') === true
+    const meansConsole = path === '/console' || (path === '/' && isBrowser)
+    // The target is relative, because a proxy may have put a prefix before the path.
+    if (meansConsole && (method === 'GET' || method === 'HEAD')) return reply.redirect('console/')
+    const accepted = methodsAt(app, path).join(', ')
+    if (accepted === '') throw noSuchPath(path, meantBy(app, path, [...templates]))
+    reply.header('allow', accepted)
+    const message = 'this path does not take the method of the request'
+    throw new RaftbaseError('METHOD_NOT_ALLOWED', message, { details: { accepted } })
+  })
+}
+
+function methodsAt(app: FastifyInstance, path: string): readonly string[] {
+  const url = escapeForRouter(path)
+  return METHODS.filter((method) => app.findRoute({ method, url }) !== null)
+}
+
+export function noSuchPath(path: string, instead: string | undefined): RaftbaseError {
   if (ETCD_PATH.test(path)) {
     const message =
       'this is the REST API of raftbase; clients of etcd are served at -client-url (port 2379)'
     return new RaftbaseError('ROUTE_NOT_FOUND', message, { details: { instead: KV_PATH } })
   }
-  const instead = meantBy(path)
   const details = instead === undefined ? { accepted: 'the paths in /openapi.json' } : { instead }
   return new RaftbaseError('ROUTE_NOT_FOUND', 'no such path', { details })
 }
 
-function meantBy(path: string): string | undefined {
+function meantBy(
+  app: FastifyInstance,
+  path: string,
+  templates: readonly string[],
+): string | undefined {
   const plain = withoutOuterSlashes(path)
   if (plain === '/kv') return KV_PATH
   const candidates = [
@@ -31,14 +63,8 @@ function meantBy(path: string): string | undefined {
     plain.replace(/^\/(api\/)?v1\//, '/'),
     plain.replace(/^\/api\//, '/'),
   ]
-  const served = candidates.find((candidate) => methodsAt(candidate).length > 0)
-  const meant =
-    served ??
-    suggest(
-      plain,
-      ENDPOINTS.map((endpoint) => endpoint.path),
-    )
-  return meant?.slice(0, INSTEAD_CHARACTERS_MAX)
+  const served = candidates.find((candidate) => methodsAt(app, candidate).length > 0)
+  return (served ?? suggest(plain, templates))?.slice(0, INSTEAD_CHARACTERS_MAX)
 }
 
 /** With one at its start. By hand: an expression for those at the end takes the square of a long path's length. */

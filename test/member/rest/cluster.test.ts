@@ -2,14 +2,12 @@
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
-import { parseTransferRequest } from '../../../member/src/rest/cluster.ts'
 import {
   ClusterSchema,
   FinalizeResultSchema,
   NodesSchema,
   ProblemSchema,
   StatusSchema,
-  TransferRequestSchema,
   TransferResultSchema,
 } from '../../../member/src/rest/contract.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
@@ -263,34 +261,6 @@ describe('POST /cluster/leader', () => {
     expect(refused.json()).toMatchObject({ code: 'INVALID_ARGUMENT', field })
     expect(node.asked).toEqual([])
     expect(({} as Record<string, unknown>)['target']).toBeUndefined()
-  })
-
-  test('the schema of the contract accepts what the hand-written check accepts', () => {
-    const bodies = [
-      '{}',
-      '{"target":"a"}',
-      '{"target":""}',
-      '{"x":1}',
-      '[]',
-      '7',
-      '{"target":1}',
-      '{"from":"00000000000000a1"}',
-      '{"from":"n1"}',
-    ]
-    for (const body of bodies) {
-      const accepts = () => {
-        try {
-          parseTransferRequest(Buffer.from(body))
-          return true
-        } catch {
-          return false
-        }
-      }
-      expect([body, accepts()]).toEqual([
-        body,
-        Value.Check(TransferRequestSchema, JSON.parse(body)),
-      ])
-    }
   })
 
   test.each(['text/plain', 'application/x-www-form-urlencoded', ';;', undefined])(

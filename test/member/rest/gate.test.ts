@@ -4,6 +4,7 @@
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
+import type { FastifyReply } from 'fastify'
 import { expect, test } from 'vitest'
 import type { Registry } from '../../../lib/metrics.ts'
 import { admissionLimits } from '../../../member/src/config/limits.ts'
@@ -12,7 +13,6 @@ import { Admission } from '../../../member/src/node/requests/admission.ts'
 import { Gate } from '../../../member/src/rest/gate.ts'
 import { RequestLedger } from '../../../member/src/rest/ledger.ts'
 import { REST_LIMITS } from '../../../member/src/rest/limits.ts'
-import { ROUTES } from '../../../member/src/rest/routes.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { listen, metric, RawClient, send, testApp } from './support.ts'
@@ -189,6 +189,16 @@ test('a body that is slow to arrive keeps no place, and waits in line when it is
   await eventually(() => admission.running === 0 && admission.waiting === 0)
 })
 
+test('a long queue of invalid requests is answered without overflowing the stack', async () => {
+  const { app, admission } = testApp({}, { ...PATIENT, waitMsMax: 60_000 })
+  expect(admission.maybeEnter()).toBe(true)
+  const url = '/v1/kv/a?timeout=1m&revision=x'
+  const answers = Promise.all(Array.from({ length: 1000 }, () => app.inject({ url })))
+  await eventually(() => admission.waiting === 1000)
+  admission.leave()
+  expect(new Set((await answers).map(({ statusCode }) => statusCode))).toEqual(new Set([400]))
+})
+
 test('whoever looks after the member does not wait in line', async () => {
   const { app, node } = testApp({}, ONE)
   const port = await listen(app)
@@ -203,7 +213,7 @@ test('whoever looks after the member does not wait in line', async () => {
 })
 
 test('a connection that leaves more answers to come than it may is answered so far, and closed', async () => {
-  const { app, node, admission } = testApp({ pipelinedMax: 3 })
+  const { app, node, admission, metrics } = testApp({ pipelinedMax: 3 })
   const port = await listen(app)
   node.mode = 'stuck'
   const puts = ['a', 'b', 'c', 'd', 'e', 'f'].map(
@@ -211,6 +221,7 @@ test('a connection that leaves more answers to come than it may is answered so f
   )
   const client = new RawClient(port).send(puts.join(''))
   await node.waiting(3)
+  await eventually(() => metric(metrics, 'raftbase_rest_in_flight_requests') === puts.length)
   node.mode = 'normal'
   node.expire()
   const answers = await client.untilClosed()
@@ -264,21 +275,21 @@ function fullGate() {
   const timers = new ManualTimers()
   const admission = new Admission({ limits: ONE, clock: timers, timers, read: async () => {} })
   const ledger = new RequestLedger({ bodyBytesMax: 10_000, pipelinedMax: 9, onLeave() {} })
-  const gate = new Gate({ admission, ledger, timers, limits: REST_LIMITS, isClosing: () => false })
+  const gate = new Gate({ admission, ledger, timers, limits: REST_LIMITS })
   expect(admission.maybeEnter()).toBe(true)
   const request = new IncomingMessage(new Socket())
   request.headers['content-length'] = '1000'
-  const route = ROUTES.find(({ id }) => id === 'putKey')
-  const response = new ServerResponse(request)
-  return { admission, gate, scope: ledger.enter({ request, response, route, nowMs: 0 }) }
+  const reply = { raw: new ServerResponse(request), request: { raw: request, query: {} } }
+  return { admission, gate, scope: ledger.enter(reply as FastifyReply, 0) }
 }
 
-test('what is held of a body while it waits is charged for as long, and not twice', () => {
+test('what is held of a body while it waits is charged for as long, and not twice', async () => {
   const { admission, gate, scope } = fullGate()
   let begun = 0
   gate.pass(scope, () => begun++)
   expect([begun, scope.heldBytes, scope.isReading]).toEqual([0, 1000, true])
   admission.leave()
+  await Promise.resolve()
   expect([begun, scope.heldBytes, scope.isReading]).toEqual([1, 0, false])
   gate.leave(scope)
   gate.leave(scope)

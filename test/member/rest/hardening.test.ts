@@ -282,7 +282,7 @@ describe('what a client may expect of HTTP', () => {
     const got = await send(port, 'GET', '/v1/kv/k')
     expect([got.status, codeIn(got.body.toString())]).toEqual([500, 'INTERNAL'])
     expect(lines.filter(({ level }) => level === 'error').map(({ fields }) => fields)).toEqual([
-      { err: bug },
+      { err: bug, method: 'GET', route: '/v1/kv/{key}' },
     ])
     expect((await send(port, 'GET', '/healthz')).status).toBe(200)
   })

@@ -9,8 +9,7 @@ import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { HEARTBEAT_MS } from '../../../member/src/rest/event-stream.ts'
 import { KeyStreams } from '../../../member/src/rest/key-streams.ts'
 import { REST_LIMITS } from '../../../member/src/rest/limits.ts'
-import type { Call } from '../../../member/src/rest/route.ts'
-import { getSnapshot } from '../../../member/src/rest/snapshot.ts'
+import { sendSnapshot } from '../../../member/src/rest/snapshot.ts'
 import { StatusStreams } from '../../../member/src/rest/status-stream.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MEMBER_IDS, MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -180,11 +179,10 @@ test('a reader of a snapshot has its time anew for each piece', async () => {
   node.exportChunks = async function* () {
     for (let i = 0; i < 5; i++) yield new Uint8Array(2000)
   }
-  const services = { node, timers, limits: REST_LIMITS }
-  const call = { query: new Map(), services, options: () => ({ timeoutMs: 1000 }) }
+  const snapshot = await node.exportSnapshot({ consistency: 'linearizable' }, { timeoutMs: 1000 })
   const pauseMs = REST_LIMITS.snapshotStallMs - 1
   const { heard, response } = reader((done) => void timers.after(pauseMs, done))
-  const sent = (await getSnapshot(call as unknown as Call)).stream(response)
+  const sent = sendSnapshot(response, { snapshot, timers, limits: REST_LIMITS })
   for (let i = 0; i < 5; i++) {
     await setImmediate()
     timers.advance(pauseMs)

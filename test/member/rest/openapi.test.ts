@@ -1,64 +1,62 @@
 // The committed OpenAPI document is the generated one and covers every route.
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
-import { renderOpenApi } from '../../../member/src/rest/openapi.ts'
-import { ROUTES } from '../../../member/src/rest/routes.ts'
+import type { RouteOptions } from 'fastify'
+import type { TObject } from 'typebox'
+import { expect, test } from 'vitest'
+import { pathTemplate } from '../../../member/src/rest/target.ts'
 import { testApp } from './support.ts'
 
 const COMMITTED = new URL('../../../member/openapi.json', import.meta.url)
 
-interface Operation {
-  readonly operationId: string
-  readonly parameters?: readonly { readonly name: string }[]
-  readonly responses: Record<string, unknown>
-}
-
 interface Document {
-  readonly paths: Record<string, Record<string, Operation>>
+  readonly paths: Record<string, Record<string, { readonly operationId: string }>>
   readonly components: { readonly schemas: Record<string, unknown> }
 }
 
-const document = JSON.parse(renderOpenApi()) as Document
+async function served() {
+  const { app } = testApp()
+  const routes: RouteOptions[] = []
+  app.addHook('onRoute', (route) => void routes.push(route))
+  const got = await app.inject({ url: '/openapi.json' })
+  return { got, routes, ...got.json<Document>() }
+}
 
-describe('/openapi.json', () => {
-  test('the committed document is the generated one; UPDATE_GOLDEN=1 rewrites it', () => {
-    if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(COMMITTED, renderOpenApi())
-    expect(readFileSync(COMMITTED, 'utf8')).toBe(renderOpenApi())
-  })
+test('the server sends the committed document; UPDATE_GOLDEN=1 rewrites it', async () => {
+  const { got } = await served()
+  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(COMMITTED, got.body)
+  expect(got.headers['content-type']).toBe('application/json')
+  expect(got.body).toBe(readFileSync(COMMITTED, 'utf8'))
+})
 
-  test('what the server sends is the committed document', async () => {
-    const { app } = testApp()
-    const got = await app.inject({ url: '/openapi.json' })
-    expect(got.headers['content-type']).toBe('application/json')
-    expect(got.body).toBe(readFileSync(COMMITTED, 'utf8'))
-  })
+test('the document describes every route and method, and no other', async () => {
+  const { routes, paths } = await served()
+  const expected = routes.map(({ method, url }) => `${String(method)} ${pathTemplate(url)}`)
+  const described = Object.entries(paths).flatMap(([path, item]) =>
+    Object.keys(item).map((method) => `${method.toUpperCase()} ${path}`),
+  )
+  expect(described.sort()).toEqual(expected.sort())
+})
 
-  test('describes every route and method, with its parameters, and no other', () => {
-    const expected = ROUTES.flatMap((route) =>
-      route.methods.map((method) => {
-        const names: readonly string[] = route.parameters ?? []
-        return `${method} ${route.path} ${names.join(',')}`
-      }),
-    )
-    const described = Object.entries(document.paths).flatMap(([path, item]) =>
-      Object.entries(item)
-        .filter(([method]) => method !== 'parameters')
-        .map(([method, { parameters = [] }]) => {
-          return `${method.toUpperCase()} ${path} ${parameters.map(({ name }) => name).join(',')}`
-        }),
-    )
-    expect(described.sort()).toEqual(expected.sort())
-  })
+test('operations have ids of their own, and every reference leads somewhere', async () => {
+  const { got, paths, components } = await served()
+  const ids = Object.values(paths).flatMap((item) =>
+    Object.values(item).map(({ operationId }) => operationId),
+  )
+  expect(new Set(ids).size).toBe(ids.length)
+  const targets = Object.keys(components.schemas).map((name) => `#/components/schemas/${name}`)
+  for (const [, target] of got.body.matchAll(/"\$ref": "(.*)"/g)) expect(targets).toContain(target)
+})
 
-  test('operations have ids of their own, and every reference leads somewhere', () => {
-    const operations = Object.values(document.paths).flatMap((item) =>
-      Object.values(item).filter(({ operationId }) => operationId !== undefined),
-    )
-    const ids = operations.map(({ operationId }) => operationId)
-    expect(new Set(ids).size).toBe(ids.length)
-    const references = renderOpenApi().matchAll(/"\$ref": "#\/components\/schemas\/(\w+)"/g)
-    for (const [, name] of references)
-      expect(Object.keys(document.components.schemas)).toContain(name)
-  })
+test('every field of a request says what it accepts, unless any text will do', async () => {
+  const { routes } = await served()
+  const silent = routes
+    .flatMap(({ schema }) => [schema?.params, schema?.querystring, schema?.body])
+    .flatMap((part) => Object.entries((part as TObject | undefined)?.properties ?? {}))
+    .filter(([, property]) => !('x-accepted' in property))
+  expect(new Set(silent.map(([name]) => name))).toEqual(new Set(['*', 'prefix', 'after']))
+})
+
+test('a route that the permission table does not know cannot be added', () => {
+  expect(() => testApp().app.get('/new', () => 'secret')).toThrow('route has no access rule')
 })

@@ -9,10 +9,9 @@ import { Registry } from '../../../lib/metrics.ts'
 import { type AdmissionLimits, admissionLimits } from '../../../member/src/config/limits.ts'
 import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
-import { createRestApp } from '../../../member/src/rest/app.ts'
+import { createRestApp, type RestApp } from '../../../member/src/rest/app.ts'
 import { REST_LIMITS, type RestLimits } from '../../../member/src/rest/limits.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type InjectableApp, injectable } from '../../support/injectable-app.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 export interface LogLine {
@@ -22,7 +21,7 @@ export interface LogLine {
 }
 
 export interface TestApp {
-  readonly app: InjectableApp
+  readonly app: RestApp
   readonly node: MemoryMemberNode
   readonly admission: Admission
   readonly metrics: Registry
@@ -63,10 +62,10 @@ export function testApp(
     timers,
   })
   onTestFinished(() => app.close())
-  return { app: injectable(app), node, admission, metrics, lines }
+  return { app, node, admission, metrics, lines }
 }
 
-export async function listen(app: InjectableApp): Promise<number> {
+export async function listen(app: RestApp): Promise<number> {
   await app.listen({ host: '127.0.0.1', port: 0 })
   return (app.server.address() as AddressInfo).port
 }

@@ -9,6 +9,7 @@ import {
   parseQuery,
   percentDecode,
 } from '../../../member/src/rest/target.ts'
+import { listen, send, testApp } from './support.ts'
 
 function refusal(action: () => unknown): RaftbaseError {
   try {
@@ -67,26 +68,21 @@ describe('percent-decoding', () => {
 
 describe('query', () => {
   test('parameters are decoded; empty parts and an empty query are nothing', () => {
-    expect([...parseQuery('&a=1&&b=%C3%BC', ['a', 'b'])]).toEqual([
-      ['a', '1'],
-      ['b', 'ü'],
-    ])
-    expect(parseQuery(undefined, []).size).toBe(0)
-    expect(parseQuery('', []).size).toBe(0)
-    expect(parseQuery('a', ['a']).get('a')).toBe('')
+    expect(parseQuery('&a=1+1=2&&b=%C3%BC')).toEqual({ a: '1+1=2', b: 'ü' })
+    expect(parseQuery('')).toEqual({})
+    expect(parseQuery('a')).toEqual({ a: '' })
   })
 
   test.each([
     ['c=1', 'c'],
-    ['a=1&a=1', 'a'],
-    ['a=%', 'a'],
+    ['prefix=1&prefix=1', 'prefix'],
+    ['prefix=%', 'prefix'],
     ['%=1', 'query'],
     ['__proto__=1', '__proto__'],
     ['constructor', 'constructor'],
-  ])('%s is refused and names %s (X6, X7)', (query, field) => {
-    const { code, details } = refusal(() => parseQuery(query, ['a', 'b']))
-    expect(code).toBe('INVALID_ARGUMENT')
-    expect(details['field']).toBe(field)
+  ])('%s is refused and names %s (X6, X7)', async (query, field) => {
+    const { body } = await send(await listen(testApp().app), 'GET', `/v1/kv?${query}`)
+    expect(JSON.parse(body.toString())).toMatchObject({ code: 'INVALID_ARGUMENT', field })
   })
 })
 

@@ -6,14 +6,13 @@ import { Agent } from 'node:https'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
 import { OPERATOR_COMMON_NAME } from '../../../member/src/rest/operator-certificate.ts'
 import { leavesOf } from '../../../operator/src/api/certificates.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { authority, leaf } from '../../support/certificates.ts'
 import { Operated } from '../../support/operated-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
-import { requestsOf, statusOf } from './users-support.ts'
+import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
 
 const ca = authority()
 const HOSTS = ['*.demo-peer.prod.svc', 'localhost', '127.0.0.1']

@@ -1,10 +1,19 @@
 // One request for each method of each endpoint, and the status that it gets.
 
+import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { type RequestOptions, request as requestSecurely } from 'node:https'
-import type { Endpoint } from '../../../member/src/rest/endpoints.ts'
 
-export function requestsOf(endpoints: readonly Endpoint[]) {
+const DOCUMENT = new URL('../../../member/openapi.json', import.meta.url)
+const { paths } = JSON.parse(readFileSync(DOCUMENT, 'utf8')) as { paths: Record<string, object> }
+
+/** These are all routes of the API: openapi.test.ts checks that the document is complete. */
+export const ENDPOINTS = Object.entries(paths).map(([path, operations]) => ({
+  path,
+  methods: Object.keys(operations).map((method) => method.toUpperCase()),
+}))
+
+export function requestsOf(endpoints: typeof ENDPOINTS) {
   return endpoints.flatMap(({ methods, path }) =>
     methods.map((method) => ({
       method,

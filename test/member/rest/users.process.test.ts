@@ -4,13 +4,12 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { ENDPOINTS } from '../../../member/src/rest/endpoints.ts'
 import { ask } from '../../etcd-api/support/http-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { raftbase } from '../cli/support.ts'
-import { requestsOf, statusOf } from './users-support.ts'
+import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
 
 const ROOT = basic(ROOT_LOGIN)
 const WRONG = basic({ user: 'root', password: 'x' })

@@ -1,0 +1,67 @@
+// Applies the permission table to every route. A request is authenticated before its body is read,
+// and a route that has no rule stops the application from starting.
+
+import type { FastifyInstance, FastifyRequest, RouteHandlerMethod } from 'fastify'
+import { invariant } from '../../../lib/assert.ts'
+import { parseTarget } from '../../../lib/request-target.ts'
+import { ACCESS_RULES, type AccessRule, RequestAccess } from './access.ts'
+import { timeoutMsOf } from './gate.ts'
+import type { Services } from './plugin.ts'
+import { validatedQuery } from './validation.ts'
+
+/** A handler runs at most this often when users or roles keep changing under its request. */
+const ATTEMPTS_MAX = 3
+
+export function addAuthHooks(app: FastifyInstance, services: Services): void {
+  const rules: Readonly<Record<string, AccessRule>> = ACCESS_RULES
+  app.decorateRequest('access')
+
+  app.addHook('onRoute', (route) => {
+    const rule = route.config?.rule ?? rules[route.schema?.operationId ?? '']
+    invariant(rule !== undefined, 'route has no access rule', { url: route.url })
+    route.config = { ...route.config, rule }
+    route.handler = withReauthentication(route.handler, services)
+  })
+
+  app.addHook('onRequest', (request, _reply, done) => {
+    if (request.is404) return done()
+    request.access = new RequestAccess(services.node, {
+      rule: request.scope.route.config.rule!,
+      request: request.raw,
+      path: parseTarget(request.originalUrl).path,
+      query: () => validatedQuery(request),
+    })
+    // oxlint-disable-next-line promise/no-callback-in-promise -- Most requests need no promise.
+    if (request.access.isJudged) authenticate(request, services).then(() => done(), done)
+    else done()
+  })
+}
+
+/** Throws if the user has lost the permission since the request was authenticated. */
+export function mustBeAllowed({ access }: FastifyRequest): void {
+  const refusal = access.refusal()
+  if (refusal !== undefined) throw refusal
+}
+
+/** The time that this takes counts towards the deadline of the request. */
+async function authenticate({ scope, access }: FastifyRequest, services: Services): Promise<void> {
+  const options = { timeoutMs: timeoutMsOf(scope, services.limits), signal: scope.signal }
+  await services.gate.identify(scope, () => access.admit(options))
+  scope.waitedMs = Math.floor(services.clock.monotonicMs() - scope.startedAtMs)
+}
+
+/** The member refuses a caller from before a change of users. Such a request is tried again. */
+function withReauthentication(handler: RouteHandlerMethod, services: Services): RouteHandlerMethod {
+  return async function (request, reply) {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        // A body may take a minute to arrive.
+        if (request.body !== undefined) mustBeAllowed(request)
+        return await handler.call(this, request, reply)
+      } catch (error) {
+        if (attempt === ATTEMPTS_MAX || !request.access.isOutdated(error)) throw error
+      }
+      await authenticate(request, services)
+    }
+  }
+}
