@@ -12,7 +12,6 @@ import type { MemberView, NodeStatus } from '../../member/src/node/member-node.t
 import { Admission } from '../../member/src/node/requests/admission.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { createRestApp } from '../../member/src/rest/app.ts'
-import { injectable } from '../support/injectable-app.ts'
 import { MemoryMemberNode } from '../support/memory-member-node.ts'
 
 const TIMES = { clock: systemClock, timers: systemTimers }
@@ -27,7 +26,7 @@ function serve() {
     metrics: new Registry(),
   })
   onTestFinished(() => app.close())
-  return injectable(app)
+  return app
 }
 
 function decode(value: unknown) {

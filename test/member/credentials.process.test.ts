@@ -9,7 +9,7 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
-import { ENDPOINTS } from '../../member/src/rest/endpoints.ts'
+import { ENDPOINTS } from './rest/users-support.ts'
 import { FRAME_TYPE, frameOf, packFrames } from '../../member/src/transport/frame.ts'
 import {
   helloFields,

@@ -22,7 +22,7 @@ import { clientConnectionsMax } from '../config/limits.ts'
 import { BACKLOG, closeServer, listening, warnOfAcceptErrors } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from '../node/host.ts'
-import { createRestApp, type RestServer } from '../rest/app.ts'
+import { createRestApp, type RestApp } from '../rest/app.ts'
 import { REST_LIMITS } from '../rest/limits.ts'
 import { createProbeServer } from '../rest/probe-listener.ts'
 import type { MemberSecurity } from './security.ts'
@@ -74,7 +74,7 @@ export async function openProbes(options: ClientOptions, address: ListenAddress)
 }
 
 /** Undefined for a member without one. */
-export async function openRest(options: ClientOptions): Promise<RestServer | undefined> {
+export async function openRest(options: ClientOptions): Promise<RestApp | undefined> {
   const { config, live, host, log, registry, security, view } = options
   if (config.apiListen === undefined) return undefined
   const limits = {

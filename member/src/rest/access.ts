@@ -1,4 +1,4 @@
-// Who may use which endpoint once authentication is on. The table has a row for each endpoint, or this file does not compile.
+// Who may use which endpoint once authentication is on. The table has a row for each endpoint, or the member does not start.
 // A request is judged here before its handler runs; the member judges keys again, at the moment when it reads or writes them.
 
 import { Buffer } from 'node:buffer'
@@ -9,9 +9,8 @@ import { verifiedCommonName } from '../tls/common-name.ts'
 import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../node/auth-node.ts'
 import type { CallOptions, MemberView } from '../node/member-node.ts'
 import { parseAuthorization } from './authorization.ts'
-import { type EndpointId, KV_PREFIX } from './endpoints.ts'
 import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
-import { percentDecode } from './target.ts'
+import { KV_PREFIX, percentDecode } from './target.ts'
 
 export interface AccessRule {
   /** `readKey` and `writeKey` are about the key of the path, `readPrefix` about every key that could begin so. */
@@ -28,7 +27,7 @@ const OBSERVE: AccessRule = { needs: 'user', operatorShows: 'nothing' }
 const LOOK: AccessRule = { needs: 'user', operatorShows: 'certificate' }
 const ADMINISTER: AccessRule = { needs: 'root', operatorShows: 'certificate' }
 
-export const ACCESS_RULES: Readonly<Record<EndpointId, AccessRule>> = {
+export const ACCESS_RULES = {
   getHealth: OPEN,
   getStartup: OPEN,
   getLiveness: OPEN,
@@ -54,7 +53,7 @@ export const ACCESS_RULES: Readonly<Record<EndpointId, AccessRule>> = {
   getKey: { needs: 'readKey' },
   putKey: { needs: 'writeKey' },
   deleteKey: { needs: 'writeKey' },
-}
+} satisfies Record<string, AccessRule>
 
 const FIRST_KEY = new Uint8Array(1)
 
