@@ -17,7 +17,7 @@ import {
   getStartup,
   type Probe,
   type ProbeServices,
-} from './health.ts'
+} from './routes/health.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
 const IDLE_TIMEOUT_MS = 30_000

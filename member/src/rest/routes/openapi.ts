@@ -4,9 +4,9 @@
 import swagger, { type SwaggerTransform } from '@fastify/swagger'
 import type { FastifyInstance, FastifySchema } from 'fastify'
 import { type TObject, Type } from 'typebox'
-import type { AccessRule } from './access.ts'
+import type { AccessRule } from '../access.ts'
 import { BINARY, content, NO_QUERY, problems, SCHEMAS } from './schemas.ts'
-import { pathTemplate } from './target.ts'
+import { pathTemplate } from '../target.ts'
 
 /** The minor version grows when something is added, the major version when something breaks. */
 const API_VERSION = '1.2.0'

@@ -2,13 +2,13 @@
 
 import { Buffer } from 'node:buffer'
 import { Type } from 'typebox'
-import { defined } from '../../../lib/defined.ts'
-import { type KeyList, positiveInteger } from './contract.ts'
-import { entryJson } from './key-json.ts'
-import { KeyStreams } from './key-streams.ts'
-import type { Services, TypedApp } from './plugin.ts'
+import { defined } from '../../../../lib/defined.ts'
+import { type KeyList, positiveInteger } from '../contract.ts'
+import { entryJson } from '../key-json.ts'
+import { KeyStreams } from '../key-streams.ts'
+import type { Services, TypedApp } from '../plugin.ts'
 import { events, json, problems, query, READ_PARAMETERS } from './schemas.ts'
-import { parsePositiveInteger } from './target.ts'
+import { parsePositiveInteger } from '../target.ts'
 
 const LIMIT_DEFAULT = 100
 const LIMIT_MAX = 1_000

@@ -2,10 +2,10 @@
 // that the client probably meant.
 
 import type { FastifyInstance } from 'fastify'
-import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
-import { suggest } from '../../../lib/suggest.ts'
-import { escapeForRouter, KV_PREFIX, pathTemplate } from './target.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { parseTarget } from '../../../../lib/request-target.ts'
+import { suggest } from '../../../../lib/suggest.ts'
+import { escapeForRouter, KV_PREFIX, pathTemplate } from '../target.ts'
 
 const KV_PATH = `${KV_PREFIX}{key}`
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH']

@@ -1,12 +1,12 @@
 // /v1/status: everything about this member. Memory only, so it is answered at once whatever else hangs.
 
-import { defined } from '../../../lib/defined.ts'
-import type { TlsStatus } from '../tls/holder.ts'
-import type { DiskRoom, NodeStatus, TlsReport } from '../node/member-node.ts'
-import type { Status } from './contract.ts'
-import type { Services, TypedApp } from './plugin.ts'
+import { defined } from '../../../../lib/defined.ts'
+import type { TlsStatus } from '../../tls/holder.ts'
+import type { DiskRoom, NodeStatus, TlsReport } from '../../node/member-node.ts'
+import type { Status } from '../contract.ts'
+import type { Services, TypedApp } from '../plugin.ts'
 import { events, json, NO_QUERY } from './schemas.ts'
-import { StatusStreams } from './status-stream.ts'
+import { StatusStreams } from '../status-stream.ts'
 
 const GET_STATUS = {
   operationId: 'getStatus',

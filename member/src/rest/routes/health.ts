@@ -3,12 +3,12 @@
 // whether requests should be sent here.
 
 import type { FastifySchema } from 'fastify'
-import type { Timers } from '../../../lib/clock.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Registry } from '../../../lib/metrics.ts'
-import type { MemberNode } from '../node/member-node.ts'
-import { type Answer, problemAnswer, sendAnswer, textAnswer } from './errors.ts'
-import type { Services, TypedApp } from './plugin.ts'
+import type { Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Registry } from '../../../../lib/metrics.ts'
+import type { MemberNode } from '../../node/member-node.ts'
+import { type Answer, problemAnswer, sendAnswer, textAnswer } from '../errors.ts'
+import type { Services, TypedApp } from '../plugin.ts'
 import { content, problems } from './schemas.ts'
 
 const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'

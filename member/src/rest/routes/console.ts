@@ -2,11 +2,11 @@
 // state needs what /cluster/nodes needs; for keys it calls the API as any client does.
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { ConsoleFile } from '../console/files.ts'
-import { ACCESS_RULES } from './access.ts'
-import type { Answer } from './errors.ts'
-import type { Services, TypedApp } from './plugin.ts'
-import { noSuchPath } from './wrong-path.ts'
+import type { ConsoleFile } from '../../console/files.ts'
+import { ACCESS_RULES } from '../access.ts'
+import type { Answer } from '../errors.ts'
+import type { Services, TypedApp } from '../plugin.ts'
+import { noSuchPath } from './not-found.ts'
 
 /** Nothing but our own files, nothing inline, no text that becomes markup, and no frame of another page around it. */
 const PAGE_HEADERS = {
@@ -35,7 +35,7 @@ export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<
 
   const open = { schema, config: { rule: ACCESS_RULES.getHealth } }
   app.get<{ Params: { '*': string } }>('/console/*', open, async ({ params, url }, reply) => {
-    files ??= await (await import('../console/files.ts')).readConsoleFiles()
+    files ??= await (await import('../../console/files.ts')).readConsoleFiles()
     const file = files.get(params['*'])
     if (file === undefined) throw noSuchPath(url, '/console/')
     reply.type(file.type).headers(PAGE_HEADERS)

@@ -3,12 +3,12 @@
 
 import type { FastifyRequest } from 'fastify'
 import { type Static, Type } from 'typebox'
-import { defined } from '../../../lib/defined.ts'
-import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import type { MembershipRequest, NodeInfo } from '../node/member-node.ts'
-import { parsePeerUrl } from '../config/address.ts'
-import { mustBeAllowed } from './auth-hooks.ts'
-import { parseJsonBodies } from './body.ts'
+import { defined } from '../../../../lib/defined.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { MembershipRequest, NodeInfo } from '../../node/member-node.ts'
+import { parsePeerUrl } from '../../config/address.ts'
+import { mustBeAllowed } from '../auth-hooks.ts'
+import { parseJsonBodies } from '../body.ts'
 import { notLeader } from './cluster.ts'
 import {
   AddMemberRequestSchema,
@@ -17,10 +17,10 @@ import {
   PromoteRequestSchema,
   ReplaceRequestSchema,
   UpdateRequestSchema,
-} from './contract.ts'
-import type { Services, TypedApp } from './plugin.ts'
+} from '../contract.ts'
+import type { Services, TypedApp } from '../plugin.ts'
 import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY } from './schemas.ts'
-import { invalid } from './validation.ts'
+import { invalid } from '../validation.ts'
 
 type MemberId = NodeInfo['id']
 

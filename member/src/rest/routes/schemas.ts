@@ -24,9 +24,9 @@ import {
   StatusEventSchema,
   TransferRequestSchema,
   TransferResultSchema,
-} from './contract.ts'
-import { REST_LIMITS } from './limits.ts'
-import { durationAccepted } from './target.ts'
+} from '../contract.ts'
+import { REST_LIMITS } from '../limits.ts'
+import { durationAccepted } from '../target.ts'
 
 /** These are the named schemas of the OpenAPI document. */
 export const SCHEMAS = {

@@ -1,9 +1,9 @@
 // /cluster: who the members are, who leads, and handing leadership over.
 
-import { defined } from '../../../lib/defined.ts'
-import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
-import type { MemberNode, NodeInfo } from '../node/member-node.ts'
-import { parseJsonBodies } from './body.ts'
+import { defined } from '../../../../lib/defined.ts'
+import { RaftbaseError, hasCode } from '../../../../lib/errors.ts'
+import type { MemberNode, NodeInfo } from '../../node/member-node.ts'
+import { parseJsonBodies } from '../body.ts'
 import {
   type Cluster,
   FinalizeRequestSchema,
@@ -11,10 +11,10 @@ import {
   type Nodes,
   TransferRequestSchema,
   type TransferResult,
-} from './contract.ts'
-import type { Services, TypedApp } from './plugin.ts'
+} from '../contract.ts'
+import type { Services, TypedApp } from '../plugin.ts'
 import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY, problems } from './schemas.ts'
-import { invalid } from './validation.ts'
+import { invalid } from '../validation.ts'
 
 const GET_CLUSTER = {
   operationId: 'getCluster',
