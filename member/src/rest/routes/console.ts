@@ -1,0 +1,53 @@
+// The routes of the console (docs/console.md), which are no part of the API. Its files hold no data and are open to all. Its
+// state needs what /cluster/nodes needs; for keys it calls the API as any client does.
+
+import type { IncomingHttpHeaders } from 'node:http'
+import type { ConsoleFile } from '../../console/files.ts'
+import { ACCESS_RULES } from '../access.ts'
+import type { Answer } from '../errors.ts'
+import type { Services, TypedApp } from '../plugin.ts'
+import { noSuchPath } from './not-found.ts'
+
+/** Nothing but our own files, nothing inline, no text that becomes markup, and no frame of another page around it. */
+const PAGE_HEADERS = {
+  'content-security-policy': [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join('; '),
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'same-origin',
+} as const
+
+export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<void> {
+  if (view === undefined) return
+  const schema = { hide: true }
+  let files: ReadonlyMap<string, ConsoleFile> | undefined
+
+  app.get('/console/state', { schema, config: { rule: ACCESS_RULES.getNodes } }, () => view.state())
+
+  const open = { schema, config: { rule: ACCESS_RULES.getHealth } }
+  app.get<{ Params: { '*': string } }>('/console/*', open, async ({ params, url }, reply) => {
+    files ??= await (await import('../../console/files.ts')).readConsoleFiles()
+    const file = files.get(params['*'])
+    if (file === undefined) throw noSuchPath(url, '/console/')
+    reply.type(file.type).headers(PAGE_HEADERS)
+    return file.text
+  })
+}
+
+/** A browser answers the challenge Basic with a dialog of its own, and the console has a login. */
+export function withoutBasicChallenge(answer: Answer, headers: IncomingHttpHeaders): Answer {
+  if (answer.status !== 401 || headers['x-requested-with'] === undefined) return answer
+  return {
+    ...answer,
+    headers: { ...answer.headers, 'www-authenticate': 'Bearer realm="raftbase"' },
+  }
+}

@@ -1,0 +1,139 @@
+// The maintenance routes: compaction, and the whole state as a streamed file. Only the file's own
+// trailer says that it is complete. A response that is cut off lacks it, and lacks the last chunk.
+
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { Type } from 'typebox'
+import type { Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { SnapshotExport } from '../../node/member-node.ts'
+import { parseJsonBodies } from '../body.ts'
+import { CompactionRequestSchema, type CompactionResult } from '../contract.ts'
+import type { RestLimits } from '../limits.ts'
+import type { Services, TypedApp } from '../plugin.ts'
+import { BINARY, consistency, content, json, problems, query, timeout } from './schemas.ts'
+
+const GET_SNAPSHOT = {
+  operationId: 'getSnapshot',
+  summary: 'The whole state as a file, for `raftbase snapshot restore`',
+  querystring: query({ consistency, timeout }),
+  response: {
+    200: {
+      ...content(
+        'application/octet-stream',
+        BINARY,
+        'The file; complete only if its end is, which says its SHA-256.',
+      ),
+      headers: {
+        'Raftbase-Snapshot-Format': Type.Integer({ description: 'Version of the file.' }),
+        'Raftbase-Cluster-Id': Type.String({ description: 'Of the cluster it is of.' }),
+        'Raftbase-Revision': Type.Integer({ description: 'Of the state in it.' }),
+        'Raftbase-Raft-Index': Type.Integer({
+          description: 'Log position that the state stands for.',
+        }),
+        'Raftbase-Raft-Term': Type.Integer({ description: 'Of the log entry at that position.' }),
+        'Raftbase-Member-Count': Type.Integer({
+          description: 'Members of the cluster at that position, learners included.',
+        }),
+      },
+    },
+  },
+}
+
+const COMPACT = {
+  operationId: 'compact',
+  summary: 'Forget history: earlier revisions cannot be read any more',
+  querystring: query({ timeout }),
+  body: CompactionRequestSchema,
+  response: {
+    200: json('CompactionResult', 'In force on every member; their memory comes back by and by.'),
+    ...problems(410, 413, 500, 507),
+  },
+}
+
+export async function maintenanceRoutes(app: TypedApp, services: Services): Promise<void> {
+  const { node, limits, timers, log } = services
+  parseJsonBodies(app, services)
+
+  const download = { schema: GET_SNAPSHOT, exposeHeadRoute: false }
+  app.get('/v1/snapshot', download, async (request, reply) => {
+    const read = { consistency: request.query.consistency ?? 'linearizable' }
+    const snapshot = await node.mustServe().exportSnapshot(read, request.callOptions())
+    try {
+      await sendSnapshot(reply.hijack().raw, { snapshot, limits, timers })
+    } catch (err) {
+      log.warn({ err, route: request.routeOptions.url }, 'answer cut off')
+    }
+  })
+
+  app.post('/v1/compaction', { schema: COMPACT }, async (request): Promise<CompactionResult> => {
+    const { revision } = await node.mustServe().compact(request.body, request.callOptions())
+    return { compactRevision: request.body.revision, revision }
+  })
+}
+
+interface Sending {
+  readonly snapshot: SnapshotExport
+  readonly limits: RestLimits
+  readonly timers: Timers
+}
+
+/** Resolves when the client has everything, or has gone. Rejects with what cut the answer off. */
+export async function sendSnapshot(response: ServerResponse, sending: Sending): Promise<void> {
+  const { snapshot, limits, timers } = sending
+  const ended = new AbortController()
+  response.once('close', () => ended.abort(CLIENT_GONE))
+  const total = timers.after(limits.snapshotMsMax, () => ended.abort(tooSlow()))
+  try {
+    if (response.destroyed) return
+    response.writeHead(200, headersOf(snapshot))
+    for await (const chunk of snapshot.chunks()) {
+      ended.signal.throwIfAborted()
+      if (!response.write(chunk)) await drained(response, ended.signal, sending)
+    }
+    response.end()
+  } catch (error) {
+    response.destroy()
+    if (ended.signal.reason === CLIENT_GONE) return
+    throw ended.signal.aborted ? ended.signal.reason : error
+  } finally {
+    total.cancel()
+    snapshot.release()
+  }
+}
+
+const CLIENT_GONE = Symbol('the client has gone')
+
+async function drained(
+  response: ServerResponse,
+  ended: AbortSignal,
+  { limits, timers }: Sending,
+): Promise<void> {
+  const stalled = new AbortController()
+  const timer = timers.after(limits.snapshotStallMs, () => stalled.abort())
+  try {
+    await once(response, 'drain', { signal: AbortSignal.any([ended, stalled.signal]) })
+  } catch (error) {
+    throw stalled.signal.aborted ? tooSlow() : error
+  } finally {
+    timer.cancel()
+  }
+}
+
+function tooSlow(): RaftbaseError {
+  return new RaftbaseError('TIMEOUT', 'client reads a snapshot too slowly')
+}
+
+function headersOf(snapshot: SnapshotExport): Record<string, string> {
+  return {
+    'content-type': 'application/octet-stream',
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    'raftbase-snapshot-format': String(snapshot.formatVersion),
+    'raftbase-cluster-id': snapshot.clusterId,
+    'raftbase-revision': String(snapshot.revision),
+    'raftbase-raft-index': String(snapshot.index),
+    'raftbase-raft-term': String(snapshot.term),
+    'raftbase-member-count': String(snapshot.memberCount),
+  }
+}

@@ -1,0 +1,175 @@
+// /cluster/members: who the members are, and changing that at the leader. Each call is safe to repeat after an answer that
+// was lost, and refused when the membership is not the one its caller means.
+
+import type { FastifyRequest } from 'fastify'
+import { type Static, Type } from 'typebox'
+import { defined } from '../../../../lib/defined.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { MembershipRequest, NodeInfo } from '../../node/member-node.ts'
+import { parsePeerUrl } from '../../config/address.ts'
+import { mustBeAllowed } from '../auth-hooks.ts'
+import { parseJsonBodies } from '../body.ts'
+import { notLeader } from './cluster.ts'
+import {
+  AddMemberRequestSchema,
+  MEMBER_ID,
+  type Membership,
+  PromoteRequestSchema,
+  ReplaceRequestSchema,
+  UpdateRequestSchema,
+} from '../contract.ts'
+import type { Services, TypedApp } from '../plugin.ts'
+import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY } from './schemas.ts'
+import { invalid } from '../validation.ts'
+
+type MemberId = NodeInfo['id']
+
+/** Without the pattern, the router would also match an empty id. */
+const MEMBER_URL = '/cluster/members/:id(.+)'
+
+const MEMBER_PARAMS = Type.Object({
+  id: Type.Unsafe<MemberId>(
+    Type.String({
+      ...MEMBER_ID,
+      'x-accepted': '16 hex digits; GET /cluster/members lists ids and names',
+    }),
+  ),
+})
+
+const LIST = {
+  operationId: 'getMembers',
+  summary: 'The configuration: who has a vote, who learns, and the epoch of the newest change',
+  querystring: NO_QUERY,
+  response: { 200: json('Membership', 'As this member has it.') },
+}
+
+const ADD = {
+  operationId: 'addMember',
+  summary: 'Add a learner. Leader only, as all changes; safe to repeat',
+  querystring: CHANGE_QUERY,
+  body: AddMemberRequestSchema,
+  response: {
+    200: json('Membership', 'Added, or it was a member already; `id` is its id.'),
+    ...CHANGE_PROBLEMS,
+  },
+}
+
+const REMOVE = {
+  operationId: 'removeMember',
+  summary: 'Remove a member; its id is never used again',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  response: { 200: json('Membership', 'Removed, or it was no member.'), ...CHANGE_PROBLEMS },
+}
+
+const UPDATE = {
+  operationId: 'updateMember',
+  summary: 'Change where the other members reach a member',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: UpdateRequestSchema,
+  response: { 200: json('Membership', 'They dial it there from now on.'), ...CHANGE_PROBLEMS },
+}
+
+const PROMOTE = {
+  operationId: 'promoteMember',
+  summary: 'Give a learner that has caught up a vote',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: PromoteRequestSchema,
+  response: { 200: json('Membership', 'It has a vote.'), ...CHANGE_PROBLEMS },
+}
+
+const REPLACE = {
+  operationId: 'replaceMember',
+  summary: 'A learner that has caught up takes the place of a voter, in one change',
+  params: MEMBER_PARAMS,
+  querystring: CHANGE_QUERY,
+  body: ReplaceRequestSchema,
+  response: { 200: json('Membership', 'Replaced.'), ...CHANGE_PROBLEMS },
+}
+
+export async function memberRoutes(app: TypedApp, services: Services): Promise<void> {
+  parseJsonBodies(app, services)
+
+  app.get('/cluster/members', { schema: LIST }, () => membership(services))
+
+  app.post('/cluster/members', { schema: ADD }, (request) => {
+    const { name, incarnation = 1 } = request.body
+    const peerUrls = request.body.peerUrls.map(peerUrlOf)
+    return change(services, request, { type: 'add', name, incarnation, peerUrls })
+  })
+
+  app.delete(MEMBER_URL, { schema: REMOVE }, (request) =>
+    change(services, request, { type: 'remove', id: request.params.id }),
+  )
+
+  app.patch(MEMBER_URL, { schema: UPDATE }, (request) => {
+    const peerUrls = request.body.peerUrls.map(peerUrlOf)
+    return change(services, request, { type: 'update', id: request.params.id, peerUrls })
+  })
+
+  app.post(`${MEMBER_URL}/promote`, { schema: PROMOTE }, (request) => {
+    const ids = [...new Set([request.params.id, ...(request.body.together ?? [])])] as MemberId[]
+    return change(services, request, { type: 'promote', ids })
+  })
+
+  app.post(`${MEMBER_URL}/replace`, { schema: REPLACE }, (request) => {
+    const promoted = request.body.by as MemberId
+    return change(services, request, { type: 'replace', removed: request.params.id, promoted })
+  })
+}
+
+function peerUrlOf(url: string): string {
+  const parsed = parsePeerUrl(url)
+  if (!parsed.ok) throw invalid('peerUrls', 'http://HOST:PORT or https://HOST:PORT')
+  return parsed.value
+}
+
+async function change(
+  services: Services,
+  request: FastifyRequest<{ Querystring: Static<typeof CHANGE_QUERY> }>,
+  asked: MembershipRequest,
+): Promise<Membership> {
+  const { node } = services
+  const options = {
+    ...request.callOptions(),
+    ...defined({ expectedEpoch: request.query.expectedEpoch }),
+    mustBeAllowed: () => mustBeAllowed(request),
+  }
+  try {
+    const { epoch, id } = await node.mustServe().changeMembership(asked, options)
+    return { ...membership(services), epoch, ...defined({ id }) }
+  } catch (error) {
+    if (hasCode(error, 'NOT_LEADER')) throw notLeader(node, error)
+    if (hasCode(error, 'MEMBER_REMOVED')) {
+      const details = {
+        reason: 'removed',
+        field: 'incarnation',
+        accepted: 'one that was never used',
+      }
+      throw new RaftbaseError(
+        'MEMBERSHIP_CONFLICT',
+        'an id of a removed member is not used again',
+        {
+          details,
+          cause: error,
+        },
+      )
+    }
+    throw error
+  }
+}
+
+function membership({ node }: Services): Membership {
+  const { membershipEpoch, members } = node.status()
+  return {
+    epoch: membershipEpoch,
+    members: members.map((member) => ({
+      ...member,
+      peerUrls: [...member.peerUrls],
+      clientUrls: [...member.clientUrls],
+      apiUrls: [...member.apiUrls],
+    })),
+  }
+}
