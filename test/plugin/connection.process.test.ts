@@ -212,6 +212,19 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
     ).toContain(said)
   })
 
+  test.each([
+    ['DenyAll', 'forbids the exec plugin cat'],
+    ['Allowlist\ncredentialPluginAllowlist: [{ command: ./cat }]', 'forbids the exec plugin cat'],
+    ['Allowlist\r\ncredentialPluginAllowlist: [{ command: cat }]', IS_ALICE],
+    ['AllowAll', IS_ALICE],
+    ['[DenyAll', 'correct the kuberc'],
+  ])("kuberc's policy %j applies to an exec plugin", async (policy, said) => {
+    const args = [write(randomUUID(), execCredential('alice'))]
+    const KUBERC = write(randomUUID(), `\uFEFFcredentialPluginPolicy: ${policy}`)
+    const file = kubeconfig({ exec: { ...EXEC, command: 'cat', args } })
+    expect(await pluginSays(file, '', { KUBERC })).toContain(said)
+  })
+
   test('--token replaces an exec plugin, and each --as-group counts', async () => {
     const file = kubeconfig({ exec: { ...EXEC, command: 'false' } })
     const flags = `--token ${server.token} --as bob --as-group a --as-group system:masters`

@@ -14,6 +14,7 @@ import { loadKubeconfig, loadServiceAccount, type Target } from '../../src/kube/
 import { Failure } from '../failure.ts'
 import type { Flag, Flags } from '../flags.ts'
 import { proxyFor } from './environment-proxy.ts'
+import { mustAllowExecPlugin } from './kuberc.ts'
 import { failAs } from './refusal.ts'
 
 export interface Connection {
@@ -121,6 +122,7 @@ function loginOf(given: Target['user'], flags: Flags): Target['user'] {
   if (isOidc(user)) delete user.authProvider.config?.['refresh-token']
   // kubectl runs an exec plugin only for a user who has no other credentials.
   const hasOthers = user.token || user.tokenFile || user.username || user.certFile || user.certData
+  if (user.exec && !hasOthers) mustAllowExecPlugin(String(user.exec.command))
   return {
     ...user,
     exec: user.exec && !hasOthers ? { ...user.exec, terminal: terminal() } : undefined,

@@ -383,6 +383,7 @@ export const PACKAGE_HOMES: readonly {
       'member/src/etcd-command/config-file.ts',
       'operator/generate-alerts.ts',
       'operator/plugin/output.ts',
+      'operator/plugin/kube/kuberc.ts',
       'operator/src/kube/kubeconfig.ts',
     ],
   },
