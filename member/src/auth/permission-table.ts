@@ -111,7 +111,7 @@ const TABLE = [
   { needs: 'root', methods: auth('RoleGrantPermission', 'RoleRevokePermission') },
 ] as const satisfies readonly Row[]
 
-export type OperationId = Extract<(typeof TABLE)[number], { rest: unknown }>['rest'][number]
+type OperationId = Extract<(typeof TABLE)[number], { rest: unknown }>['rest'][number]
 
 export const REST_RULES = Object.fromEntries(rulesBy('rest')) as Readonly<
   Record<OperationId, AccessRule>

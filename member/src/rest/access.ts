@@ -1,59 +1,17 @@
-// Who may use which endpoint once authentication is on. The table has a row for each endpoint, or the member does not start.
-// A request is judged here before its handler runs; the member judges keys again, at the moment when it reads or writes them.
+// Authenticates a REST request and checks it against its row of the permission table. The member
+// checks keys again at the moment when it reads or writes them.
 
 import { Buffer } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { AccessRule } from '../auth/permission-table.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../node/auth-node.ts'
 import type { CallOptions, MemberView } from '../node/member-node.ts'
 import { parseAuthorization } from './authorization.ts'
 import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
 import { KV_PREFIX, percentDecode } from './target.ts'
-
-export interface AccessRule {
-  /** `readKey` and `writeKey` are about the key of the path, `readPrefix` about every key that could begin so. */
-  readonly needs: 'nothing' | 'user' | 'root' | 'readKey' | 'writeKey' | 'readPrefix'
-  /**
-   * What is enough instead at a member that the operator runs. It reads the status with nothing: where clients show no
-   * certificates it has none, and a password that is lost must not leave it blind.
-   */
-  readonly operatorShows?: 'certificate' | 'nothing'
-}
-
-const OPEN: AccessRule = { needs: 'nothing' }
-const OBSERVE: AccessRule = { needs: 'user', operatorShows: 'nothing' }
-const LOOK: AccessRule = { needs: 'user', operatorShows: 'certificate' }
-const ADMINISTER: AccessRule = { needs: 'root', operatorShows: 'certificate' }
-
-export const ACCESS_RULES = {
-  getHealth: OPEN,
-  getStartup: OPEN,
-  getLiveness: OPEN,
-  getReadiness: OPEN,
-  getMetrics: OPEN,
-  getOpenApi: { needs: 'user' },
-  getStatus: OBSERVE,
-  watchStatus: OBSERVE,
-  getCluster: LOOK,
-  getNodes: LOOK,
-  getMembers: LOOK,
-  transferLeader: ADMINISTER,
-  finalize: ADMINISTER,
-  addMember: ADMINISTER,
-  removeMember: ADMINISTER,
-  updateMember: ADMINISTER,
-  promoteMember: ADMINISTER,
-  replaceMember: ADMINISTER,
-  getSnapshot: { needs: 'root' },
-  compact: { needs: 'root' },
-  getKeys: { needs: 'readPrefix' },
-  watchKeys: { needs: 'readPrefix' },
-  getKey: { needs: 'readKey' },
-  putKey: { needs: 'writeKey' },
-  deleteKey: { needs: 'writeKey' },
-} satisfies Record<string, AccessRule>
 
 const FIRST_KEY = new Uint8Array(1)
 

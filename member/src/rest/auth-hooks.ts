@@ -4,7 +4,9 @@
 import type { FastifyInstance, FastifyRequest, RouteHandlerMethod } from 'fastify'
 import { invariant } from '../../../lib/assert.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
-import { ACCESS_RULES, type AccessRule, RequestAccess } from './access.ts'
+import type { AccessRule } from '../auth/permission-table.ts'
+import { REST_RULES } from '../auth/permission-table.ts'
+import { RequestAccess } from './access.ts'
 import { timeoutMsOf } from './gate.ts'
 import type { Services } from './plugin.ts'
 import { validatedQuery } from './validation.ts'
@@ -13,7 +15,7 @@ import { validatedQuery } from './validation.ts'
 const ATTEMPTS_MAX = 3
 
 export function addAuthHooks(app: FastifyInstance, services: Services): void {
-  const rules: Readonly<Record<string, AccessRule>> = ACCESS_RULES
+  const rules: Readonly<Record<string, AccessRule>> = REST_RULES
   app.decorateRequest('access')
 
   app.addHook('onRoute', (route) => {

@@ -2,8 +2,8 @@
 // state needs what /cluster/nodes needs; for keys it calls the API as any client does.
 
 import type { IncomingHttpHeaders } from 'node:http'
+import { REST_RULES } from '../../auth/permission-table.ts'
 import type { ConsoleFile } from '../../console/files.ts'
-import { ACCESS_RULES } from '../access.ts'
 import type { Answer } from '../errors.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { noSuchPath } from './not-found.ts'
@@ -31,9 +31,9 @@ export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<
   const schema = { hide: true }
   let files: ReadonlyMap<string, ConsoleFile> | undefined
 
-  app.get('/console/state', { schema, config: { rule: ACCESS_RULES.getNodes } }, () => view.state())
+  app.get('/console/state', { schema, config: { rule: REST_RULES.getNodes } }, () => view.state())
 
-  const open = { schema, config: { rule: ACCESS_RULES.getHealth } }
+  const open = { schema, config: { rule: REST_RULES.getHealth } }
   app.get<{ Params: { '*': string } }>('/console/*', open, async ({ params, url }, reply) => {
     files ??= await (await import('../../console/files.ts')).readConsoleFiles()
     const file = files.get(params['*'])

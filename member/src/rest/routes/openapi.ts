@@ -4,7 +4,7 @@
 import swagger, { type SwaggerTransform } from '@fastify/swagger'
 import type { FastifyInstance, FastifySchema } from 'fastify'
 import { type TObject, Type } from 'typebox'
-import type { AccessRule } from '../access.ts'
+import type { AccessRule } from '../../auth/permission-table.ts'
 import { BINARY, content, NO_QUERY, problems, SCHEMAS } from './schemas.ts'
 import { pathTemplate } from '../target.ts'
 
