@@ -6,7 +6,7 @@
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from './clock.ts'
 import { busyShareMeter } from './process-metrics.ts'
-import { exposeCollector } from './v8-settings.ts'
+import { exposeCollector } from './exit-collection.ts'
 
 const PERIOD_MS = 1000
 /** So many periods in a row must be quiet: a collection also discards compiled code, which a lull between loads still needs. */

@@ -4,7 +4,7 @@ import { EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/hang-up.ts'
 import { plainArguments } from '../../lib/typed-text.ts'
-import { collectBeforeExit, tuneV8 } from '../../lib/v8-settings.ts'
+import { collectBeforeExit, tuneV8 } from '../../lib/exit-collection.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {

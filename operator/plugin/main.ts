@@ -3,7 +3,7 @@
 
 import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { suggest } from '../../lib/suggest.ts'
-import { collectBeforeExit } from '../../lib/v8-settings.ts'
+import { collectBeforeExit } from '../../lib/exit-collection.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice, Command } from './command.ts'
 import { BACKUP } from './commands/backup.ts'

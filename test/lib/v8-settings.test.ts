@@ -1,7 +1,7 @@
 // What a member tells V8 by itself, and what it leaves to its command line.
 
 import { expect, test } from 'vitest'
-import { flagsToSet } from '../../lib/v8-settings.ts'
+import { flagsToSet } from '../../lib/exit-collection.ts'
 
 test.each([
   [[], ['--no-allocation-site-pretenuring', '--heap-growing-percent=100']],

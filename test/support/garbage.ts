@@ -1,7 +1,7 @@
 // Whether objects that are over are let go of: by this a test finds what a queue or a table keeps for ever.
 
 import { setImmediate } from 'node:timers/promises'
-import { exposeCollector } from '../../lib/v8-settings.ts'
+import { exposeCollector } from '../../lib/exit-collection.ts'
 
 /**
  * How many of these are still held by somebody. Functions that have returned hold nothing; a variable of one that goes on, the

@@ -1,7 +1,7 @@
 // Snapshots between whole members: installed in an order that no slow disk and no second sender upsets (docs/testing.md, F34, F39).
 
 import { expect, test } from 'vitest'
-import { exposeCollector } from '../../../lib/v8-settings.ts'
+import { exposeCollector } from '../../../lib/exit-collection.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,

@@ -13,7 +13,7 @@ const LIFELINE_FD = 3
 /**
  * Of every member's process, here and in member/Dockerfile; docs/performance.md says what each is for. Left alone, the young
  * generation grows by tens of megabytes, and one thread collects it for less processor time. A member sets the rest itself:
- * lib/v8-settings.ts says why no other flag belongs here.
+ * lib/exit-collection.ts says why no other flag belongs here.
  */
 export const NODE_FLAGS = ['--max-semi-space-size=8', '--no-parallel-scavenge'] as const
 

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 
-const SETTINGS = new URL('../../lib/v8-settings.ts', import.meta.url).href
+const SETTINGS = new URL('../../lib/exit-collection.ts', import.meta.url).href
 
 /** With `--no-regexp-tier-up` among the flags this ends with SIGSEGV. */
 const PROGRAM = `
