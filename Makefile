@@ -41,7 +41,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 .PHONY: install
-install: bundle ## install Node.js 24 and the dependencies (only when the lock file has changed)
+install: $(INSTALLED) ## install Node.js 24 and the dependencies (only when the lock file has changed)
 
 $(INSTALLED): package-lock.json
 	@command -v npm >/dev/null || { echo 'npm is missing: install any Node.js from version 20' >&2; exit 1; }
@@ -61,26 +61,26 @@ $(OTHER_NODE): $(INSTALLED)
 	@touch $@
 endif
 
-# It finds out by itself whether a source has changed. Without a current bundle a member starts slower and stays larger.
 .PHONY: bundle
-bundle: $(INSTALLED)
-	@$(LOCKED_NODE) member/bundle/build.js
+bundle: $(INSTALLED) ## write the member to dist/, as the npm package and the image have it
+	@$(LOCKED_NODE) member/package/compile.js
 
 .PHONY: run
-run: bundle ## start a cluster on this machine; MEMBERS=1, 3 or 5
+run: $(INSTALLED) ## start a cluster on this machine; MEMBERS=1, 3 or 5
 	@exec $(LOCKED_NODE) member/raftbase.js dev --members $(MEMBERS)
 
 .PHONY: build
-build: $(INSTALLED) ## compile to dist/
+build: $(INSTALLED) ## write the member's bundle and the compiled operator to dist/
 	@rm -rf dist
+	@$(MAKE) bundle
 	@tsc -p tsconfig.build.json
 
 .PHONY: test
-test: bundle $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real cluster; TESTS="NAME ..." picks files, integration tests too
+test: $(INSTALLED) $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real cluster; TESTS="NAME ..." picks files, integration tests too
 	@vitest run $(or $(TESTS),--project unit --project isolated --project smoke)
 
 .PHONY: test-integration
-test-integration: bundle $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
+test-integration: $(INSTALLED) $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
 	@vitest run --project integration $(TESTS)
 
 .PHONY: test-sim
@@ -106,7 +106,7 @@ NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
 	@$(MAKE) --keep-going --jobs=1 $(NIGHTLY)
 
-$(NIGHTLY_PROJECTS): nightly-%: bundle
+$(NIGHTLY_PROJECTS): nightly-%: $(INSTALLED)
 	@vitest run --config vitest.nightly.config.ts --project $* $(TESTS)
 
 nightly-clients: client-programs

@@ -6,7 +6,6 @@
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from './clock.ts'
 import { busyShareMeter } from './process-metrics.ts'
-import { exposeCollector } from './exit-collection.ts'
 
 const PERIOD_MS = 1000
 /** So many periods in a row must be quiet: a collection also discards compiled code, which a lull between loads still needs. */
@@ -26,16 +25,13 @@ interface Heap {
   readonly collect: () => void
 }
 
-export function systemHeap(): Heap {
-  let gc: NodeJS.GCFunction | undefined
+/** `gc` is the function that --expose-gc provides. */
+export function systemHeap(gc: NodeJS.GCFunction): Heap {
   return {
     bytes: () => getHeapStatistics().total_heap_size,
     busyShare: busyShareMeter(),
     // The flavour that gives pages back: the regular one keeps them for the next garbage.
-    collect: () => {
-      gc ??= exposeCollector()
-      gc({ type: 'major', execution: 'sync', flavor: 'last-resort' })
-    },
+    collect: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
   }
 }
 

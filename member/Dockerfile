@@ -1,25 +1,21 @@
-# The member's image: compiled sources and production dependencies on a distroless base. No shell, no package manager,
+# The member's image: the bundle and the production dependencies on a distroless base. No shell, no package manager,
 # not root (65532), and nothing to write but the volume /data, so it runs with a read-only root and no capabilities.
 #
 #   docker build -t raftbase/member:dev -f member/Dockerfile .        (from the repository's root)
 
-# The layout below /app is the repository's, with types erased: threads and the console's page run from there. The rest runs from
-# a bundle of it in /app/bundle, which starts faster. Install scripts never run.
+# /app has the code of the npm package's dist/. Install scripts never run.
 FROM node:24-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
-COPY tsconfig.json tsconfig.build.json ./
 COPY lib lib
 COPY member member
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json --outDir app --declaration false --sourceMap false \
- && node member/bundle/build.js app \
- && install -D -m 0644 -t app/member/bundle member/bundle/load.js member/bundle/warm-up.js \
- && install -m 0644 member/bundle/main-in-image.js app/member/src/main.js \
+RUN node member/package/bundle.ts dist \
  && install -m 0755 member/etcd-in-image.js /etcd
 
 # The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the
 # S3 library, which only `raftbase backup` loads; Node.js runs its dist-cjs.
+# The other packages are in the bundle too. They stay so that image scanners see their versions.
 FROM node:24-trixie-slim AS dependencies
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
@@ -29,14 +25,6 @@ RUN npm ci --workspace=member/s3 --include-workspace-root --omit=dev --ignore-sc
  && rm -rf node_modules/@aws-sdk/*/dist-es node_modules/@aws-sdk/*/dist-types node_modules/@smithy/*/dist-es node_modules/@smithy/*/dist-types \
  && rm -rf package-lock.json .npmrc node_modules/.package-lock.json node_modules/raftbase-s3 \
  && mkdir /data
-
-# V8 takes bytecode only from its own version, so the Node.js of the final image makes it.
-FROM gcr.io/distroless/nodejs24-debian13:nonroot AS bytecode
-WORKDIR /app
-COPY --from=dependencies /app /app
-COPY --from=build /src/app /app
-USER 0:0
-RUN ["/nodejs/bin/node", "/app/member/bundle/warm-up.js", "/app", "/app/bundle"]
 
 FROM gcr.io/distroless/nodejs24-debian13:nonroot
 ARG VERSION=dev
@@ -50,8 +38,7 @@ WORKDIR /app
 COPY --from=dependencies --chown=65532:65532 /data /data
 COPY LICENSE /app/LICENSE
 COPY --from=dependencies /app /app
-COPY --from=build /src/app /app
-COPY --from=bytecode /app/bundle /app/bundle
+COPY --from=build /src/dist /app
 # For manifests that were made for etcd.
 COPY --from=build /etcd /usr/local/bin/etcd
 ENV NODE_ENV=production \
@@ -65,4 +52,4 @@ STOPSIGNAL SIGTERM
 # Ready, not merely alive: it knows a leader and can serve. Docker only reports this; nothing is restarted for it.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=3 \
   CMD ["/nodejs/bin/node", "-e", "fetch(process.env.RAFTBASE_READY_URL ?? 'http://127.0.0.1:8080/readyz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "/app/member/src/entry.js"]
+ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "--no-allocation-site-pretenuring", "--heap-growing-percent=100", "--expose-gc", "/app/member/src/entry.js"]

@@ -1,18 +1,22 @@
 #!/usr/bin/env node
-// Starts raftbase on a Node.js that can run it. Plain JavaScript that old versions understand: in a clone they hand over to
-// the one that `make install` put beside it. The npm package runs its bundle. A clone runs the one that make has
-// built, or the TypeScript sources as they are if one of them has changed since.
+// Starts raftbase: the sources in a working copy, and the bundle in the npm package. This is plain
+// JavaScript, so that an old Node.js can hand over to the one that `make install` has installed.
 
+import { existsSync } from 'node:fs'
 import module from 'node:module'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-// An import of these would load more of Node.js than a member needs.
-const require = module.createRequire(import.meta.url)
-const { existsSync } = require('node:fs')
-
 const NODE_MAJOR_MIN = 24
 const LIFELINE_FD = 3
+/** A test compares these with NODE_FLAGS of src/cli/dev/members.ts. */
+const NODE_FLAGS = [
+  '--max-semi-space-size=8',
+  '--no-parallel-scavenge',
+  '--no-allocation-site-pretenuring',
+  '--heap-growing-percent=100',
+  '--expose-gc',
+]
 const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MIN
 const source = new URL('src/main.ts', import.meta.url)
 const compiled = new URL('../dist/member/src/main.js', import.meta.url)
@@ -24,45 +28,53 @@ if (isRightNode) {
   if (!isWorkingCopy && !existsSync(compiled)) {
     fail('npm has not compiled it; install it again with --ignore-scripts=false')
   }
-  const { main } = await loadMain()
+  restartWithFlags()
+  if (isWorkingCopy) await prepareSources()
+  const { main } = await import((isWorkingCopy ? source : compiled).href)
   process.exit(await main(argv))
 } else {
   const bundled = fileURLToPath(new URL('../node_modules/.bin/node', import.meta.url))
-  if (existsSync(bundled)) runUnder(bundled)
+  if (existsSync(bundled)) await runUnder(bundled)
   else {
     const cure = isWorkingCopy ? '; run make install first' : ''
     fail(`needs Node.js ${NODE_MAJOR_MIN} or newer, this is ${process.versions.node}${cure}`)
   }
 }
 
-async function loadMain() {
-  // Failpoints are for tests. A release does not have them.
-  const hasFailpoints = isWorkingCopy && process.env.RAFTBASE_FAILPOINTS !== undefined
-  const { currentBundle } = await import('./bundle/load.js')
-  const root = fileURLToPath(new URL('..', import.meta.url))
-  const load = currentBundle(root, { isWorkingCopy, hasFailpoints })
-  if (load !== undefined) {
-    if (hasFailpoints) load('failpoints').installFailpoints(process.env)
-    return load('main')
-  }
-  if (!isWorkingCopy) return import(compiled.href)
-  enableCompileCache(hasFailpoints ? 'raftbase-failpoints' : 'raftbase')
-  if (hasFailpoints) (await import('../lib/failpoints.ts')).installFailpoints(process.env)
-  return import(source.href)
+/** Returns the flags that a command with a store in memory needs and the user has not decided. */
+function missingFlags(execArgv) {
+  if (!/^(-|etcd$|backup$)/.test(argv[0] ?? '-')) return []
+  const given = [...execArgv, process.env.NODE_OPTIONS].join(' ').replaceAll('_', '-')
+  return NODE_FLAGS.filter((flag) => !given.includes(flag.replace(/^--(no-)?|=.*/g, '')))
 }
 
-/** Keeps what was compiled for the next start. Only beside the sources: a shared directory could be tampered with. */
-function enableCompileCache(name) {
-  const directory = new URL(`../node_modules/.cache/${name}`, import.meta.url)
+/** Replaces this process by one that has the missing flags. The process ID stays. */
+function restartWithFlags() {
+  const { channel, env, execArgv, execPath, permission, platform } = process
+  const flags = missingFlags(execArgv)
+  if (flags.length === 0 || platform === 'win32' || permission !== undefined) return
+  // execve closes every descriptor but the standard three, so a process that needs one stays.
+  if (channel !== undefined || env.RAFTBASE_LIFELINE_FD !== undefined) return
+  const settings = [...execArgv, ...argv, ...Object.values(env)].join(' ')
+  if (/--inspect|\/(dev|proc\/self)\/fd\//.test(settings)) return
+  process.execve(execPath, [execPath, ...flags, ...execArgv, ...process.argv.slice(1)], env)
+}
+
+/** Turns on the compile cache, which also keeps the sources with their types stripped. */
+async function prepareSources() {
+  const hasFailpoints = process.env.RAFTBASE_FAILPOINTS !== undefined
+  // Failpoints change the sources, and a cache has only one entry for each file.
+  const cache = `../node_modules/.cache/raftbase${hasFailpoints ? '-failpoints' : ''}`
   if (existsSync(new URL('../node_modules', import.meta.url))) {
-    module.enableCompileCache(fileURLToPath(directory))
+    module.enableCompileCache(fileURLToPath(new URL(cache, import.meta.url)))
   }
+  if (hasFailpoints) (await import('../lib/failpoints.ts')).installFailpoints(process.env)
 }
 
 /** Runs this program again under another Node.js, which ends when this process does, however that happens. */
-function runUnder(node) {
-  const { spawn } = require('node:child_process')
-  const child = spawn(node, [fileURLToPath(import.meta.url), ...argv], {
+async function runUnder(node) {
+  const { spawn } = await import('node:child_process')
+  const child = spawn(node, [...missingFlags([]), fileURLToPath(import.meta.url), ...argv], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: { ...process.env, RAFTBASE_LIFELINE_FD: String(LIFELINE_FD) },
   })

@@ -1,6 +1,6 @@
-// Compiles what the npm package consists of to dist/: the member and what programs import, not the operator. npm runs it
-// as `prepare`: before it packs, after it has installed a clone, and for whoever installs from git. Plain JavaScript that
-// old versions understand.
+// Writes the npm package's dist/: the bundle and the type declarations. npm runs this as `prepare`:
+// before it packs, after it has installed a clone, and for an installation from git. It is plain
+// JavaScript that an old Node.js understands.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,19 +11,20 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTPUTS = ['dist/lib', 'dist/member'].map((path) => join(ROOT, path))
 /** What programs import, and what their tests do. */
 const ENTRIES = ['member/src/embed/index', 'member/src/simulator/simulate-machine']
-const LOCKED_NODE = join(ROOT, 'node_modules/.bin/node')
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 
-if (existsSync(COMPILER)) {
-  compile()
-  bundle()
+if (existsSync(COMPILER) && process.features.typescript) {
+  writeDeclarations()
+  await (await import('./bundle.ts')).writeBundle(join(ROOT, 'dist'))
 } else {
-  process.stderr.write('raftbase: not compiled, because npm installed no TypeScript (--omit=dev)\n')
+  process.stderr.write(
+    'raftbase: not compiled, because TypeScript (--omit=dev) or Node.js 24 is missing\n',
+  )
   // A clone runs without; a package does not.
   if (!['ci', 'install'].includes(process.env.npm_command)) process.exit(1)
 }
 
-function compile() {
+function writeDeclarations() {
   // What a source left that is gone would be packed with the rest.
   for (const output of OUTPUTS) rmSync(output, { recursive: true, force: true })
   const { status, error } = spawnSync(process.execPath, [COMPILER, '-p', 'member/package'], {
@@ -39,16 +40,6 @@ function compile() {
     const text = readFileSync(declarations, 'utf8')
     writeFileSync(declarations, `/// <reference types="node" />\n${text}`)
   }
-}
-
-/** A member starts from it in a third of the time. Without it the compiled sources run, so only a tarball has to have it. */
-function bundle() {
-  rmSync(join(ROOT, 'dist/bundle'), { recursive: true, force: true })
-  const node = existsSync(LOCKED_NODE) ? LOCKED_NODE : process.execPath
-  const argv = ['member/bundle/build.js', '--package']
-  if (spawnSync(node, argv, { cwd: ROOT, stdio: 'inherit' }).status === 0) return
-  process.stderr.write('raftbase: not bundled, so members start slower\n')
-  if (!['ci', 'install'].includes(process.env.npm_command)) process.exit(1)
 }
 
 /** In declarations the compiler leaves `./a.ts`, which it understands itself, and some editors do not. */

@@ -1,7 +1,16 @@
-// What `import 'raftbase'` loads from the npm package: first the check that this Node.js can run it, then the compiled
+// What `import 'raftbase'` loads from the npm package: first the check that this Node.js can run it, then the bundled
 // member/src/embed/index.ts.
 
 // oxlint-disable-next-line import/no-unassigned-import -- it has to run before the rest does
 import './refuse-old-node.js'
 
-export * from '../../dist/member/src/embed/index.js'
+// `export *` would add the name 'module.exports'. A test compares this list with the source.
+export {
+  Cluster,
+  connect,
+  EmbeddedMember,
+  Entry,
+  Keys,
+  RaftbaseError,
+  startMember,
+} from '../../dist/bundle/embed.cjs'

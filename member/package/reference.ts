@@ -23,9 +23,7 @@ export function makeReference(): string {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-types-'))
   try {
     const compiler = join(ROOT, 'node_modules/.bin/tsc')
-    const flags = ['--emitDeclarationOnly', '--declarationMap', 'false', '--sourceMap', 'false']
-    const project = ['-p', 'member/package', '--inlineSources', 'false', '--outDir', directory]
-    execFileSync(compiler, [...project, ...flags], { cwd: ROOT })
+    execFileSync(compiler, ['-p', 'member/package', '--outDir', directory], { cwd: ROOT })
     const member = exportsOf(join(directory, 'member/src/embed/index.d.ts'))
     const simulator = declaredIn(join(directory, 'member/src/simulator/simulate-machine.d.ts'))
     const sections = [

@@ -4,7 +4,7 @@ import { EXIT_FAILED } from '../../lib/exit-codes.ts'
 import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/hang-up.ts'
 import { plainArguments } from '../../lib/typed-text.ts'
-import { collectBeforeExit, tuneV8 } from '../../lib/exit-collection.ts'
+import { collectBeforeExit } from '../../lib/exit-collection.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {
@@ -19,13 +19,11 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   const [word] = plainArguments(argv)
   if (word === undefined || word.startsWith('-')) {
-    tuneV8()
     const { runMember } = await import('./cli/member.ts')
     return runMember(argv)
   }
   // A member has no use for the table of commands.
   if (word === 'etcd') {
-    tuneV8()
     return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
   }
   const [{ runCommand }, { withStandardOutput }] = await Promise.all([

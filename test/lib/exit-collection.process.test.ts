@@ -1,32 +1,22 @@
-// V8 does not promise to survive a flag that changes while it runs. Those of a member must not harm what has run before.
+// A process collects its garbage before it exits, however Node.js was started.
 
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 
-const SETTINGS = new URL('../../lib/exit-collection.ts', import.meta.url).href
-
-/** With `--no-regexp-tier-up` among the flags this ends with SIGSEGV. */
+const MODULE = new URL('../../lib/exit-collection.ts', import.meta.url).href
 const PROGRAM = `
-const { tuneV8 } = await import(${JSON.stringify(SETTINGS)})
-const patterns = [/^(a|b)+(c)?(d)?$/, /([a-z]+)-([0-9]+)/g, /[^a-z]+/gu]
-const uses = [(r, s) => r.exec(s), (r, s) => s.replace(r, 'x'), (r, s) => s.replace(r, () => 'x'), (r, s) => s.split(r)]
-const texts = ['abc', 'ab-12 cd-3', '/€/x/', 'a'.repeat(2000)]
-const cases = uses.flatMap((use) => texts.map((text) => (pattern) => use(pattern, text)))
-const later = []
-for (const { source, flags } of patterns)
-  for (const first of cases)
-    for (const second of cases) {
-      const pattern = new RegExp(source + '(?:' + later.length + '){0}', flags)
-      first(pattern)
-      later.push(() => second(pattern))
-    }
-tuneV8()
-for (const use of [...later, ...later]) use()
-`
+  import { collectBeforeExit } from ${JSON.stringify(MODULE)}
+  collectBeforeExit()
+  globalThis.held = {}
+  const reference = new WeakRef(globalThis.held)
+  process.on('exit', () => console.log(reference.deref() === undefined ? 'collected' : 'held'))
+  setImmediate(() => {
+    delete globalThis.held
+    process.exit(7)
+  })`
 
-test('regular expressions that have run before the settings go on working', () => {
-  const ended = spawnSync(process.execPath, ['--input-type=module', '-e', PROGRAM], {
-    encoding: 'utf8',
-  })
-  expect([ended.signal, ended.status, ended.stderr]).toEqual([null, 0, ''])
+test.each([[[]], [['--expose-gc']]])('with the flags %j an exit collects silently', (flags) => {
+  const argv = [...flags, '--input-type=module', '-e', PROGRAM]
+  const { status, stdout, stderr } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
+  expect({ status, stdout, stderr }).toEqual({ status: 7, stdout: 'collected\n', stderr: '' })
 })

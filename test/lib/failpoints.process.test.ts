@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -17,7 +17,6 @@ import {
 import { hasCode } from '../../lib/errors.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/process-cluster.ts'
-import { QUICK_GO } from '../support/quick-go.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -121,13 +120,9 @@ describe('places', () => {
 
 test('a release has no failpoints: no file, no call, and the variable does nothing', async () => {
   directory = await mkdtemp(join(tmpdir(), 'raftbase-release-'))
-  const tsc = join(ROOT, 'node_modules/typescript/bin/tsc')
-  // As the images do.
-  const codeOnly = ['--declaration', 'false', '--sourceMap', 'false']
-  const build = [tsc, '-p', 'tsconfig.build.json', ...codeOnly, '--outDir', directory]
-  await run(process.execPath, build, { cwd: ROOT, env: { ...process.env, ...QUICK_GO } })
-  const files = await filesBelow(directory, '.js')
-  expect(files.length).toBeGreaterThan(100)
+  await run(process.execPath, ['member/package/bundle.ts', directory], { cwd: ROOT })
+  const files = await filesBelow(directory, 'js')
+  expect(files).toContain(join(directory, 'bundle/main.cjs'))
   expect(files.filter((file) => file.includes('failpoint'))).toEqual([])
   const left: string[] = []
   for (const file of files) {
@@ -135,7 +130,6 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
     if (code.toLowerCase().includes('failpoint')) left.push(file)
   }
   expect(left).toEqual([])
-  await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
   // With each place set to exit, it elects itself and stores what it is given.
   const [client, peer, api] = (await freePorts(3)) as [number, number, number]
   const url = `http://127.0.0.1:${api}`

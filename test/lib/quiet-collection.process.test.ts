@@ -61,13 +61,13 @@ test('a process that grew by 80 MB of garbage gives most of it back to the syste
   const module = fileURLToPath(new URL('../../lib/quiet-collection.ts', import.meta.url))
   const program = `
     import { systemHeap } from ${JSON.stringify(module)}
-    const heap = systemHeap()
+    const heap = systemHeap(gc)
     let kept = Array.from({ length: 1_000_000 }, (_, i) => ({ i, list: [i] }))
     const full = process.memoryUsage.rss()
     kept = undefined
     heap.collect()
     process.stdout.write(String(full - process.memoryUsage.rss()))`
-  const argv = ['--input-type=module', '-e', program]
+  const argv = ['--expose-gc', '--input-type=module', '-e', program]
   const freed = Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))
   expect(freed).toBeGreaterThan(50 * MB)
 })

@@ -4,6 +4,7 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import {
   existsSync,
+  lstatSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -14,19 +15,27 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TARBALL_BYTES_MAX = 3_300_000
-const PACKAGES_MAX = 59
+const PACKAGES_MAX = 69
 const INSTALL_MS = 120_000
 const START_MS = 20_000
 const END_MS = 5000
 
 let folder = ''
+let installedFiles: readonly string[] = []
+
+/** Lists everything in node_modules with the time of its last change. */
+function listInstalled(): readonly string[] {
+  const root = join(folder, 'node_modules')
+  const paths = readdirSync(root, { recursive: true, encoding: 'utf8' })
+  return paths.toSorted().map((path) => `${path} ${lstatSync(join(root, path)).mtimeMs}`)
+}
 
 /** What somebody types in that folder. */
 function type(command: string, ...argv: readonly string[]): string {
@@ -38,27 +47,30 @@ describe('the npm package', () => {
     folder = mkdtempSync(join(tmpdir(), 'raftbase-package-'))
     writeFileSync(join(folder, 'package.json'), '{ "type": "module", "private": true }\n')
     type('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', TARBALL)
+    installedFiles = listInstalled()
+    // The tests' own compile cache would hide where the package puts its cache.
+    vi.stubEnv('NODE_COMPILE_CACHE', undefined)
+    vi.stubEnv('XDG_CACHE_HOME', join(folder, 'cache'))
   }, INSTALL_MS)
   afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 
-  test('has compiled sources with maps and types, their bundle, and nothing else', () => {
+  test('has the bundle with its maps, the declarations, and no second copy of the code', () => {
     const files = type('tar', '-tzf', TARBALL).trim().split('\n')
-    const compiled =
-      /^package\/dist\/(?:lib|member\/src|test\/(?:sim|support))\/.*(?<!\.test)\.(?:js|js\.map|d\.ts)$/
-    const bundled = /^package\/dist\/bundle\/[\w-]+\.cjs(?:\.lines)?$/
-    expect(files.filter((file) => !compiled.test(file) && !bundled.test(file)).toSorted()).toEqual([
+    const declared = /^package\/dist\/(?:lib|member\/src)\/.*\.d\.ts$/
+    const bundled = /^package\/dist\/bundle\/[\w.-]+\.cjs(?:\.map)?$/
+    expect(files.filter((file) => !declared.test(file) && !bundled.test(file)).toSorted()).toEqual([
       'package/LICENSE',
       'package/README.md',
-      'package/dist/bundle/manifest.json',
-      'package/member/bundle/load.js',
-      'package/member/bundle/thread.js',
+      'package/dist/bundle/LICENSES.txt',
+      'package/dist/bundle/console.json',
+      'package/dist/member/src/entry.js',
+      'package/dist/member/src/main.js',
       'package/member/package/embed.js',
       'package/member/package/refuse-old-node.js',
       'package/member/package/simulator.js',
       'package/member/raftbase.js',
       'package/package.json',
     ])
-    expect(files.length).toBeGreaterThan(500)
     expect(statSync(TARBALL).size).toBeLessThan(TARBALL_BYTES_MAX)
   })
 
@@ -72,6 +84,23 @@ describe('the npm package', () => {
 
   test('runs the commands', () => {
     expect(type('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
+  })
+
+  test('runs where its compile cache cannot be written', () => {
+    const env = { PATH: process.env.PATH, HOME: join(folder, 'package.json') }
+    const program = join(folder, 'node_modules/.bin/raftbase')
+    const { status, stderr } = spawnSync(program, ['--version'], { env, encoding: 'utf8' })
+    expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+  })
+
+  test.each([
+    ['raftbase', 'embed/index.ts'],
+    ['raftbase/simulator', 'simulator/simulate-machine.ts'],
+  ])('%s exports what its source does', async (name, path) => {
+    const source = (await import(join(ROOT, 'member/src', path))) as object
+    const program = `console.log(Object.keys(await import('${name}')).join())`
+    const names = type(process.execPath, '--input-type=module', '--eval', program)
+    expect(names.trim().split(',')).toEqual(Object.keys(source))
   })
 
   test('has no library for S3, and says how to get it', () => {
@@ -142,8 +171,15 @@ describe('the npm package', () => {
         { timeoutMs: START_MS, everyMs: 100 },
       )
       expect(await (await fetch(address(2))).text()).toBe('hello')
-      // No import leads to the console's page, so the compiler has to be told of it.
+      // No import leads to the console's page, so the build has to add it.
       expect((await fetch(new URL('/console/main.js', address(0)))).status).toBe(200)
+      expect((await fetch(new URL('/openapi.json', address(0)))).status).toBe(200)
+      // The password is hashed in a thread, which is an entry of its own.
+      const added = await fetch(`http://127.0.0.1:${2379 + offset}/v3/auth/user/add`, {
+        method: 'POST',
+        body: JSON.stringify({ name: 'alice', password: 'secret' }),
+      })
+      expect(added.status).toBe(200)
     } finally {
       await end(dev)
     }
@@ -181,6 +217,13 @@ describe('the npm package', () => {
     const argv = [...flags, '--lib', 'es2024,esnext.disposable', '--typeRoots', roots, 'program.ts']
     const { status, stdout } = spawnSync(compiler, argv, { cwd: folder, encoding: 'utf8' })
     expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
+  })
+
+  // This test comes last, so that it also judges what the others have run.
+  test("writes into the user's cache folder, and nothing into node_modules", () => {
+    type('npx', 'raftbase', '--version')
+    expect(readdirSync(join(folder, 'cache/raftbase'))).not.toEqual([])
+    expect(listInstalled()).toEqual(installedFiles)
   })
 })
 

@@ -1,10 +1,12 @@
-// A member with the module TEST_PRELOAD loaded before it. Under `node --import` a member runs from its sources, which takes
-// several times as long as from its bundle. Plain JavaScript: the compiler of TypeScript is loaded only for an empty cache.
+// A member with the module TEST_PRELOAD loaded before it. `node --import` would load that module
+// before the compile cache is on, and so strip its types at every start.
 
 import { enableCompileCache, flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 
-enableCompileCache(join(import.meta.dirname, '../../node_modules/.cache/raftbase-preloads'))
+// These are the launcher's caches.
+const cache = process.env.RAFTBASE_FAILPOINTS === undefined ? 'raftbase' : 'raftbase-failpoints'
+enableCompileCache(join(import.meta.dirname, '../../node_modules/.cache', cache))
 await import(process.env.TEST_PRELOAD)
 // Node.js writes the cache at an exit, and tests kill their members.
 flushCompileCache()

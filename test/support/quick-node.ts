@@ -8,6 +8,7 @@ export const COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cach
 
 /** Memory is collected seldom and by one thread, and only code that runs very often is optimized. */
 export const QUICK_FLAGS = [
+  '--expose-gc',
   '--no-parallel-scavenge',
   '--no-concurrent-sparkplug',
   '--min-semi-space-size=16',

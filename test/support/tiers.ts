@@ -23,7 +23,7 @@ export const PACKAGE = ['test/package/**/*.test.ts']
 export const E2E = ['test/e2e/**/*.test.ts']
 export const NIGHTLY = ['test/**/*.nightly.test.ts']
 
-export const GLOBAL_SETUP = ['test/support/global-setup.ts', 'test/support/bundle-setup.ts']
+export const GLOBAL_SETUP = ['test/support/global-setup.ts']
 
 export function project(name: string, config: ProjectConfig): { test: ProjectConfig } {
   return {

@@ -8,7 +8,6 @@ import { type RunOptions, runProcess } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { collectWhenQuiet, systemHeap } from '../../../lib/quiet-collection.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { postponeCollection } from '../../../lib/exit-collection.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { STOP_TIMEOUT_MS } from '../config/limits.ts'
 import { lifelineCut } from './lifeline.ts'
@@ -19,7 +18,6 @@ export function serveMember(
   log: Logger,
   start: RunOptions['start'],
 ): Promise<number> {
-  postponeCollection(systemTimers)
   const stopRequested = lifelineCut(process.env)
   return runProcess({
     log,
@@ -28,7 +26,7 @@ export function serveMember(
       const member = await start(signal)
       // What was compiled is kept now: a member that is killed would not write it at its end.
       flushCompileCache()
-      collectWhenQuiet(systemTimers, systemHeap())
+      if (globalThis.gc !== undefined) collectWhenQuiet(systemTimers, systemHeap(globalThis.gc))
       return member
     },
     stopTimeoutMs: STOP_TIMEOUT_MS,

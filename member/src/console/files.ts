@@ -1,5 +1,5 @@
 // The files of the console, by the names under which a browser asks for them. This module is loaded when the first one is asked
-// for. Document and style are modules as well, so that what the compiler emits is all that has to be shipped.
+// for. A working copy makes them from the sources; the bundle has the result in console.json.
 
 import { readdir, readFile } from 'node:fs/promises'
 import { stripTypeScriptTypes } from 'node:module'
@@ -12,20 +12,21 @@ export interface ConsoleFile {
 }
 
 const PAGE = new URL('page/', import.meta.url)
-/** A clone runs its sources; the package and the image have compiled ones. */
-const IS_COMPILED = import.meta.url.endsWith('.js')
 
 /** The empty name is the page itself. No name of a request ever reaches the disk. */
 export async function readConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFile>> {
+  if (!import.meta.url.endsWith('.ts')) {
+    const built = await readFile(new URL('console.json', import.meta.url), 'utf8')
+    return new Map(JSON.parse(built) as [string, ConsoleFile][])
+  }
   const files = new Map<string, ConsoleFile>([
     ['', { type: 'text/html; charset=utf-8', text: DOCUMENT }],
     ['style.css', { type: 'text/css; charset=utf-8', text: STYLE }],
     ['icon.svg', { type: 'image/svg+xml', text: ICON }],
   ])
   for (const name of await readdir(PAGE)) {
-    if (!name.endsWith(IS_COMPILED ? '.js' : '.ts')) continue
-    const source = await readFile(new URL(name, PAGE), 'utf8')
-    const text = IS_COMPILED ? source.replace(/^\/\/# sourceMappingURL=.*/m, '') : compile(source)
+    if (!name.endsWith('.ts')) continue
+    const text = compile(await readFile(new URL(name, PAGE), 'utf8'))
     files.set(name.replace(/\.ts$/, '.js'), { type: 'text/javascript; charset=utf-8', text })
   }
   return files

@@ -49,11 +49,9 @@ const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 const MACHINE_MISSING =
   'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
 
-/** Compiled, this file lies in dist/, and the launcher does not. */
+/** The thread is an entry of the bundle, whose files are all in one folder. */
 const THREAD = new URL(
-  import.meta.url.endsWith('.ts')
-    ? '../../bundle/thread.js'
-    : '../../../../member/bundle/thread.js',
+  import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.cjs',
   import.meta.url,
 )
 

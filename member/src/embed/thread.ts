@@ -89,7 +89,7 @@ function tellState({ node }: RunningMember): void {
 }
 
 /** Resolves when the member has ended, and the program has been told. */
-export async function runThread(): Promise<void> {
+async function runThread(): Promise<void> {
   try {
     await run()
   } catch (error) {
@@ -98,3 +98,6 @@ export async function runThread(): Promise<void> {
   outbox.flush()
   port.close()
 }
+
+// A rejection reaches the program as the worker's error event.
+void runThread()

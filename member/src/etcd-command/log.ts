@@ -11,7 +11,6 @@ import { whyUnwritable } from '../../../lib/text-file.ts'
 import { splitList } from '../../../lib/typed-text.ts'
 import { flagOfSetting } from './flags.ts'
 import { type Findings, type Given, invalidValue } from './given.ts'
-import { type Place, SourcePlaces } from './source-place.ts'
 
 export interface EtcdLog {
   readonly log: Logger
@@ -26,8 +25,8 @@ type Format = (typeof FORMATS)[number]
 const STANDARD_ERROR = ['default', 'stderr', 'systemd/journal']
 const STDOUT_FD = 1
 const OUTPUTS_MAX = 8
-/** From the frame that writes a line up to the one that has logged it. */
-const FRAMES_MAX = 8
+/** Above the code that logs are two frames of pino, our destination and `callerOfLog`. */
+const CALLER_DEPTH = 4
 
 /** Messages that tools look for, by ours. */
 const MESSAGES: ReadonlyMap<unknown, string> = new Map([['start failed', 'discovery failed']])
@@ -46,9 +45,8 @@ export function openLog(given: Given, found: Findings): EtcdLog {
   const level: LogLevel = typed === 'panic' || typed === 'dpanic' ? 'fatal' : typed
   const format = word<Format>('log-format', FORMATS, 'json')
   const writers = openOutputs(given, found)
-  const places = new SourcePlaces()
   const write = (line: string): void => {
-    const text = etcdLine(line, { format, caller: callerOfLog(places) })
+    const text = etcdLine(line, { format, caller: callerOfLog() })
     for (const writer of writers) writer.write(text)
   }
   const flush = (): void => writers.forEach((writer) => writer.flushSync())
@@ -94,12 +92,9 @@ function errorFields(err: unknown): Readonly<Record<string, unknown>> {
   return { error: withEtcdNames(String(message)), code, details, cause, stacktrace: stack }
 }
 
-/** `folder/file:line` of the code that logs. */
-function callerOfLog(places: SourcePlaces): string {
-  const [own, ...above] = getCallSites(FRAMES_MAX).map((site) => places.of(site))
-  const isOutside = ({ scriptName }: Place): boolean =>
-    scriptName !== own!.scriptName && !/[\\/]node_modules[\\/]pino[\\/]/.test(scriptName)
-  const { scriptName, lineNumber } = above.find(isOutside) ?? own!
+/** Returns `folder/file:line` of the code that logs, in the sources or in the bundle. */
+function callerOfLog(): string {
+  const { scriptName, lineNumber } = getCallSites(CALLER_DEPTH + 1).at(-1)!
   return `${scriptName.split('/').slice(-2).join('/')}:${lineNumber}`
 }
 

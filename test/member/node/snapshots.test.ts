@@ -1,7 +1,7 @@
 // Snapshots between whole members: installed in an order that no slow disk and no second sender upsets (docs/testing.md, F34, F39).
 
 import { expect, test } from 'vitest'
-import { exposeCollector } from '../../../lib/exit-collection.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,
@@ -146,14 +146,13 @@ test('what a start keeps of the log in memory counts towards what may be kept', 
 })
 
 test('the state that a snapshot has replaced is let go of (promise 8)', async () => {
-  const collect = exposeCollector()
   const { cluster, behind } = await withOneBehind()
   await cluster.start(behind)
   const replaced = new WeakRef(behind.member!.stateMachine)
   await cluster.until('the rest', () => behind.member!.status().keyCount === 150, ELECTION_MS)
   for (let i = 0; i < 100 && replaced.deref() !== undefined; i++) {
     await new Promise((resolve) => setTimeout(resolve, 10))
-    collect()
+    collectGarbage()
   }
   expect(replaced.deref()).toBe(undefined)
 })

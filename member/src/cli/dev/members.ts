@@ -11,11 +11,16 @@ import { type LogLine, parseLogLine } from '../log-line.ts'
 const LIFELINE_FD = 3
 
 /**
- * Of every member's process, here and in member/Dockerfile; docs/performance.md says what each is for. Left alone, the young
- * generation grows by tens of megabytes, and one thread collects it for less processor time. A member sets the rest itself:
- * lib/exit-collection.ts says why no other flag belongs here.
+ * A member's process gets these flags here, in the launcher and in the image. docs/performance.md
+ * says what each is for.
  */
-export const NODE_FLAGS = ['--max-semi-space-size=8', '--no-parallel-scavenge'] as const
+export const NODE_FLAGS = [
+  '--max-semi-space-size=8',
+  '--no-parallel-scavenge',
+  '--no-allocation-site-pretenuring',
+  '--heap-growing-percent=100',
+  '--expose-gc',
+] as const
 
 /** The same: several arenas of the C library keep free memory apart from one another. */
 export const NODE_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' } as const

@@ -1,0 +1,82 @@
+// Writes the code that the npm package and the image run: the bundle in DIST/bundle, and the two
+// small programs in DIST/member/src that start it. docs/performance.md explains the choices.
+//
+//   node member/package/bundle.ts DIST
+
+import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { build } from 'rolldown'
+import { transformSync } from 'rolldown/utils'
+import { readConsoleFiles } from '../src/console/files.ts'
+
+const SOURCES = join(import.meta.dirname, '../src')
+const EXTERNAL = [
+  // The S3 library is optional: the image has it, and users of the package may install it.
+  /^@aws-sdk\//,
+  // Fastify requires these only for features that a member does not use.
+  /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request)$/,
+]
+
+export async function writeBundle(dist: string): Promise<void> {
+  const dir = resolve(dist, 'bundle')
+  rmSync(dir, { recursive: true, force: true })
+  const { output } = await build({
+    cwd: SOURCES,
+    input: {
+      main: 'main.ts',
+      embed: 'embed/index.ts',
+      simulator: 'simulator/simulate-machine.ts',
+      thread: 'embed/thread.ts',
+      'password-thread': 'login/password-thread.ts',
+    },
+    platform: 'node',
+    external: EXTERNAL,
+    tsconfig: false,
+    checks: { ineffectiveDynamicImport: false },
+    transform: { define: { 'import.meta.main': 'false' } },
+    output: {
+      dir,
+      // An ES module that imports node:http loads Node.js' fetch client too, which costs 10 MB.
+      format: 'cjs',
+      strict: true,
+      entryFileNames: '[name].cjs',
+      chunkFileNames: '[name]-[hash].cjs',
+      comments: false,
+      keepNames: true,
+      // V8 keeps a file's text in memory, at two bytes a character unless all of it is ASCII.
+      minify: {
+        compress: false,
+        mangle: false,
+        codegen: { removeWhitespace: false, asciiOnly: true },
+      },
+      sourcemap: true,
+      sourcemapExcludeSources: true,
+    },
+  })
+  const modules = output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
+  writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(modules))
+  writeFileSync(join(dir, 'console.json'), JSON.stringify([...(await readConsoleFiles())]))
+
+  cpSync(join(import.meta.dirname, 'main.js'), join(dist, 'member/src/main.js'))
+  // The image's entry stays outside the bundle, because it handles signals before anything loads.
+  const { code } = transformSync('entry.ts', readFileSync(join(SOURCES, 'entry.ts'), 'utf8'), {
+    typescript: { rewriteImportExtensions: true },
+  })
+  writeFileSync(join(dist, 'member/src/entry.js'), code)
+}
+
+/** Returns the name, version and licence of each package that has one of these modules. */
+function licensesOf(modules: readonly string[]): string {
+  const folders = modules.flatMap((path) => {
+    return /.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path.replaceAll('\\', '/')) ?? []
+  })
+  const notices = [...new Set(folders)].toSorted().flatMap((cwd) => {
+    const read = (file: string): string => readFileSync(join(cwd, file), 'utf8')
+    const { name, version, license } = JSON.parse(read('package.json')) as Record<string, string>
+    const texts = globSync('{LICEN,licen,NOTICE}*', { cwd }).map(read)
+    return [`=== ${name} ${version} (${license})`, ...texts]
+  })
+  return notices.join('\n\n')
+}
+
+if (import.meta.main) await writeBundle(process.argv[2] ?? 'dist')

@@ -1,0 +1,14 @@
+// bundle.ts copies this file to dist/member/src/main.js. It is the command line of the npm package
+// and the image: it turns on Node.js' compile cache and loads the bundle.
+
+import { createRequire, enableCompileCache } from 'node:module'
+import { isAbsolute, join } from 'node:path'
+
+// Node.js' default is under /tmp, where another user could plant code. NODE_COMPILE_CACHE takes
+// precedence, and Node.js runs without a cache if it cannot write the directory.
+const caches = process.env.XDG_CACHE_HOME || join(process.env.HOME ?? '', '.cache')
+if (isAbsolute(caches)) enableCompileCache(join(caches, 'raftbase'))
+
+export const { main } = createRequire(import.meta.url)('../../bundle/main.cjs')
+
+if (import.meta.main) process.exit(await main(process.argv.slice(2)))
