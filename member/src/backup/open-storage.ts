@@ -39,7 +39,9 @@ export async function openStore(location: StoreLocation, opening: Opening): Prom
   const credentials = opening.usesAmbientCredentials ? undefined : readCredentials(opening)
   const ca = await readAuthorities(opening)
   const { S3Store } = await import('./s3-store.ts').catch((cause: unknown) => {
-    if (codeOf(cause) !== 'ERR_MODULE_NOT_FOUND') throw cause
+    // The sources import the library, and the bundle requires it.
+    const code = codeOf(cause)
+    if (code !== 'ERR_MODULE_NOT_FOUND' && code !== 'MODULE_NOT_FOUND') throw cause
     throw new BackupFailure('LIBRARY_MISSING', 'the library for S3 is not installed', {
       cure: `use the member's image, or run "npm install @aws-sdk/client-s3" beside raftbase`,
       cause,

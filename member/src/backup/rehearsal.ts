@@ -7,7 +7,6 @@ import type { BackupState, BackupTaken } from '../../../lib/backup-result.ts'
 import { codeOf } from '../../../lib/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { whyUnwritable } from '../../../lib/text-file.ts'
-import { exposeCollector } from '../../../lib/exit-collection.ts'
 import { StateMachineRestorer } from '../apply/state-restorer.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { SnapshotStore } from '../wal/snapshot-file.ts'
@@ -57,7 +56,7 @@ export async function rehearseRestore(options: {
     () => Promise.resolve({ source, sha256: stored.sha256, progress, phase: 'verifying' }),
   )
   // The state of the restore is garbage by now: two of them need not fit into memory.
-  exposeCollector()()
+  globalThis.gc?.()
   const found = await readBack(directory, restored.clusterId).catch((error: unknown) => {
     if (!hasCode(error, 'SNAPSHOT_CORRUPT')) throw directoryFailure(error, directory)
     throw differs(`the directory restored from ${source.location} is damaged: ${String(error)}`)

@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { createHmac } from 'node:crypto'
-import type { Worker } from 'node:worker_threads'
+import { Worker } from 'node:worker_threads'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
@@ -12,7 +12,7 @@ import type { Passwords } from '../node/auth-node.ts'
 import type { PasswordJob } from './password-thread.ts'
 
 const THREAD = new URL(
-  import.meta.url.endsWith('.ts') ? 'password-thread.ts' : 'password-thread.js',
+  import.meta.url.endsWith('.ts') ? 'password-thread.ts' : 'password-thread.cjs',
   import.meta.url,
 )
 
@@ -122,9 +122,7 @@ export class BcryptPasswords implements Passwords {
   }
 
   #startThread(): Worker {
-    // Loaded only now: most members never hash a password.
-    const threads = process.getBuiltinModule('node:worker_threads')
-    const worker = new threads.Worker(THREAD, { execArgv: [], name: 'raftbase passwords' })
+    const worker = new Worker(THREAD, { execArgv: [], name: 'raftbase passwords' })
     worker.on('message', (answer: string | boolean) => {
       if (this.#worker !== worker) return
       this.#running?.resolve(answer)
