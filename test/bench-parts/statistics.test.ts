@@ -70,7 +70,7 @@ describe('a verdict', () => {
     ['P1', 400, 'moonshot', undefined],
     ['P3', 101, undefined, 'ship'],
     ['P3', 70, 'goal', 'moonshot'],
-    ['P16', 150, 'goal', undefined],
+    ['P20-etcd', 150, 'ship', undefined],
     ['P20-own', 84, undefined, 'goal'],
     ['generator', 16, undefined, 'ship'],
   ])('on %s with %d against 100 is: reached %s, missed %s', (key, ours, reached, missed) => {
@@ -94,7 +94,7 @@ describe('a verdict', () => {
 })
 
 test('ONLY chooses whole names, in its order', () => {
-  expect(selectKeys('p12, P1,P17,P1')).toEqual(['P12', 'P1', 'P17-100k', 'P17-1m'])
+  expect(selectKeys('p12, P1,P17,P1')).toEqual(['P12', 'P1', 'P17-1m', 'P17-100k'])
   expect(selectKeys('keys-1000')).toEqual(['keys-1000'])
   expect(selectKeys('')).toHaveLength(MEASURES.length)
   expect(() => selectKeys('P1,P21')).toThrow("ONLY names 'P21', which is no measure: use P1 to P20")

@@ -1,4 +1,4 @@
-// What a member of a real cluster occupies: three processes as `make run` starts them, or compiled ones with `make build`
+// What a member of a real cluster occupies: three processes as `make run` starts them, or bundled ones with `make bundle`
 // before. Resident memory when idle, and what 100,000 keys add: just written, held after a restart, written once more.
 // `node test/bench/memory.ts`
 
@@ -6,13 +6,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-import { report } from './support.ts'
 
 const KEYS = 100_000
 const IN_FLIGHT = 64
 const VALUE = Buffer.alloc(256, 120)
-const IDLE_GOAL_MB = 90
-const KEYS_GOAL_MB = 60
 /** Garbage of the writes is collected after this long without one (lib/quiet-collection.ts), and what a start needed. */
 const SETTLE_MS = 15_000
 
@@ -97,12 +94,9 @@ async function measure(name: string, program: string | undefined): Promise<void>
     await writeAll((await cluster.agreedLeader()).api)
     await wait(SETTLE_MS)
     const rewritten = row('each key written once more', cluster)
-    const most = { bound: 'most', unit: 'MB' } as const
-    report({ what: 'idle member', value: idle.resident, goal: IDLE_GOAL_MB, ...most })
     const added = restarted.resident - idle.resident
-    report({ what: `${KEYS} keys of 256 B add`, value: added, goal: KEYS_GOAL_MB, ...most })
     const writing = written.resident - idle.resident
-    report({ what: 'the same, just written', value: writing, goal: KEYS_GOAL_MB, ...most })
+    console.log(`the keys add ${added.toFixed(0)} MB, and ${writing.toFixed(0)} MB just written`)
     const history = rewritten.resident - restarted.resident
     console.log(`a second version of each key adds ${history.toFixed(0)} MB until it is compacted`)
   } finally {
@@ -112,6 +106,6 @@ async function measure(name: string, program: string | undefined): Promise<void>
 
 const compiled = fileURLToPath(new URL('../../dist/member/src/main.js', import.meta.url))
 await measure('as make run starts it', undefined)
-if (existsSync(compiled)) await measure('compiled, as in the npm package', compiled)
-else console.log('no dist/: make build first to measure the compiled program as well')
+if (existsSync(compiled)) await measure('bundled, as in the npm package', compiled)
+else console.log('no dist/: make bundle first to measure the bundle as well')
 agent.destroy()

@@ -47,7 +47,7 @@ async function measure(stage: Stage, { scene, keys }: Step): Promise<Results> {
   const otherBeforeUs = otherCpuUs(workspace.pids)
   const outcome = await scene.run(stage)
   const otherUs = Math.max(0, otherCpuUs(workspace.pids) - otherBeforeUs)
-  const other = outcome.other ?? systems[1]?.description
+  const other = systems[1]?.description
   const circumstances = {
     date,
     commit,

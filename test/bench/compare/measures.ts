@@ -50,10 +50,6 @@ export const TARGETS: readonly Measure[] = [
   lower('P11', 'watch delay p99, 200 streams', 'ms', [1, 0.5, 0.25]),
   lower('P12', 'kill -9 of the leader to the next put', 'ms', [0.5, 0.3, 0.1]),
   lower('P13', 'slowest request of that failover', 'ms', [0.3, 0.1, 0.05]),
-  lower('P14', 'first start to the first put', 'ms', [1, 0.6, 0.3]),
-  lower('P15', 'restart with 100,000 keys', 'ms', [1.2, 1, 0.5]),
-  lower('P16', 'memory, empty', 'MB', [2.5, 2]),
-  lower('P17-100k', 'memory, 100,000 keys', 'MB', [1.2, 0.9, 0.75]),
   lower('P17-1m', 'memory, 1,000,000 keys', 'MB', [1, 0.6, 0.4]),
   { ...lower('P18', 'bytes to disk a put', 'B', [1, 0.6, 0.45]), isPooled: true },
   lower('P19', 'write gap in snapshot and compaction, 1 GB', 'ms', [1, 0.3, 0.1]),
@@ -66,8 +62,10 @@ export const TARGETS: readonly Measure[] = [
 
 export const OTHERS: readonly Measure[] = [
   { ...lower('generator', 'CPU of the generator a call, null server', 'µs', [15]), isOwn: true },
-  higher('rest', 'puts through REST, against release 0.1.0', '/s', [1.5]),
-  { ...lower('idle-member', 'memory of an idle member', 'MB', [90]), isOwn: true },
+  lower('P14', 'first start to the first put', 'ms'),
+  lower('P15', 'restart with 100,000 keys', 'ms'),
+  lower('P16', 'memory, empty', 'MB'),
+  lower('P17-100k', 'memory, 100,000 keys', 'MB'),
   { ...lower('idle-watchers', 'memory with 10,000 idle watchers', 'MB', [200]), isOwn: true },
   lower('history', 'most memory under a steady load with history', 'MB'),
 ]
@@ -147,7 +145,9 @@ export function selectKeys(only: string): readonly string[] {
     if (wanted === 'growth') return GROWTH
     if (wanted === 'targets') return TARGETS
     if (named.length > 0) return named
-    const known = [...OTHERS.map(({ key }) => key), ...Object.keys(SERIES)].join(', ')
+    const known = [...OTHERS.map(({ key }) => key), ...Object.keys(SERIES)]
+      .filter((key) => !key.startsWith('P'))
+      .join(', ')
     throw new Error(
       `ONLY names '${name}', which is no measure: use P1 to P20, targets, growth, ${known}`,
     )

@@ -8,7 +8,6 @@ import { GENERATOR_SCENE } from './scenes/generator.ts'
 import { GROWTH_SCENES } from './scenes/growth.ts'
 import { HOUSEKEEPING_SCENES } from './scenes/housekeeping.ts'
 import { LIFE_SCENES } from './scenes/life.ts'
-import { REST_SCENE } from './scenes/rest.ts'
 import type { Scene, Settings } from './scenes/scene.ts'
 import { STEADY_SCENES } from './scenes/steady.ts'
 import { WATCH_SCENE } from './scenes/watching.ts'
@@ -28,7 +27,6 @@ export const SCENES: readonly Scene[] = [
   ...STEADY_SCENES,
   WATCH_SCENE,
   ...LIFE_SCENES,
-  REST_SCENE,
   ...HOUSEKEEPING_SCENES,
   ...GROWTH_SCENES,
 ]

@@ -6,21 +6,21 @@ import { NODE_FLAGS } from '../../../member/src/cli/dev/members.ts'
 import { checkHashes } from './cluster/checks.ts'
 import { Cluster } from './cluster/cluster.ts'
 import { observe, type Run, USUAL_LOAD } from './cluster/observe.ts'
-import { findEtcd, raftbase } from './cluster/systems.ts'
+import { BUNDLED, findEtcd, raftbase } from './cluster/systems.ts'
 import { Workspace } from './cluster/workspace.ts'
 import { messageOf } from './errors.ts'
 import { Keys } from './generator/keys.ts'
 import { batches, lists, puts, reads, updates, type Workload } from './generator/workloads.ts'
 import { inTurn, sum } from './statistics.ts'
 
-const HELP = `usage: quick.ts [put|read|serializable|txn|list]... [flags]
+const HELP = `usage: quick.ts [put|read|serializable|txn|list]... [flags], after make bundle
   --seconds=2 --runs=1      length and number of runs, after one to warm up
   --in-flight=256           calls under way, on 4 connections to the leader
   --rate=N                  an open loop of N calls a second
   --flags='...'             for each member of raftbase
   --node-flags='...'        for its Node.js, after the usual ones: --cpu-prof --cpu-prof-dir=DIR
   --etcd                    in turns with etcd
-  --other=DIR               in turns with another working copy`
+  --other=DIR               in turns with the bundle of another working copy`
 
 const WORKLOADS: Readonly<Record<string, (keys: Keys) => Workload>> = {
   put: puts,
@@ -75,7 +75,7 @@ function readArguments() {
   const nodeFlags = [...NODE_FLAGS, ...words(values['node-flags'])]
   const systems = [raftbase({ nodeFlags, flags: words(values.flags) })]
   if (values.other !== undefined) {
-    systems.push(raftbase({ name: 'other', program: `${values.other}/member/raftbase.js` }))
+    systems.push(raftbase({ name: 'other', program: `${values.other}/${BUNDLED}` }))
   }
   if (values.etcd === true) {
     const etcd = findEtcd(process.env)

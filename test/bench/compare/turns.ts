@@ -13,8 +13,6 @@ export interface Outcome {
   /** Each has the samples of raftbase, and then those of the other system if there is one. */
   readonly pairs: readonly (readonly Samples[])[]
   readonly thrownAway: readonly { readonly reason: string }[]
-  /** The description of the other system, where it is not the run's etcd. */
-  readonly other?: string
 }
 
 /** `runPair` gets the sides in the order of their turns, and returns their samples in that order. */

@@ -55,7 +55,7 @@ export class Cluster {
       const members = Array.from({ length: size }, (_, i): Member => {
         const ports = { client: free.pop()!, peer: free.pop()!, api: free.pop()! }
         const client = new Client(ports.client)
-        return { name: `n${i + 1}`, ports, client, witness: system.witness(ports) }
+        return { name: `n${i + 1}`, ports, client, witness: new Client(ports.client) }
       })
       return new Cluster({ workspace, system, members, flags })
     })

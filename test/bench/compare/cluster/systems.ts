@@ -4,9 +4,10 @@ import { execFileSync } from 'node:child_process'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev/members.ts'
-import { Client, type Witness } from '../generator/client.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '../../../..')
+/** `make bundle` writes this program, which is the entry point of the image. */
+export const BUNDLED = 'dist/member/src/entry.js'
 
 export interface Ports {
   readonly client: number
@@ -23,27 +24,24 @@ export interface System {
   /** The program and the flags that only this system has. */
   command(ports: Ports): readonly string[]
   metricsPort(ports: Ports): number
-  witness(ports: Ports): Witness
 }
 
 export interface RaftbaseOptions {
   readonly name?: string
   readonly program?: string
   readonly nodeFlags?: readonly string[]
-  readonly environment?: System['environment']
   readonly flags?: readonly string[]
 }
 
-/** This working copy, with the flags for Node.js that the image has. */
+/** The bundle of this working copy, with the flags for Node.js that the image has. */
 export function raftbase(options: RaftbaseOptions = {}): System {
   const { name = 'raftbase', nodeFlags = NODE_FLAGS, flags = [] } = options
-  const program = options.program ?? join(REPOSITORY, 'member/raftbase.js')
-  const environment = options.environment ?? NODE_ENVIRONMENT
-  const settings = Object.entries(environment).map((setting) => setting.join('='))
+  const program = options.program ?? join(REPOSITORY, BUNDLED)
+  const settings = Object.entries(NODE_ENVIRONMENT).map((setting) => setting.join('='))
   return {
     name,
     description: `${name} on Node.js ${process.versions.node} with \`${[...settings, ...nodeFlags, ...flags].join(' ')}\``,
-    environment,
+    environment: NODE_ENVIRONMENT,
     command: ({ api }) => [
       process.execPath,
       ...nodeFlags,
@@ -52,7 +50,6 @@ export function raftbase(options: RaftbaseOptions = {}): System {
       ...flags,
     ],
     metricsPort: ({ api }) => api,
-    witness: ({ client }) => new Client(client),
   }
 }
 
@@ -78,7 +75,6 @@ export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
     environment: {},
     command: () => [program],
     metricsPort: ({ client }) => client,
-    witness: ({ client }) => new Client(client),
   }
 }
 

@@ -18,7 +18,7 @@ const COMMANDS = `\`\`\`sh
 make bench                          # everything; it first says how long that takes
 make bench ONLY=P1,P12              # these, in this order; the other results stay
 make bench ONLY=growth PAIRS=3 SECONDS=1 MINUTES=10
-npx node test/bench/compare/quick.ts put read --etcd     # one load, for tuning; writes nothing
+npx node test/bench/compare/quick.ts put read --etcd     # one load, after make bundle; writes nothing
 \`\`\`
 
 It needs Linux, and an \`etcd\` on the PATH or in \`ETCD\`; without one it measures raftbase alone. Members keep their data under
@@ -26,8 +26,8 @@ It needs Linux, and an \`etcd\` on the PATH or in \`ETCD\`; without one it measu
 not end in time. \`npx node test/bench/compare/main.ts --help\` has the rest.`
 
 const METHOD = `* **Clusters.** Three members of each system and the generator share one machine, over loopback, without TLS. Both systems run with
-  their defaults, raftbase with the flags for Node.js that its image has, and from a bundle with its bytecode, as in the image. The
-  npm package [starts slower and is larger](performance.md#start). Keys have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
+  their defaults, raftbase with the flags for Node.js that its image has, and from [the bundle](performance.md#start) of the image and the npm
+  package, without a compile cache. Keys have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
 * **Turns.** After a warm-up of each side the runs go A B, B A, A B. The other cluster is idle meanwhile, but not
   frozen: it sends heartbeats, and after five idle seconds raftbase collects its garbage once, which can fall into a long run of etcd.
 * **Loads.** Unless a measure says otherwise, 4 connections to the leader carry 64 calls each, spread over 10,000 keys. History is
@@ -57,7 +57,6 @@ const METHOD = `* **Clusters.** Three members of each system and the generator s
 | P16, P17 | The mean of the members of a fresh cluster, 8 s after the last write. The last 100,000 keys come in single puts, any before them 16 at a time |
 | P19 | 100,000 values of 10,000 bytes, with the quota raised on both sides. 55 % are overwritten, which makes raftbase write a snapshot of its own; a client reads a snapshot from the leader; the history is compacted. The figure is the longest gap between answers to 500 small puts a second meanwhile |
 | P20 | Each system is offered three times the peak that it showed just before, for twice as long, with at most 16,384 calls in flight. Every acknowledged put counts, however late. The peak is that of 256 calls in flight, so a share can exceed 100 % |
-| rest | 256 connections of HTTP/1.1 with one put each. The hash covers 200 keys |
 | idle-watchers, unmatched | The leader has the watchers, 100 on a stream, each for a key that nobody writes |
 | history | 300 puts and 300 reads a second on 5,000 keys for 11 minutes, with 5 minutes of history kept and no memory limit. Both systems run at the same time, once |
 | watchers | As P10, with at most 40,000 events a second |
@@ -87,11 +86,11 @@ ${tally(results)}
 
 ## Targets
 
-${targetsTable(TARGETS, 'etcd', results)}
+${targetsTable(TARGETS, results)}
 
 A target with a unit bounds raftbase's own figure.
 
-${targetsTable(OTHERS, 'Other side', results)}
+${targetsTable(OTHERS, results)}
 
 ## Growth
 

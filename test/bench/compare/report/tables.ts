@@ -41,12 +41,18 @@ function figures(measure: Measure, result: Result | undefined): Row {
   ]
 }
 
-export function targetsTable(
-  measures: readonly Measure[],
-  other: string,
-  results: Results,
-): string {
-  const head = ['', 'Measure', 'Ship', 'Goal', 'Moonshot', 'Measured', 'raftbase', other, 'Verdict']
+export function targetsTable(measures: readonly Measure[], results: Results): string {
+  const head = [
+    '',
+    'Measure',
+    'Ship',
+    'Goal',
+    'Moonshot',
+    'Measured',
+    'raftbase',
+    'etcd',
+    'Verdict',
+  ]
   const rows = measures.map((measure) => [
     measure.key,
     measure.title,
@@ -119,10 +125,10 @@ export function growthTable(results: Results): string {
   return table(['', 'Figure', 'At', 'raftbase', 'etcd', 'raftbase, last to first'], rows)
 }
 
-function sides(measure: Measure, { pairs }: Result): [string, readonly Sample[]][] {
+function sides({ pairs }: Result): [string, readonly Sample[]][] {
   const theirs = pairs.flatMap((pair) => pair.other ?? [])
   const ours: [string, readonly Sample[]] = ['raftbase', pairs.map((pair) => pair.raftbase)]
-  return theirs.length === 0 ? [ours] : [ours, [measure.key === 'rest' ? '0.1.0' : 'etcd', theirs]]
+  return theirs.length === 0 ? [ours] : [ours, ['etcd', theirs]]
 }
 
 /** Empty unless each has the figure. */
@@ -162,7 +168,7 @@ const SAME_RUNS = new Set(['P2', 'P18', 'P20-own'])
 export function loadsTable(results: Results): string {
   const shown = [...TARGETS, ...OTHERS].filter(({ key }) => !SAME_RUNS.has(key))
   const rows = measured(shown, results).flatMap(([measure, result]) =>
-    sides(measure, result).flatMap(([name, samples]) => {
+    sides(result).flatMap(([name, samples]) => {
       const runs = samples.flatMap(({ run }) => (run !== undefined && 'members' in run ? run : []))
       return runs.length === 0 ? [] : [[measure.key, name, ...loadCells(runs)]]
     }),
@@ -183,9 +189,9 @@ export function loadsTable(results: Results): string {
 }
 
 export function memoryTable(results: Results): string {
-  const shown = MEASURES.filter(({ unit, key }) => unit === 'MB' && key !== 'idle-member')
+  const shown = MEASURES.filter(({ unit }) => unit === 'MB')
   const rows = measured(shown, results).flatMap(([measure, result]) =>
-    sides(measure, result).map(([name, samples]) => [
+    sides(result).map(([name, samples]) => [
       measure.key,
       name,
       medianOf(samples, ({ value }) => value),

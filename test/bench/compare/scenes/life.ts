@@ -134,7 +134,7 @@ function onFreshPairs(
 }
 
 const firstStarts: Scene = {
-  keys: ['P14', 'P16', 'idle-member'],
+  keys: ['P14', 'P16'],
   estimateSeconds: ({ pairs, scale }) => pairs * (START_SECONDS + REST_SECONDS * scale),
   run: (stage) =>
     onFreshPairs(stage, async (clusters) => {
@@ -143,7 +143,7 @@ const firstStarts: Scene = {
         times.push(await firstPutMs(cluster))
         await cluster.quiet()
       })
-      return weights.map((P16, i) => ({ P14: { value: times[i]! }, P16, 'idle-member': P16 }))
+      return weights.map((P16, i) => ({ P14: { value: times[i]! }, P16 }))
     }),
 }
 

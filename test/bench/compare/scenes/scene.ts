@@ -1,7 +1,6 @@
 // A scene is one load, or one story, from which one or more measures come. The stage gives it settings and clusters; scenes that
 // need no fresh ones share a cluster of each system.
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { checkHashes, currentStatuses } from '../cluster/checks.ts'
 import { Cluster, type ClusterOptions } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
@@ -33,8 +32,6 @@ export function turnsSeconds({ pairs, seconds }: Settings): number {
   return 2 * (pairs + 1) * (seconds + RUN_OVERHEAD_SECONDS) + 2
 }
 
-/** A member that has run for so long has kept its bytecode for the next start. */
-const BYTECODE_KEPT_MS = 2500
 const KEY_COUNT_MIN = 400
 
 export class Stage {
@@ -53,11 +50,10 @@ export class Stage {
     this.systems = parts.systems
   }
 
-  /** One start and orderly end of each program: then both are in the page cache, and Node.js has kept what it compiled. */
+  /** One start and orderly end of each program: then both are in the page cache. */
   async prepare(): Promise<void> {
     const clusters = await Cluster.plan(this.workspace, this.systems, { size: 1 })
     await startAll(clusters)
-    await sleep(BYTECODE_KEPT_MS)
     await Promise.all(clusters.map((cluster) => cluster.remove('SIGTERM')))
   }
 
