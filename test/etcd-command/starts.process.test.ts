@@ -249,6 +249,12 @@ test('the REST API, metrics over TLS and a log in columns are there for who asks
   expect(readFileSync(join(machine.directory, 'a.log'), 'utf8')).toBe(run.stderr)
 })
 
+test('a fatal line names the code that logs it, and not the logger', async () => {
+  const refused = new Machine('raftbase').start(['--heartbeat-interval=5000'])
+  expect(await refused.ended).toBe(1)
+  expect(refused.stderr).toMatch(/"level":"fatal",.*"caller":"etcd-command\/run\.ts:\d+"/)
+})
+
 test('the etcd of the image becomes its entry point, with the flags of Node.js', async () => {
   const root = join(import.meta.dirname, '../../member')
   const machine = new Machine('raftbase')

@@ -46,7 +46,7 @@ export function openLog(given: Given, found: Findings): EtcdLog {
   const format = word<Format>('log-format', FORMATS, 'json')
   const writers = openOutputs(given, found)
   const write = (line: string): void => {
-    const text = etcdLine(line, { format, caller: callerOfLog() })
+    const text = etcdLine(line, { format, caller: callerOfLog(line) })
     for (const writer of writers) writer.write(text)
   }
   const flush = (): void => writers.forEach((writer) => writer.flushSync())
@@ -93,8 +93,10 @@ function errorFields(err: unknown): Readonly<Record<string, unknown>> {
 }
 
 /** Returns `folder/file:line` of the code that logs, in the sources or in the bundle. */
-function callerOfLog(): string {
-  const { scriptName, lineNumber } = getCallSites(CALLER_DEPTH + 1).at(-1)!
+function callerOfLog(line: string): string {
+  // pino wraps `fatal` in one more function, which flushes the destination.
+  const depth = CALLER_DEPTH + (line.startsWith('{"level":"fatal"') ? 1 : 0)
+  const { scriptName, lineNumber } = getCallSites(depth + 1).at(-1)!
   return `${scriptName.split('/').slice(-2).join('/')}:${lineNumber}`
 }
 
