@@ -351,7 +351,7 @@ export const PACKAGE_HOMES: readonly {
     ],
   },
   { name: 'ws', homes: ['operator/plugin/kube/tunnel.ts'] },
-  { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
+  { name: 'rolldown', homes: ['member/package/bundle.ts', 'operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
   { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
