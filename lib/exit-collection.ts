@@ -1,0 +1,16 @@
+// `process.exit` waits for V8's compiler threads. A compiler thread that finds the heap at its
+// limit waits for a garbage collection that never comes, and the process hangs (nodejs/node#54918).
+// A collection just before the exit leaves those threads enough space.
+
+import { queryObjects } from 'node:v8'
+
+/** Makes this process collect its garbage when it exits. This is idempotent and needs no flag. */
+export function collectBeforeExit(): void {
+  if (!process.listeners('exit').includes(collect)) process.on('exit', collect)
+}
+
+function collect(): void {
+  // Without --expose-gc, a query is the public way to a synchronous full collection. It is slower.
+  if (globalThis.gc === undefined) queryObjects(WeakRef)
+  else globalThis.gc()
+}
