@@ -306,7 +306,7 @@ describe('POST /cluster/leader', () => {
     const got = await app.inject({ method: 'POST', url: '/cluster/leader?timeout=20ms' })
     expect([got.statusCode, got.json<Record<string, unknown>>()['code']]).toEqual([504, 'TIMEOUT'])
     const labels = '{route="/cluster/leader",method="POST"}'
-    const seconds = metric(metrics, `raftbase_rest_request_duration_seconds_sum${labels}`)
+    const seconds = await metric(metrics, `raftbase_rest_request_duration_seconds_sum${labels}`)
     expect(seconds).toBeGreaterThan(0.015)
     expect(seconds).toBeLessThan(15)
   })

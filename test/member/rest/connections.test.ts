@@ -31,7 +31,7 @@ test('a stop also ends the connections that another server accepted', async () =
   const client = new RawClient((listener.address() as AddressInfo).port).send(PUT)
   await node.waiting(1)
   await app.close()
-  expect(metric(metrics, 'raftbase_rest_open_connections')).toBe(0)
+  expect(await metric(metrics, 'raftbase_rest_open_connections')).toBe(0)
   expect(await client.untilClosed()).toBe('')
 })
 

@@ -30,7 +30,7 @@ function beginOfPut(key: string): string {
 /** Resolves when the server has seen it. */
 async function goAway(client: RawClient, metrics: Registry): Promise<void> {
   client.socket.destroy()
-  await eventually(() => metric(metrics, ABORTED_PUTS) === 1)
+  await eventually(async () => (await metric(metrics, ABORTED_PUTS)) === 1)
 }
 
 function codeIn(text: string): unknown {
@@ -115,8 +115,8 @@ test('one that waits too long is refused, certainly not done, and its connection
   expect(await client.untilReceived(/"code":"NOT_FOUND"/)).toContain('404')
   await eventually(() => admission.running === 0)
   const series = 'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="5xx"}'
-  expect(metric(metrics, series)).toBe(1)
-  expect(metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
+  expect(await metric(metrics, series)).toBe(1)
+  expect(await metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
 })
 
 test('what it has waited is gone from its deadline', async () => {
@@ -221,7 +221,9 @@ test('a connection that leaves more answers to come than it may is answered so f
   )
   const client = new RawClient(port).send(puts.join(''))
   await node.waiting(3)
-  await eventually(() => metric(metrics, 'raftbase_rest_in_flight_requests') === puts.length)
+  await eventually(
+    async () => (await metric(metrics, 'raftbase_rest_in_flight_requests')) === puts.length,
+  )
   node.mode = 'normal'
   node.expire()
   const answers = await client.untilClosed()

@@ -25,12 +25,14 @@ describe('clients that go away', () => {
     node.mode = 'stuck'
     client.send(putText('x'))
     await node.waiting(1)
-    expect(metric(metrics, inFlight)).toBe(1)
-    expect(metric(metrics, held)).toBeGreaterThan(0)
+    expect(await metric(metrics, inFlight)).toBe(1)
+    expect(await metric(metrics, held)).toBeGreaterThan(0)
     client.socket.destroy()
     await node.waiting(0)
     expect(node.lastOptions?.signal?.aborted).toBe(true)
-    expect([inFlight, held, aborted].map((name) => metric(metrics, name))).toEqual([0, 0, 1])
+    expect(
+      await Promise.all([inFlight, held, aborted].map((name) => metric(metrics, name))),
+    ).toEqual([0, 0, 1])
   })
 
   test('answers that queue behind another one are given up with it', async () => {
@@ -41,17 +43,19 @@ describe('clients that go away', () => {
     await node.waiting(3)
     client.socket.destroy()
     await node.waiting(0)
-    expect([inFlight, held, aborted].map((name) => metric(metrics, name))).toEqual([0, 0, 3])
+    expect(
+      await Promise.all([inFlight, held, aborted].map((name) => metric(metrics, name))),
+    ).toEqual([0, 0, 3])
   })
 
   test('a body that breaks off is never proposed', async () => {
     const { app, node, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('abc', { length: 100 }))
-    await eventually(() => (metric(metrics, held) ?? 0) > 0)
+    await eventually(async () => ((await metric(metrics, held)) ?? 0) > 0)
     client.socket.destroy()
-    await eventually(() => metric(metrics, inFlight) === 0)
-    expect(metric(metrics, held)).toBe(0)
+    await eventually(async () => (await metric(metrics, inFlight)) === 0)
+    expect(await metric(metrics, held)).toBe(0)
     expect(node.asked).toEqual([])
   })
 })
@@ -63,7 +67,7 @@ describe('slow clients (X3)', () => {
     const { app, metrics } = testApp(limits)
     const client = new RawClient(await listen(app))
     expect(codeIn(await client.untilClosed())).toBe('TIMEOUT')
-    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
+    await eventually(async () => (await metric(metrics, 'raftbase_rest_open_connections')) === 0)
   })
 
   test('headers that dribble in are cut off with 408, however steadily they dribble', async () => {
@@ -88,8 +92,8 @@ describe('slow clients (X3)', () => {
     expect(text).toMatch(/^HTTP\/1.1 408 /)
     expect(text).toContain('"outcome":"notApplied"')
     expect(node.asked).toEqual([])
-    await eventually(() => metric(metrics, inFlight) === 0)
-    expect(metric(metrics, held)).toBe(0)
+    await eventually(async () => (await metric(metrics, inFlight)) === 0)
+    expect(await metric(metrics, held)).toBe(0)
   })
 
   test('a refused body that goes on dribbling is cut off without a second answer', async () => {
@@ -137,9 +141,9 @@ describe('slow clients (X3)', () => {
     client.socket.pause()
     client.send('GET /v1/kv/large HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(20))
     await once(app.server, 'connection')
-    expect(metric(metrics, 'raftbase_rest_open_connections')).toBe(1)
-    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 0)
-    expect(metric(metrics, inFlight)).toBe(0)
+    expect(await metric(metrics, 'raftbase_rest_open_connections')).toBe(1)
+    await eventually(async () => (await metric(metrics, 'raftbase_rest_open_connections')) === 0)
+    expect(await metric(metrics, inFlight)).toBe(0)
   })
 })
 
@@ -168,7 +172,7 @@ describe('garbage on the port (F41)', () => {
     const text = await new RawClient(port).send(bytes).untilClosed()
     expect(text).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
     expect(text).toContain('content-type: application/problem+json\r\n')
-    expect(metric(metrics, 'raftbase_rest_malformed_requests_total')).toBe(1)
+    expect(await metric(metrics, 'raftbase_rest_malformed_requests_total')).toBe(1)
     expect(node.asked).toEqual([])
     expect((await send(port, 'GET', '/healthz')).status).toBe(200)
   })
@@ -231,14 +235,14 @@ describe('bounds', () => {
     client.socket.destroy()
     await node.waiting(0)
     expect((await send(port, 'PUT', '/v1/kv/k', Buffer.alloc(20_000))).status).toBe(200)
-    expect(metric(metrics, held)).toBe(0)
+    expect(await metric(metrics, held)).toBe(0)
   })
 
   test('a body that comes in parts is held once', async () => {
     const { app, metrics } = testApp({ requestBytesMax: 40_000, bodyBytesInFlightMax: 40_000 })
     const part = 'a'.repeat(19_000)
     const client = new RawClient(await listen(app)).send(putText(part, { length: 38_000 }))
-    await eventually(() => metric(metrics, held) === 19_000)
+    await eventually(async () => (await metric(metrics, held)) === 19_000)
     expect(await client.send(part).untilReceived(/revision/)).toMatch(/^HTTP\/1.1 200 /)
   })
 
@@ -246,8 +250,8 @@ describe('bounds', () => {
     const { app, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('a', { length: 1_500_000 }))
-    await eventually(() => (metric(metrics, held) ?? 0) > 0)
-    expect(metric(metrics, held)).toBeLessThanOrEqual(16_384)
+    await eventually(async () => ((await metric(metrics, held)) ?? 0) > 0)
+    expect(await metric(metrics, held)).toBeLessThanOrEqual(16_384)
   })
 
   test('a body of ten thousand chunks of one byte is one value', async () => {
@@ -264,9 +268,9 @@ describe('bounds', () => {
     const { app, metrics } = testApp({ connectionsMax: 2 })
     const port = await listen(app)
     const first = [new RawClient(port), new RawClient(port)]
-    await eventually(() => metric(metrics, 'raftbase_rest_open_connections') === 2)
+    await eventually(async () => (await metric(metrics, 'raftbase_rest_open_connections')) === 2)
     await new RawClient(port).untilClosed()
-    expect(metric(metrics, 'raftbase_rest_dropped_connections_total')).toBe(1)
+    expect(await metric(metrics, 'raftbase_rest_dropped_connections_total')).toBe(1)
     expect(first.map((client) => client.isClosed)).toEqual([false, false])
   })
 })
@@ -477,7 +481,7 @@ describe('stopping', () => {
     await app.close()
     expect(await client.untilClosed()).toBe('')
     await node.waiting(0)
-    expect(metric(metrics, inFlight)).toBe(0)
+    expect(await metric(metrics, inFlight)).toBe(0)
     expect(lines.filter(({ level }) => level === 'warn')).toHaveLength(1)
   })
 })

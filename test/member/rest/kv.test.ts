@@ -345,7 +345,7 @@ describe('limits (X5)', () => {
       })
     }
     expect(node.asked).toEqual([])
-    expect(metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
+    expect(await metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
   })
 
   test.each([8191, 8192])('a key of %d bytes, every one escaped, is accepted', async (size) => {

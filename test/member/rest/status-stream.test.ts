@@ -132,7 +132,7 @@ test('parameters and other methods are refused, and streams count as requests', 
   expect((await send(port, 'POST', '/v1/status/stream')).status).toBe(405)
   const reader = watch()
   await eventually(() => reader.events.length === 1)
-  expect(metric(metrics, 'raftbase_rest_in_flight_requests')).toBe(1)
+  expect(await metric(metrics, 'raftbase_rest_in_flight_requests')).toBe(1)
   const raw = await new RawClient(port)
     .send('GET /v1/status/stream HTTP/1.1\r\nhost: a\r\n\r\n')
     .untilReceived(/data: /)

@@ -71,11 +71,8 @@ export async function listen(app: RestApp): Promise<number> {
 }
 
 /** The value of one series as /metrics shows it; undefined when it is not there. */
-export function metric(registry: Registry, series: string): number | undefined {
-  const line = registry
-    .render()
-    .split('\n')
-    .find((text) => text.startsWith(`${series} `))
+export async function metric(registry: Registry, series: string): Promise<number | undefined> {
+  const line = (await registry.render()).split('\n').find((text) => text.startsWith(`${series} `))
   return line === undefined ? undefined : Number(line.slice(series.length + 1))
 }
 

@@ -92,8 +92,8 @@ export function getReadiness(services: ProbeServices): Answer {
   return notReady('member cannot serve linearizable requests', reason)
 }
 
-export function getMetrics(services: ProbeServices): Answer {
-  return textAnswer(services.metrics.render(), METRICS_CONTENT_TYPE)
+export async function getMetrics(services: ProbeServices): Promise<Answer> {
+  return textAnswer(await services.metrics.render(), METRICS_CONTENT_TYPE)
 }
 
 function isTickStale(node: MemberNode): boolean {
