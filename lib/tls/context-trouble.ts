@@ -1,6 +1,6 @@
 // What OpenSSL will not take, although it could be read: in words, by what it has to be replaced with.
 
-import type { SecureContextOptions } from 'node:tls'
+import { createSecureContext, type SecureContextOptions } from 'node:tls'
 
 const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_EE_KEY_TOO_SMALL:
@@ -15,8 +15,6 @@ const REASONS: Readonly<Record<string, string>> = {
 
 /** Follows the name of the file; undefined when there is nothing wrong. */
 export function troubleOfContext(options: SecureContextOptions): string | undefined {
-  // Loaded only now: it reads all root certificates, which a member without TLS has no use for.
-  const { createSecureContext } = process.getBuiltinModule('node:tls')
   try {
     createSecureContext(options)
     return undefined

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { describeProblem } from '../../lib/config.ts'
 import { loadMemberConfig } from '../../member/src/config/config.ts'
-import { closeServer, listening } from '../../member/src/boot/listening.ts'
+import { listening } from '../../member/src/boot/listening.ts'
 
 function problemsOf(flags: string): string[] {
   const loaded = loadMemberConfig({
@@ -68,9 +68,9 @@ test('a Unix socket takes the place of no file, and of no socket that is listene
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const options = { field: 'client-url', log: { info() {}, warn() {} } }
   const open = (name: string) =>
-    listening(createServer(), { host: '', port: 0, path: join(directory, name) }, options)
+    listening({ http: createServer() }, { host: '', port: 0, path: join(directory, name) }, options)
   const first = await open('taken')
-  onTestFinished(() => closeServer(first))
+  onTestFinished(() => first.destroy())
   writeFileSync(join(directory, 'file'), 'kept')
   for (const name of ['taken', 'file'])
     await expect(open(name)).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' })

@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { type AddressInfo, connect, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
@@ -14,6 +14,7 @@ import { Registry } from '../../lib/metrics.ts'
 import { loadMemberConfig } from '../../member/src/config/config.ts'
 import { openSecurity } from '../../member/src/boot/security.ts'
 import { authority, leaf, VALID } from '../support/certificates.ts'
+import { listenOnLoopback } from './listener/support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-security-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -42,15 +43,11 @@ async function serve(...flags: readonly string[]) {
   const log = createLogger({ level: 'info', destination })
   const registry = new Registry()
   const security = await openSecurity({ config: loaded.config, log, registry })
-  const server = createServer((_, response) => response.end('in'))
-  security.secureFront(server)
-  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => {
-    security.stop()
-    server.close()
-    server.closeAllConnections()
-  })
-  return { server, port: (server.address() as AddressInfo).port, lines, registry }
+  onTestFinished(() => security.stop())
+  const http = createServer((_, response) => response.end('in'))
+  const tls = security.secureFront()!
+  const { port } = await listenOnLoopback({ http, tls })
+  return { tls, port, lines, registry }
 }
 
 async function ask(port: number, shown: object): Promise<string> {
@@ -86,14 +83,20 @@ test('whoever is turned away is told each time, and the log once in ten minutes'
 })
 
 test('a client that never begins to encrypt has five seconds', async () => {
-  const { server, port } = await serve()
+  const { tls, port } = await serve()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
-  const accepted = once(server, 'connection') as Promise<[Socket]>
+  const accept = tls.accept.bind(tls)
+  const accepted = new Promise<Socket>((resolve) => {
+    tls.accept = (taken, onSecure) => {
+      accept(taken, onSecure)
+      resolve(taken)
+    }
+  })
   const socket = connect(port, '127.0.0.1')
   onTestFinished(() => void socket.destroy())
   socket.on('error', () => undefined)
-  const [taken] = await accepted
+  const taken = await accepted
   vi.advanceTimersByTime(4999)
   expect(taken.destroyed).toBe(false)
   vi.advanceTimersByTime(1)

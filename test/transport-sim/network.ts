@@ -1,9 +1,8 @@
 // The simulated network between the members: who listens where, the connections there are, and what goes wrong with them.
 // Each life of a member gets a PeerNetwork of its own; HTTP on top of it is that of Node.js.
 
-import { createServer } from 'node:http'
 import type { Prng } from '../../lib/prng.ts'
-import type { PeerNetwork, Server, Socket } from '../../member/src/transport/socket.ts'
+import type { PeerNetwork, PeerPort, Server, Socket } from '../../member/src/transport/socket.ts'
 import { SimProcess } from '../../member/src/simulator/process.ts'
 import type { World } from '../../member/src/simulator/world.ts'
 import { Connection, type Side } from './connection.ts'
@@ -57,11 +56,7 @@ export class SimNetwork {
   /** What one life of the member at `host` reaches the others through. */
   networkOf(host: string, process: SimProcess): PeerNetwork {
     return {
-      createServer: (options, accepting) => {
-        const server = createServer(options)
-        server.on('connection', accepting.onConnection)
-        return this.#listenable({ server, host, process })
-      },
+      createListener: ({ http }) => this.#listenable({ server: http, host, process }),
       connect: (url) => this.#connect({ from: host, to: url, process }),
     }
   }
@@ -122,7 +117,7 @@ export class SimNetwork {
   }
 
   /** `server` listens in the simulation instead of on this machine. */
-  #listenable(options: { server: Server; host: string; process: SimProcess }): Server {
+  #listenable(options: { server: Server; host: string; process: SimProcess }): PeerPort {
     const { server, host, process } = options
     const { world } = this.#options
     const accepted = new Set<SimSocket>()
@@ -131,28 +126,21 @@ export class SimNetwork {
       this.#listening.delete(`${host}:${port}`)
     }
     process.onKill(close)
-    return Object.assign(server, {
-      listen: (address: { port: number }, onListening: () => void) => {
-        port = address.port
-        this.#listening.set(`${host}:${port}`, { server, process, accepted })
-        world.schedule({ delayMs: 0, owner: process, run: () => world.act(onListening) })
-        return server
-      },
+    return {
+      listen: (address) =>
+        new Promise((onListening) => {
+          port = address.port
+          this.#listening.set(`${host}:${port}`, { server, process, accepted })
+          world.schedule({ delayMs: 0, owner: process, run: () => world.act(onListening) })
+        }),
       address: () => ({ address: host, port, family: 'IPv4' }),
-      close: (onClosed: () => void) => {
+      close: async () => {
         close()
-        server.closeIdleConnections()
-        let left = accepted.size
-        if (left === 0) queueMicrotask(onClosed)
-        for (const socket of accepted) {
-          socket.once('close', () => {
-            left--
-            if (left === 0) onClosed()
-          })
-        }
-        return server
+        await Promise.all(
+          [...accepted].map((socket) => new Promise((closed) => socket.once('close', closed))),
+        )
       },
-    })
+    }
   }
 
   #socket(process: SimProcess, options: Ending): SimSocket {

@@ -1,28 +1,26 @@
 // The part of the composition root that builds what clients talk to: the probes, the REST API and the client URLs. server.ts
 // says when each of them starts and stops.
 
-import type { Server } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { descriptorsMax } from '../metrics/descriptors.ts'
 import type { Lifecycle } from '../../../lib/lifecycle.ts'
-import { listenError, listenHost } from '../../../lib/listen.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { processVariables } from '../metrics/process-variables.ts'
 import { areTwins, type ListenAddress, withoutPlainTwins } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
-import { createClientServer, secureBesidePlain } from '../client-url/client-listener.ts'
+import { createClientServer } from '../client-url/client-listener.ts'
 import { createMetricsServer } from '../client-url/metrics-listener.ts'
 import { Pages } from '../client-url/pages.ts'
 import type { ProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
 import { clientConnectionsMax } from '../config/limits.ts'
-import { BACKLOG, closeServer, listening, warnOfAcceptErrors } from './listening.ts'
+import type { Listener } from '../listener/listener.ts'
+import { listening, listenOnAllOfLocalhost } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from '../node/host.ts'
-import { createRestApp, type RestServer } from '../rest/app.ts'
+import { createRestApp } from '../rest/app.ts'
 import { REST_LIMITS } from '../rest/limits.ts'
 import { createProbeServer } from '../rest/probe-listener.ts'
 import type { MemberSecurity } from './security.ts'
@@ -46,12 +44,12 @@ export async function openClients(
   const clientPorts = new Map<ListenAddress, number>()
   const { listenClient, listenClientHttp } = options.config
   for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
-    const server = await lifecycle.start({
+    const listener = await lifecycle.start({
       name: 'client listener',
       open: () => openClient({ ...options, address, grpc }),
-      close: closeServer,
+      close: (opened) => opened.destroy(),
     })
-    if (address.path === undefined) clientPorts.set(address, (server.address() as AddressInfo).port)
+    if (address.path === undefined) clientPorts.set(address, listener.address()!.port)
   }
   // Before the listeners, whose end cuts every connection.
   await lifecycle.start({
@@ -62,19 +60,24 @@ export async function openClients(
   return { grpc, clientPorts }
 }
 
-export async function openProbes(options: ClientOptions, address: ListenAddress): Promise<Server> {
+export async function openProbes(
+  options: ClientOptions,
+  address: ListenAddress,
+): Promise<Listener> {
   const { config, host, log, registry, security, probeMetrics } = options
   const shared = { node: host, metrics: registry, log }
   const healthTimeoutMs = HEALTH_ELECTIONS * config.electionMs
-  const server = config.isEtcd
+  const http = config.isEtcd
     ? createMetricsServer({ ...shared, probeMetrics, variables: processVariables, healthTimeoutMs })
     : createProbeServer(shared)
-  if (address.isSecure) security.secureFront(server)
-  return listening(server, address, { field: 'listen-metrics-urls', log })
+  const tls = address.isSecure ? security.secureFront() : undefined
+  return listening({ http, tls }, address, { field: 'listen-metrics-urls', log })
 }
 
 /** Undefined for a member without one. */
-export async function openRest(options: ClientOptions): Promise<RestServer | undefined> {
+export async function openRest(
+  options: ClientOptions,
+): Promise<{ close(): Promise<void> } | undefined> {
   const { config, live, host, log, registry, security, view } = options
   if (config.apiListen === undefined) return undefined
   const limits = {
@@ -86,16 +89,21 @@ export async function openRest(options: ClientOptions): Promise<RestServer | und
   }
   const { admission } = host
   const app = createRestApp({ node: host, admission, log, metrics: registry, limits, view })
-  security.secureFront(app.server)
   try {
-    const { host: address, port } = config.apiListen
-    await app.listen({ host: listenHost(address), port, backlog: BACKLOG })
+    await app.ready()
+    const service = { http: app.server, tls: security.secureFront() }
+    const listener = await listening(service, config.apiListen, { field: 'api-addr', log })
+    if (config.apiListen.host === 'localhost') await listenOnAllOfLocalhost(listener, log)
+    return {
+      async close() {
+        // The app gives its requests a grace period, and then closes their connections.
+        await Promise.all([app.close(), listener.close()])
+      },
+    }
   } catch (error) {
     await app.close()
-    throw listenError(error, { field: 'api-addr', ...config.apiListen })
+    throw error
   }
-  warnOfAcceptErrors(app.server, { field: 'api-addr', log })
-  return app
 }
 
 /** How long the cluster may take over a request, beside two election timeouts: as etcd has it. */
@@ -132,11 +140,11 @@ function openClient(
     readonly grpc: GrpcServer
     readonly address: ListenAddress
   },
-): Promise<Server> {
+): Promise<Listener> {
   const { address, host, config, log, registry, security, grpc } = options
   const { listenClient, listenClientHttp } = config
   const isHttp = listenClientHttp.includes(address)
-  const server = createClientServer({
+  const service = createClientServer({
     ...(listenClientHttp.length === 0 ? {} : { only: isHttp ? 'http' : 'grpc' }),
     hasGateway: config.hasGateway,
     node: host,
@@ -150,12 +158,12 @@ function openClient(
     healthTimeoutMs: HEALTH_ELECTIONS * config.electionMs,
     connectionsMax: connectionsMax(config),
   })
-  const secure = (): void =>
-    security.secureFront(server, isHttp ? ['http/1.1'] : ['h2', 'http/1.1'])
-  const hasTwin = (isHttp ? listenClientHttp : listenClient).some((one) => areTwins(one, address))
-  if (hasTwin) secureBesidePlain(server, secure)
-  else if (address.isSecure) secure()
-  return listening(server, address, {
+  const protocols = isHttp ? (['http/1.1'] as const) : (['h2', 'http/1.1'] as const)
+  const tls = address.isSecure ? security.secureFront(protocols) : undefined
+  const allowsPlain = (isHttp ? listenClientHttp : listenClient).some((one) =>
+    areTwins(one, address),
+  )
+  return listening({ ...service, tls, allowsPlain }, address, {
     field: isHttp ? 'listen-client-http-urls' : 'client-url',
     log,
   })

@@ -1,56 +1,47 @@
-// Opens and closes the listeners for clients and probes: on a port, on one that the kernel chooses, or on a Unix socket.
+// Opens the listeners for clients and probes: on a given port, on one that the kernel chooses, or
+// on a Unix socket.
 
+import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { lstatSync, rmSync } from 'node:fs'
-import type { Server } from 'node:http'
-import { type AddressInfo, connect } from 'node:net'
-import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
+import { connect } from 'node:net'
+import { socketError } from '../../../lib/listen.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { HostPort } from '../config/address.ts'
-
-/** Connections that wait to be accepted: as many as Linux allows by default. With Node.js' 511 a burst leaves some half open. */
-export const BACKLOG = 4096
+import { Listener, type Service } from '../listener/listener.ts'
 
 /** `field` is the setting that has the address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
 export async function listening(
-  server: Server,
+  service: Service,
   address: HostPort,
   { field, log }: { readonly field: string; readonly log: Pick<Logger, 'info' | 'warn'> },
-): Promise<Server> {
+): Promise<Listener> {
   const { host, port, path } = address
   await removeAbandoned(address, field)
-  try {
-    const place = path === undefined ? { host: listenHost(host), port } : { path }
-    server.listen({ ...place, backlog: BACKLOG })
-    await once(server, 'listening')
-  } catch (error) {
-    throw path === undefined
-      ? listenError(error, { field, host, port })
-      : socketError(error, { field, path })
-  }
-  warnOfAcceptErrors(server, { field, log })
-  if (path === undefined && port === 0) {
-    log.info(
-      { field, host, port: (server.address() as AddressInfo).port },
-      'the kernel chose a port',
-    )
-  }
-  return server
-}
-
-/** Without a listener such an error would end the process. */
-export function warnOfAcceptErrors(
-  server: Server,
-  { field, log }: { readonly field: string; readonly log: Pick<Logger, 'warn'> },
-): void {
-  server.on('error', (err) => log.warn({ err, field }, 'a connection could not be accepted'))
-}
-
-export function closeServer(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve())
-    server.closeAllConnections()
+  const listener = new Listener({
+    ...service,
+    field,
+    onAcceptError: (err) => log.warn({ err, field }, 'a connection could not be accepted'),
   })
+  await listener.listen(address)
+  if (path === undefined && port === 0) {
+    log.info({ field, host, port: listener.address()?.port }, 'the kernel chose a port')
+  }
+  return listener
+}
+
+/** Adds the other addresses of `localhost`, because a client may come over IPv4 or IPv6. */
+export async function listenOnAllOfLocalhost(
+  listener: Listener,
+  log: Pick<Logger, 'debug'>,
+): Promise<void> {
+  const { address: first, port } = listener.address()!
+  // The machine may lack an address family, and one address is enough to serve.
+  const skip = (err: unknown): undefined =>
+    void log.debug({ err }, 'skipped an address of localhost')
+  for (const { address: host } of (await lookup('localhost', { all: true }).catch(skip)) ?? []) {
+    if (host !== first) await listener.listen({ host, port }).catch(skip)
+  }
 }
 
 /** A member that was killed leaves its socket behind. Any other file stays, and so does a socket that is listened on. */

@@ -1,18 +1,21 @@
 // TLS of a running member: opens the certificates of its configuration, keeps them new, and puts them in front of its
-// listeners. Where nothing is configured, nothing of TLS is even loaded.
+// listeners.
 
-import type { Server } from 'node:http'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
-import type { TlsHolder } from '../tls/holder.ts'
-import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
+import { type CertificateRefusal, isValidFor } from '../../../lib/tls/judge.ts'
 import { hostOf, isSecureUrl, isSocketUrl } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
 import type { TlsReport } from '../node/member-node.ts'
 import { plainClientUrls, type TlsUse } from '../config/tls-config.ts'
+import { CertificateGate } from '../tls/gate.ts'
+import { TlsHolder } from '../tls/holder.ts'
+import { SecureServer } from '../tls/secure-server.ts'
+import { ensureSelfSigned } from '../tls/self-signed.ts'
 import type { PeerSecurity } from '../transport/peer-transport.ts'
+import { peerSecurity } from '../transport/tls.ts'
 
 const HANDSHAKE_TIMEOUT_MS = 5000
 /** Of clients, on each listener. */
@@ -23,8 +26,8 @@ const COMPLAINT_PERIOD_MS = 600_000
 
 export interface MemberSecurity {
   readonly peer: PeerSecurity | undefined
-  /** Puts TLS in front of a server for clients that does not listen yet, if there are certificates for it. */
-  secureFront(server: Server, protocols?: FrontProtocols): void
+  /** Returns the TLS server for one listener of clients, or undefined without certificates. */
+  secureFront(protocols?: FrontProtocols): SecureServer | undefined
   /** Undefined where nothing is configured. */
   readonly status: (() => TlsReport) | undefined
   stop(): void
@@ -35,7 +38,7 @@ type FrontProtocols = readonly ('h2' | 'http/1.1')[]
 
 const NONE: MemberSecurity = {
   peer: undefined,
-  secureFront() {},
+  secureFront: () => undefined,
   status: undefined,
   stop() {},
 }
@@ -59,10 +62,10 @@ export async function openSecurity(options: {
     peer: peer === undefined ? undefined : await openUse('peer', peer, options),
   }
   registerExpiry(registry, () => holdersOf(opened))
-  await warnOfNames(config, opened, log)
+  warnOfNames(config, opened, log)
   return {
-    peer: opened.peer === undefined ? undefined : await securePeers(config, opened.peer, log),
-    secureFront: await frontSecurer(config, opened.client, log),
+    peer: opened.peer === undefined ? undefined : securePeers(config, opened.peer, log),
+    secureFront: frontSecurer(config, opened.client, log),
     status: () => ({
       ...(opened.client === undefined ? {} : { client: opened.client.holder.status }),
       ...(opened.peer === undefined ? {} : { peer: opened.peer.holder.status }),
@@ -106,7 +109,6 @@ async function openUse(
   use: TlsUse,
   { config, log }: { readonly config: MemberConfig; readonly log: Logger },
 ): Promise<Opened> {
-  const { TlsHolder } = await import('../tls/holder.ts')
   if (use.isSelfSigned) await makeSelfSigned(name, use, { config, log })
   const { files } = use
   const isMutual = name === 'peer'
@@ -119,7 +121,6 @@ async function makeSelfSigned(
   { files }: TlsUse,
   { config, log }: { readonly config: MemberConfig; readonly log: Logger },
 ): Promise<void> {
-  const { ensureSelfSigned } = await import('../tls/self-signed.ts')
   const hosts = new Set(['localhost', '127.0.0.1', '::1', ...advertisedHosts(config, name)])
   try {
     const isNew = await ensureSelfSigned({
@@ -148,8 +149,7 @@ function advertisedHosts(config: MemberConfig, name: 'client' | 'peer'): readonl
 }
 
 /** A name that is missing makes others refuse this member; a new file cures it without a restart. */
-async function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger): Promise<void> {
-  const { isValidFor } = await import('../../../lib/tls/judge.ts')
+function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger): void {
   for (const { name, holder } of holdersOf(opened)) {
     const { server } = holder.material
     const missing = advertisedHosts(config, name as 'client' | 'peer').filter(
@@ -172,39 +172,30 @@ async function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger
   }
 }
 
-async function securePeers(
-  config: MemberConfig,
-  { use, holder }: Opened,
-  log: Logger,
-): Promise<PeerSecurity> {
-  const { peerSecurity } = await import('../transport/tls.ts')
+function securePeers(config: MemberConfig, { use, holder }: Opened, log: Logger): PeerSecurity {
   const { versions, checksPeerHosts } = config.tls
   const { allowed, isSelfSigned, requiresCertificate } = use
   const options = { holder, versions, allowed, isSelfSigned, requiresCertificate, checksPeerHosts }
   return peerSecurity({ ...options, clock: systemClock, timers: systemTimers, log })
 }
 
-async function frontSecurer(
+function frontSecurer(
   config: MemberConfig,
   opened: Opened | undefined,
   log: Logger,
-): Promise<MemberSecurity['secureFront']> {
-  if (opened === undefined) return () => {}
-  const [{ secureServer }, { serverOptions }, { CertificateGate }] = await Promise.all([
-    import('../tls/secure-server.ts'),
-    import('../tls/context.ts'),
-    import('../tls/gate.ts'),
-  ])
+): MemberSecurity['secureFront'] {
+  if (opened === undefined) return () => undefined
   const { use, holder } = opened
   const { versions } = config.tls
   const cutMessage = 'cut client connections whose certificate was revoked'
   const options = { holder, allowed: use.allowed, clock: systemClock, log, cutMessage }
   const gate = new CertificateGate(options)
   const complain = complainer(log)
-  return (server, protocols = ['http/1.1']) => {
-    const secured = secureServer(server, {
+  return (protocols = ['http/1.1']) =>
+    new SecureServer({
       protocols,
-      context: serverOptions(holder.material, versions),
+      holder,
+      versions,
       requiresCertificate: use.requiresCertificate,
       ignoresCommonNames: use.ignoresCommonNames,
       judge: (socket, shown) => gate.judge(socket, shown),
@@ -217,11 +208,6 @@ async function frontSecurer(
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
       handshakesMax: HANDSHAKES_MAX,
     })
-    const unsubscribe = holder.subscribe((material) => {
-      secured.use(serverOptions(material, versions))
-    })
-    server.once('close', unsubscribe)
-  }
 }
 
 interface Complaint {

@@ -22,7 +22,7 @@ import { openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../grpc/connection.ts'
 import { LastContact } from './last-contact.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
-import { closeServer, removeAbandoned } from './listening.ts'
+import { removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { type Logins, openLogins } from '../login/logins.ts'
 import { MemberHost } from '../node/host.ts'
@@ -147,7 +147,7 @@ async function openAll(
     await lifecycle.start({
       name: 'probes',
       open: () => openProbes(opening, address),
-      close: closeServer,
+      close: (listener) => listener.destroy(),
     })
   }
   await lifecycle.start({

@@ -1,7 +1,7 @@
 // The client URL: gRPC, its JSON gateway, health, probes and versions, as etcd has them. Everything else is told at once where it
 // is served, rather than left to hang.
 
-import { STATUS_CODES, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
@@ -11,11 +11,11 @@ import { parseTarget } from '../../../lib/request-target.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type { AnswerPlainly, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
+import type { Service } from '../listener/listener.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
 import { type JsonGatewayOptions, serveAsJson } from './json-gateway.ts'
 import { routeOf } from './json-routes.ts'
-import { splitProtocols, splitTls } from './protocols.ts'
 
 /** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
 const REQUEST_TIMEOUT_MS = 10_000
@@ -53,11 +53,11 @@ const ONLY_GRPC = problem(
   'this port serves only gRPC; HTTP is served at -listen-client-http-urls',
 )
 
-/** A server for one client URL; the caller listens and closes. */
-export function createClientServer(options: ClientServerOptions): Server {
+/** Returns the servers of one client URL, for a `Listener`. */
+export function createClientServer(options: ClientServerOptions): Service {
   const { log, healthTimeoutMs, connectionsMax, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
-  const server = answeringServer({
+  const http = answeringServer({
     answer: (question) => answer(question, options),
     takeOver: (request, response) => serveHttp1(request, response, options),
     failure: FAILURE,
@@ -67,7 +67,8 @@ export function createClientServer(options: ClientServerOptions): Server {
     requestTimeoutMs,
     idleTimeoutMs: Math.max(IDLE_TIMEOUT_MS, 2 * healthTimeoutMs),
   })
-  splitProtocols(server, {
+  return {
+    http,
     serveHttp2: (socket) => {
       if (options.only === 'http') {
         socket.destroy()
@@ -85,13 +86,7 @@ export function createClientServer(options: ClientServerOptions): Server {
       grpc.serve(socket, answerPlainly)
     },
     firstByteTimeoutMs: requestTimeoutMs,
-  })
-  return server
-}
-
-/** Has `secure` put TLS in front of a client URL that goes on serving clients without it. */
-export function secureBesidePlain(server: Server, secure: () => void): void {
-  splitTls(server, secure, REQUEST_TIMEOUT_MS)
+  }
 }
 
 /** Node.js bounds the time of a request over HTTP/1.1 only. Its answer may take as long as it likes. */

@@ -1,7 +1,13 @@
 // gRPC on Node.js' HTTP/2: where `-client-http2=node` is set. What a call needs to live hangs on its stream,
 // so that each costs one object of ours and no closure.
 
-import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import {
+  constants,
+  type IncomingHttpHeaders,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2'
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
@@ -17,9 +23,6 @@ import type {
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
 import { CODES, FAILURE, OK, type Status, status } from './status.ts'
-
-/** Loaded by the first connection. It brings TLS along, which most members do not need. */
-const nodeHttp2 = () => process.getBuiltinModule('node:http2')
 
 interface Http2Options {
   readonly accept: Accept
@@ -79,7 +82,7 @@ export class NodeConnection {
     const { limits, log } = options
     this.#socket = socket
     this.#options = { ...options, calls: this.#calls, commonName: verifiedCommonName(socket) }
-    this.#session = nodeHttp2().performServerHandshake(socket, {
+    this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
       settings: {
         maxConcurrentStreams: limits.callsMax,
@@ -164,7 +167,7 @@ export class NodeConnection {
     const session = this.#session
     if (session.destroyed || this.#isSentAway) return
     this.#isSentAway = true
-    session.goaway(nodeHttp2().constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
+    session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
     session.close()
     // Calls that last would hold it open. Node.js writes the reason first, at the end of this turn.
     systemTimers.endOfTurn(() => session.destroy())

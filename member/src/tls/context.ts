@@ -1,5 +1,5 @@
 // From what was read and allowed to what node:tls takes: contexts of listeners and of dials, the same versions and ciphers for
-// both. Loaded only where TLS is configured.
+// both.
 
 import { constants } from 'node:crypto'
 import {

@@ -3,7 +3,6 @@
 // handshake.ts; what happens on an accepted connection is left to others.
 
 import { Buffer } from 'node:buffer'
-import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
@@ -30,15 +29,17 @@ import { tellDifference } from './other-cluster.ts'
 import { CLUSTER_PATH, type ClusterView, questionOf, sendAnswer } from './peer-question.ts'
 import { encodeProblem, PROBLEM_TYPE, titleOf } from './problem.ts'
 import {
+  createServer,
+  type Handshakes,
   HEADER_BYTES_MAX,
   type IncomingMessage,
   type PeerNetwork,
-  type Server,
+  type PeerPort,
   type ServerResponse,
   type Socket,
 } from './socket.ts'
 
-interface ListenerOptions {
+interface PeerListenerOptions {
   readonly self: PeerIdentity
   readonly known: KnownMembers
   readonly network: PeerNetwork
@@ -63,9 +64,9 @@ export interface Upload {
   readonly expectsContinue: boolean
 }
 
-export class Listener {
-  readonly #options: ListenerOptions
-  readonly #servers: Server[] = []
+export class PeerListener {
+  readonly #options: PeerListenerOptions
+  readonly #ports: PeerPort[] = []
   /** Every accepted connection that is not closed. */
   readonly #sockets = new Set<Socket>()
   /** Those among them whose handshake has not ended, oldest first, with the deadline of each. */
@@ -74,7 +75,7 @@ export class Listener {
   readonly #complaints = new Map<string, string>()
   #closed = false
 
-  constructor(options: ListenerOptions) {
+  constructor(options: PeerListenerOptions) {
     this.#options = options
   }
 
@@ -90,23 +91,16 @@ export class Listener {
 
   /** Where it listens, with the real ports. */
   addresses(): ListenAddress[] {
-    return this.#servers.flatMap((server) => {
-      const address = server.address()
-      if (address === null || typeof address === 'string') return []
-      return [{ host: address.address, port: address.port }]
+    return this.#ports.flatMap((port) => {
+      const address = port.address()
+      return address === undefined ? [] : [{ host: address.address, port: address.port }]
     })
   }
 
   /** Stops accepting at once and closes what is in a handshake; resolves when every accepted connection is closed. */
   async close(): Promise<void> {
     this.#closed = true
-    const closing = this.#servers.map(
-      (server) =>
-        new Promise<void>((resolve) => {
-          // The only error is that it does not listen, which is what we want.
-          server.close(() => resolve())
-        }),
-    )
+    const closing = this.#ports.map((port) => port.close())
     for (const socket of this.#pending.keys()) socket.destroy()
     await Promise.all(closing)
   }
@@ -117,16 +111,16 @@ export class Listener {
   }
 
   async #listen(address: ListenAddress): Promise<void> {
-    const { network, limits } = this.#options
-    const server = network.createServer(SERVER_OPTIONS, {
-      isSecure: address.isSecure === true,
-      onConnection: (socket) => this.#onConnection(socket),
+    const { network, limits, log } = this.#options
+    const handshakes: Handshakes = {
       onRefused: (refusal, by) => this.#onTurnedAway(refusal, by),
       refusalText: (refusal) => rawProblem(certificateRefusal(refusal)),
       handshakeTimeoutMs: limits.handshakeTimeoutMs,
       handshakesMax: limits.maxPendingHandshakes,
-    })
+    }
+    const server = createServer(SERVER_OPTIONS)
     server.maxConnections = limits.maxConnections
+    server.on('connection', (socket) => this.#onConnection(socket))
     server.on('upgrade', (request, socket, head) => {
       this.#guard(socket as Socket, () => this.#onUpgrade(request, socket as Socket, head))
     })
@@ -143,22 +137,13 @@ export class Listener {
       this.#options.log.debug({ err: error }, 'closed a connection that does not speak HTTP')
       socket.destroy()
     })
-    await new Promise<void>((resolve, reject) => {
-      const { host, port, path } = address
-      const field = 'peer-url'
-      server.once('error', (error) =>
-        reject(
-          path === undefined
-            ? listenError(error, { field, host, port })
-            : socketError(error, { field, path }),
-        ),
-      )
-      server.listen(path === undefined ? { host: listenHost(host), port } : { path }, () =>
-        resolve(),
-      )
-    })
-    server.on('error', (error) => this.#options.log.error({ err: error }, 'peer listener failed'))
-    this.#servers.push(server)
+    const onAcceptError = (err: Error): void => log.error({ err }, 'peer listener failed')
+    const port = network.createListener(
+      { http: server, field: 'peer-url', onAcceptError },
+      address.isSecure === true ? handshakes : undefined,
+    )
+    this.#ports.push(port)
+    await port.listen(address)
   }
 
   /** What is thrown here would end the process: it ends the connection. */
@@ -363,7 +348,6 @@ const SERVER_OPTIONS = {
   headersTimeout: 0,
   requestTimeout: 0,
   keepAliveTimeout: 0,
-  noDelay: true,
 } as const
 
 function certificateRefusal(refusal: CertificateRefusal): Refusal {

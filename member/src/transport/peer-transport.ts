@@ -12,7 +12,7 @@ import type { OpenedLink } from './dialer.ts'
 import { FRAME_TYPE, type Frame, frameOf } from './frame.ts'
 import { Guests } from './guests.ts'
 import type { KnownMembers } from './handshake.ts'
-import { Listener } from './listener.ts'
+import { PeerListener } from './listener.ts'
 import {
   checkTransportLimits,
   type ListenAddress,
@@ -56,7 +56,7 @@ export class PeerTransport implements Transport {
   readonly #options: PeerTransportOptions
   readonly #metrics: TransportMetrics
   readonly #known: KnownMembers
-  readonly #listener: Listener
+  readonly #listener: PeerListener
   readonly #snapshots: SnapshotReceiver
   /** Guests among them. */
   readonly #peers = new Map<MemberId, Peer>()
@@ -101,7 +101,7 @@ export class PeerTransport implements Transport {
         await handler.onSnapshot(from, chunks)
       },
     })
-    this.#listener = new Listener({
+    this.#listener = new PeerListener({
       self: identity,
       known: this.#known,
       network,

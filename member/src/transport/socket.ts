@@ -3,48 +3,43 @@
 
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns'
 import {
-  createServer,
   request,
   type ClientRequest,
   type IncomingHttpHeaders,
   type IncomingMessage,
   type OutgoingHttpHeaders,
   type Server,
-  type ServerOptions,
   type ServerResponse,
 } from 'node:http'
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
 import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
-import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
+import { Listener, type ListenerOptions } from '../listener/listener.ts'
+import type { SecureServer, SecureServerOptions } from '../tls/secure-server.ts'
 import { AddressOrder } from './address-order.ts'
 
+export { createServer } from 'node:http'
 export type { ClientRequest, IncomingHttpHeaders, IncomingMessage, Server, ServerResponse, Socket }
 
 export interface PeerNetwork {
-  /** An HTTP/1.1 server that does not listen yet. */
-  createServer(options: ServerOptions, accepting: Accepting): Server
+  /** Returns a listener that has no address yet. It speaks TLS if `handshakes` is given. */
+  createListener(options: ListenerOptions, handshakes: Handshakes | undefined): PeerPort
   /** Starts to connect to a peer URL; failures arrive as the socket's error. Throws for a URL it cannot serve. */
   connect(url: URL): Socket
   /** What is wrong with the certificate of an accepted connection for a member that is reached at these URLs. */
   judgePeer?(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
-/** What becomes of the connections of a server. */
-interface Accepting {
-  readonly isSecure: boolean
-  /** HTTP may be spoken on it. */
-  readonly onConnection: (socket: Socket) => void
-  /** It was turned away before a word of HTTP. */
-  readonly onRefused: (refusal: CertificateRefusal | HandshakeFailure, by: RefusedCaller) => void
-  /** The whole answer to somebody who is turned away for a certificate. */
-  readonly refusalText: (refusal: CertificateRefusal) => Uint8Array
-  readonly handshakeTimeoutMs: number
-  readonly handshakesMax: number
-}
+export type PeerPort = Pick<Listener, 'listen' | 'address' | 'close'>
+
+/** How TLS handshakes are bounded, and how refusals are answered and reported. */
+export type Handshakes = Pick<
+  SecureServerOptions,
+  'onRefused' | 'refusalText' | 'handshakeTimeoutMs' | 'handshakesMax'
+>
 
 /** How TLS is put between; see tls.ts. */
 export interface PeerSecurity {
-  secure(server: Server, accepting: Accepting): void
+  createServer(handshakes: Handshakes): SecureServer
   connect(options: TcpNetConnectOpts | { readonly path: string; readonly host: string }): Socket
   judgePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
@@ -58,12 +53,10 @@ export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNet
       callback(error, Array.isArray(address) ? order.sort(host, address) : address, family)
     })
   return {
-    createServer(options, accepting) {
-      const server = createServer(options)
-      if (!accepting.isSecure) server.on('connection', accepting.onConnection)
-      else if (security !== undefined) security.secure(server, accepting)
-      else throw new TypeError('a secure listener without certificates')
-      return server
+    createListener(options, handshakes) {
+      if (handshakes === undefined) return new Listener(options)
+      if (security === undefined) throw new TypeError('a secure listener without certificates')
+      return new Listener({ ...options, tls: security.createServer(handshakes) })
     },
     connect(url) {
       const isSecure = url.protocol === 'https:'

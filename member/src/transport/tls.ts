@@ -1,14 +1,15 @@
 // TLS between members: one context for those who come, one for dials, both as new as the files they are made of. A member is
 // let in by its certificate first, then by what it says of itself, and the certificate has to fit that too.
 
+import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { connect, type SecureContext, TLSSocket } from 'node:tls'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import { clientContext, serverChecks, serverOptions, type TlsVersions } from '../tls/context.ts'
+import { clientContext, serverChecks, type TlsVersions } from '../tls/context.ts'
 import { CertificateGate } from '../tls/gate.ts'
 import type { TlsHolder } from '../tls/holder.ts'
 import { type AllowedCertificates, judgeHosts, serverName } from '../../../lib/tls/judge.ts'
-import { type SecureServer, secureServer } from '../tls/secure-server.ts'
+import { SecureServer } from '../tls/secure-server.ts'
 import type { TransportLog } from './options.ts'
 import { certifiedHost, type PeerSecurity } from './socket.ts'
 
@@ -30,32 +31,29 @@ export interface PeerTlsOptions {
 export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
   const { holder, versions, allowed, isSelfSigned, requiresCertificate, timers } = options
   const { clock, log } = options
-  const servers = new Set<SecureServer>()
+  /** The certificate that was verified for each accepted connection. */
+  const verified = new WeakMap<TLSSocket, X509Certificate>()
   let dialContext: SecureContext | undefined
-  holder.subscribe((material) => {
+  holder.subscribe(() => {
     dialContext = undefined
-    for (const server of servers) server.use(serverOptions(material, versions))
   })
   const cutMessage = 'cut a peer connection whose certificate was revoked'
   const gate = new CertificateGate({ holder, allowed, clock, log, cutMessage })
   return {
-    secure(server, accepting) {
-      const secured = secureServer(server, {
+    createServer: (handshakes) =>
+      new SecureServer({
+        ...handshakes,
         protocols: ['http/1.1'],
-        context: serverOptions(holder.material, versions),
+        holder,
+        versions,
         requiresCertificate,
-        judge: (socket, shown) => gate.judge(socket, shown),
-        refusalText: accepting.refusalText,
-        onSecure: accepting.onConnection,
-        onRefused: accepting.onRefused,
+        judge(socket, shown) {
+          verified.set(socket, shown.leaf)
+          return gate.judge(socket, shown)
+        },
         clock,
         timers,
-        handshakeTimeoutMs: accepting.handshakeTimeoutMs,
-        handshakesMax: accepting.handshakesMax,
-      })
-      servers.add(secured)
-      server.once('close', () => servers.delete(secured))
-    },
+      }),
     connect(tcp) {
       dialContext ??= clientContext(holder.material, versions)
       const host = String(tcp.host)
@@ -74,7 +72,7 @@ export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
       if (!requiresCertificate || !options.checksPeerHosts) return undefined
       if (!(socket instanceof TLSSocket)) return undefined
       const hosts = peerUrls.map((url) => certifiedHost(new URL(url)))
-      return judgeHosts(socket.getPeerX509Certificate()!, hosts)
+      return judgeHosts(verified.get(socket)!, hosts)
     },
   }
 }

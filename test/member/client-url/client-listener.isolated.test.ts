@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
-import { type AddressInfo, type Socket } from 'node:net'
+import { type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
@@ -22,6 +22,7 @@ import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { RawClient, send } from '../rest/support.ts'
+import { listenOnLoopback } from '../listener/support.ts'
 
 function raise(message: string): never {
   throw new Error(message)
@@ -36,7 +37,7 @@ async function serve(
   const node = new MemoryMemberNode()
   const errors: unknown[] = []
   const handedOver: Socket[] = []
-  const server = createClientServer({
+  const service = createClientServer({
     node,
     grpc: {
       serve: (socket) => void handedOver.push(socket as Socket),
@@ -54,17 +55,12 @@ async function serve(
     connectionsMax: 100,
     ...changed,
   })
-  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  const { port } = server.address() as AddressInfo
+  const { port } = await listenOnLoopback(service)
   const ask = async (path: string, method = 'GET') => {
     const { status, body } = await send(port, method, path)
     return [status, body.toString()]
   }
-  return { node, ask, errors, handedOver, port, server }
+  return { node, ask, errors, handedOver, port, server: service.http }
 }
 
 test('/health is as etcd has it', async () => {
@@ -283,6 +279,8 @@ async function overHttp2(
       idleLooksMax: 2,
     }
     const log = { error() {}, debug() {} }
+    // The answers are those behind a TLS handshake.
+    Object.assign(socket, { encrypted: true })
     void new Connection(socket, { accept, answerPlainly, limits, log, onClose() {} })
   }
   const grpc = {
@@ -292,11 +290,7 @@ async function overHttp2(
     budget: new ByteBudget(),
     isAuthEnabled: false,
   }
-  const { server, port, errors } = await serve(accept, { grpc, requestTimeoutMs, ...changed })
-  // As behind a handshake.
-  server.prependListener('connection', (socket) =>
-    Object.assign(socket, { encrypted: true, disableRenegotiation: () => undefined }),
-  )
+  const { port, errors } = await serve(accept, { grpc, requestTimeoutMs, ...changed })
   const session = connect(`http://127.0.0.1:${port}`)
   onTestFinished(() => session.destroy())
   return { session, errors }

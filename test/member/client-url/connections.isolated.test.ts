@@ -1,7 +1,7 @@
 // What a connection to the client URL becomes: HTTP/2 is handed over free of the bounds of HTTP/1.1, and a stream of JSON waits for
 // its reader.
 
-import { type AddressInfo, Socket } from 'node:net'
+import { Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
@@ -11,6 +11,7 @@ import { OK } from '../../../member/src/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { RawClient, send } from '../rest/support.ts'
+import { listenOnLoopback } from '../listener/support.ts'
 
 const PAGES = { corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }
 
@@ -19,7 +20,7 @@ async function serve(
   changed: Partial<Parameters<typeof createClientServer>[0]> = {},
 ) {
   const handedOver: Socket[] = []
-  const server = createClientServer({
+  const service = createClientServer({
     node: new MemoryMemberNode(),
     grpc: {
       serve: (socket) => void handedOver.push(socket as Socket),
@@ -37,12 +38,8 @@ async function serve(
     connectionsMax: 100,
     ...changed,
   })
-  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  return { server, handedOver, port: (server.address() as AddressInfo).port }
+  const { listener, port } = await listenOnLoopback(service)
+  return { server: service.http, listener, handedOver, port }
 }
 
 const NOBODY: Accept = () => ({
@@ -54,7 +51,7 @@ const NOBODY: Accept = () => ({
 })
 
 test('a connection of HTTP/2 may be silent for ever, ends with its client, and is cut at a stop', async () => {
-  const { server, handedOver, port } = await serve(NOBODY)
+  const { listener, handedOver, port } = await serve(NOBODY)
   const clients = [1, 2].map(() => new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'))
   await eventually(() => handedOver.length === 2)
   const [first, second] = handedOver.map((socket) => socket.resume()) as [Socket, Socket]
@@ -64,7 +61,7 @@ test('a connection of HTTP/2 may be silent for ever, ends with its client, and i
   await eventually(() => handedOver.some((socket) => socket.destroyed))
   const left = first.destroyed ? second : first
   expect(left.destroyed).toBe(false)
-  server.closeAllConnections()
+  await listener.destroy()
   expect(left.destroyed).toBe(true)
 })
 

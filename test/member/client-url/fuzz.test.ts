@@ -1,8 +1,7 @@
 // Requests for etcd's services that are damaged on their way, as protobuf and as JSON over HTTP: each is read, or refused with a
 // code that blames the client, and nothing of them stays.
 
-import type { AddressInfo } from 'node:net'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { fromJson } from '../../../member/src/client-url/json-messages.ts'
@@ -19,6 +18,7 @@ import * as watch from '../../../member/src/wire/watch.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { randomMessage } from '../../support/random-message.ts'
 import { RawClient } from '../rest/support.ts'
+import { listenOnLoopback } from '../listener/support.ts'
 
 /** RAFTBASE_TEST_SEED=… tries others. */
 const SEED = Number(process.env['RAFTBASE_TEST_SEED'] ?? 23)
@@ -71,7 +71,7 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
       closed: () => void open.delete(call),
     }
   }
-  const server = createClientServer({
+  const service = createClientServer({
     node: new MemoryMemberNode(),
     grpc: {
       serve: (socket) => void socket.destroy(),
@@ -88,12 +88,7 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
     healthTimeoutMs: 50,
     connectionsMax: 100,
   })
-  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  const { port } = server.address() as AddressInfo
+  const { port } = await listenOnLoopback(service)
   const statuses = new Set<string>()
   const paths = { txn: 'TxnRequest', put: 'PutRequest', range: 'RangeRequest' }
   for (let round = 0; round < 300; round++) {

@@ -1,18 +1,10 @@
 // What stands in front of an HTTP server with TLS: whoever may not come in reaches nothing behind it, whatever that is. A
 // route that is added tomorrow is closed because no request gets as far as routes (X1).
 
-import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect } from 'node:tls'
-import type { AddressInfo } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
-import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { secureServer } from '../../../member/src/tls/secure-server.ts'
-import { authority, leaf } from '../../support/certificates.ts'
-import { DEADLINE_MS } from '../../support/eventually.ts'
-
-const ca = authority()
-const own = leaf(ca)
+import { expect, test } from 'vitest'
+import { ca, listenOnLoopback, own, secureServer } from '../listener/support.ts'
 
 /** A server that does whatever anybody asks, and tells which of its doors was used. */
 async function obliging(): Promise<{ port: number; used: string[] }> {
@@ -34,25 +26,8 @@ async function obliging(): Promise<{ port: number; used: string[] }> {
     used.push('clientError')
     socket.destroy()
   })
-  secureServer(server, {
-    protocols: ['http/1.1'],
-    context: { cert: own.certificate, key: own.key, ca: ca.certificate },
-    requiresCertificate: true,
-    judge: () => undefined,
-    refusalText: () => Buffer.from('HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n'),
-    onRefused: () => undefined,
-    clock: systemClock,
-    timers: systemTimers,
-    handshakeTimeoutMs: DEADLINE_MS,
-    handshakesMax: 8,
-  })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  onTestFinished(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  return { port: (server.address() as AddressInfo).port, used }
+  const { port } = await listenOnLoopback({ http: server, tls: secureServer().tls })
+  return { port, used }
 }
 
 function send(port: number, text: string, certificate: object): Promise<string> {

@@ -1,0 +1,38 @@
+// The only uses of Node.js' private API. Each works around a defect of `tls.Server`, and neither
+// takes part in verifying a certificate. Both fail closed: if Node.js renames a property, the
+// workaround does nothing and the clients that need it are refused. The tests of intermediate CAs
+// notice that on each major version that `engines` names.
+
+import type { Server, TLSSocket } from 'node:tls'
+
+interface ServerInternals {
+  readonly _sharedCreds?: { readonly context?: { setAllowPartialTrustChain?(): void } }
+}
+
+interface SocketInternals {
+  readonly _handle?: { getPeerX509Certificate?(): unknown } | null
+}
+
+/**
+ * Makes every certificate in the CA file a trust anchor, even without its root, as etcd does.
+ * `tls.Server` drops the option `allowPartialTrustChain`, so each new context needs this call.
+ */
+export function allowPartialTrustChain(server: Server): void {
+  ;(server as ServerInternals)._sharedCreds?.context?.setAllowPartialTrustChain?.()
+}
+
+/**
+ * Keeps the intermediates that a client sends, so that their revocation can be checked.
+ *
+ * Before it emits `secureConnection`, `tls.Server` calls `getPeerX509Certificate` to learn whether
+ * there is a certificate. On Node.js 24 that call removes the intermediates from the connection and
+ * never frees them. The replacement only answers that question, so code that serves these sockets
+ * must use `getPeerCertificate`. Node.js 26.10 does not have the defect.
+ */
+export function keepIntermediates(server: Server): void {
+  // No other event passes the socket during every handshake. The key material is not used.
+  server.on('keylog', (_line, socket: TLSSocket) => {
+    const handle = (socket as SocketInternals)._handle
+    if (handle) handle.getPeerX509Certificate = () => socket.getPeerCertificate().raw
+  })
+}
