@@ -1,7 +1,6 @@
-// The only uses of Node.js' private API. Each works around a defect of `tls.Server`, and neither
-// takes part in verifying a certificate. Both fail closed: if Node.js renames a property, the
-// workaround does nothing and the clients that need it are refused. The tests of intermediate CAs
-// notice that on each major version that `engines` names.
+// The only uses of Node.js' private API. Each works around a defect of `tls.Server`. Both fail
+// closed: if Node.js renames a property, the workaround does nothing and the clients that need it
+// are refused. The tests of intermediate CAs notice that on each major version in `engines`.
 
 import type { Server, TLSSocket } from 'node:tls'
 
@@ -26,13 +25,14 @@ export function allowPartialTrustChain(server: Server): void {
  *
  * Before it emits `secureConnection`, `tls.Server` calls `getPeerX509Certificate` to learn whether
  * there is a certificate. On Node.js 24 that call removes the intermediates from the connection and
- * never frees them. The replacement only answers that question, so code that serves these sockets
- * must use `getPeerCertificate`. Node.js 26.10 does not have the defect.
+ * never frees them; 26.10 does not have the defect. The replacement always says yes, because
+ * `judgeCaller` refuses a client without a certificate by itself. Code that serves these sockets
+ * must read certificates with `getPeerCertificate`.
  */
 export function keepIntermediates(server: Server): void {
   // No other event passes the socket during every handshake. The key material is not used.
   server.on('keylog', (_line, socket: TLSSocket) => {
     const handle = (socket as SocketInternals)._handle
-    if (handle) handle.getPeerX509Certificate = () => socket.getPeerCertificate().raw
+    if (handle) handle.getPeerX509Certificate = () => true
   })
 }
