@@ -19,6 +19,7 @@ import {
 const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
 const MEMORY = ['test/faults/memory.nightly.test.ts']
 const SOAK = ['test/faults/soak.nightly.test.ts']
+const H2SPEC = ['test/h2spec/*.test.ts']
 const MUTANTS = ['test/sim/teeth.nightly.test.ts']
 
 const env = { RAFTBASE_TEST_TIER: 'nightly' }
@@ -46,11 +47,20 @@ export default defineConfig({
       }),
       project('mutants', { env, include: MUTANTS }),
       project('clients', { ...timed, include: CLIENTS }),
+      project('h2spec', { ...timed, include: H2SPEC }),
       // This part takes every file that the ones above leave, so no nightly test or limit is missed.
       project('latency', {
         ...timed,
         include: ALL,
-        exclude: [...FAULTS, ...CRASH_POINTS, ...MUTANTS, ...CLIENTS, ...PACKAGE, ...E2E],
+        exclude: [
+          ...FAULTS,
+          ...CRASH_POINTS,
+          ...MUTANTS,
+          ...CLIENTS,
+          ...H2SPEC,
+          ...PACKAGE,
+          ...E2E,
+        ],
       }),
       project('etcd', {
         env: { RAFTBASE_TEST_SYSTEM: 'etcd' },
