@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 
 const ALL = [
   'wire',
+  'http2',
   'apply',
   'mvcc',
   'wal',
