@@ -99,7 +99,7 @@ list-ci: ## name the targets that every commit must pass
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
-NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 memory soak)
+NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec memory soak)
 NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
@@ -110,6 +110,7 @@ $(NIGHTLY_PROJECTS): nightly-%: bundle
 	@vitest run --config vitest.nightly.config.ts --project $* $(TESTS)
 
 nightly-clients: client-programs
+nightly-h2spec: h2spec
 
 nightly-seeds:
 	@$(MAKE) sim HOURS=0.2
@@ -140,6 +141,10 @@ client-programs: $(INSTALLED)
 s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run against; needs go
 	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-s3 \
 	  go install -trimpath -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
+
+.PHONY: h2spec
+h2spec: $(INSTALLED) ## build the HTTP/2 conformance suite that nightly-h2spec runs; needs go
+	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-h2spec go -C test/h2spec install -trimpath tool
 
 .PHONY: test-e2e
 test-e2e: test-e2e-containers test-e2e-kind ## the end-to-end scenarios of CI
