@@ -2,7 +2,7 @@
 // exactly the bytes it is given.
 
 import { type IncomingHttpHeaders, request as httpRequest } from 'node:http'
-import { type AddressInfo, connect, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/metrics.ts'
@@ -13,6 +13,7 @@ import { createRestApp, type RestApp } from '../../../member/src/rest/app.ts'
 import { REST_LIMITS, type RestLimits } from '../../../member/src/rest/limits.ts'
 import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
+import { listenOnLoopback } from '../listener/support.ts'
 
 export interface LogLine {
   readonly level: string
@@ -66,8 +67,8 @@ export function testApp(
 }
 
 export async function listen(app: RestApp): Promise<number> {
-  await app.listen({ host: '127.0.0.1', port: 0 })
-  return (app.server.address() as AddressInfo).port
+  await app.ready()
+  return (await listenOnLoopback({ http: app.server })).port
 }
 
 /** The value of one series as /metrics shows it; undefined when it is not there. */
