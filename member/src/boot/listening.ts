@@ -37,8 +37,7 @@ export async function listenOnAllOfLocalhost(
 ): Promise<void> {
   const { address: first, port } = listener.address()!
   // The machine may lack an address family, and one address is enough to serve.
-  const skip = (err: unknown): undefined =>
-    void log.debug({ err }, 'skipped an address of localhost')
+  const skip = (err: unknown): void => log.debug({ err }, 'skipped an address of localhost')
   for (const { address: host } of (await lookup('localhost', { all: true }).catch(skip)) ?? []) {
     if (host !== first) await listener.listen({ host, port }).catch(skip)
   }
