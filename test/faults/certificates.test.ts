@@ -3,7 +3,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { MemberClient } from '../../member/src/cli/member-client.ts'
+import { MemberClient } from '../../member/src/rest-client/member-client.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { authority, leaf, revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'

@@ -4,8 +4,8 @@
 
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { ClientFlags } from '../cli/client-settings.ts'
-import { ANSWER_GRACE_MS, ClusterClient } from '../cli/cluster-client.ts'
-import { type Download, isOfUser, ProblemError } from '../cli/member-client.ts'
+import { ANSWER_GRACE_MS, ClusterClient } from '../rest-client/cluster-client.ts'
+import { type Download, isOfUser, ProblemError } from '../rest-client/member-client.ts'
 import type { Status } from '../rest/contract.ts'
 import { BackupFailure, isFailure } from './failure.ts'
 

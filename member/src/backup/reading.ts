@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { BackupFacts, BackupState } from '../../../lib/backup-result.ts'
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
-import { kindOf } from '../cli/snapshot-kind.ts'
+import { kindOf } from './snapshot-kind.ts'
 import { type LoadedSnapshot, SnapshotBuilder } from '../node/snapshots/restore.ts'
 import { VERSION } from '../version.ts'
 import { type PortableSnapshot, PortableSnapshotDecoder } from '../wal/portable-snapshot.ts'

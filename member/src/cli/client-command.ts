@@ -6,11 +6,11 @@ import { reasonOf } from '../../../lib/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
 import { type ClientFlags, readClientFlags } from './client-settings.ts'
-import { ClusterClient, GaveUpError } from './cluster-client.ts'
+import { ClusterClient, GaveUpError } from '../rest-client/cluster-client.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
-import { ProblemError } from './member-client.ts'
-import { describeRefusal, type Failure, type KnownNodes } from './refusals.ts'
+import { ProblemError } from '../rest-client/member-client.ts'
+import { describeRefusal, type Failure, type KnownNodes } from '../rest-client/refusals.ts'
 
 /** What a command prints: JSON for programs, text for people. */
 export interface Printed {

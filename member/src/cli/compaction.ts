@@ -1,10 +1,10 @@
 // `raftbase compaction`.
 
 import { runClientCommand, type Printed } from './client-command.ts'
-import type { ClusterClient } from './cluster-client.ts'
+import type { ClusterClient } from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
 import type { CommandFlags } from './command-flags.ts'
-import { ProblemError } from './member-client.ts'
+import { ProblemError } from '../rest-client/member-client.ts'
 
 /** Returns the exit code. */
 export function runCompaction(command: Command, argv: readonly string[]): Promise<number> {

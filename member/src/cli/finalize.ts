@@ -1,7 +1,7 @@
 // `raftbase finalize`.
 
 import { type Printed, runClientCommand } from './client-command.ts'
-import type { ClusterClient } from './cluster-client.ts'
+import type { ClusterClient } from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
 import { readEpoch } from './membership.ts'
 

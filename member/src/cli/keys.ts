@@ -5,7 +5,12 @@ import { reasonOf } from '../../../lib/connection-reason.ts'
 import { REQUEST_BYTES_MAX } from '../config/limits.ts'
 import type { KeyList } from '../rest/contract.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
-import { type ClusterClient, describeFailed, type Failed, GaveUpError } from './cluster-client.ts'
+import {
+  type ClusterClient,
+  describeFailed,
+  type Failed,
+  GaveUpError,
+} from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { shown, shownKey } from './key-text.ts'
@@ -14,7 +19,7 @@ import {
   type MemberRequest,
   ProblemError,
   UnreachableError,
-} from './member-client.ts'
+} from '../rest-client/member-client.ts'
 import { renderTable } from './table.ts'
 
 /** What the largest answer takes, with room for what JSON puts around it. */

@@ -5,10 +5,10 @@ import { parsePeerUrl } from '../config/address.ts'
 import type { ConfiguredMember, Membership } from '../rest/contract.ts'
 import { integerIn, listOf, parseName } from '../config/setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'
-import { type Change, type ClusterClient, isUnheard } from './cluster-client.ts'
+import { type Change, type ClusterClient, isUnheard } from '../rest-client/cluster-client.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
-import { ProblemError } from './member-client.ts'
+import { ProblemError } from '../rest-client/member-client.ts'
 import { renderTable } from './table.ts'
 
 type Role = ConfiguredMember['role']

@@ -18,7 +18,7 @@ import type { Printed } from './client-command.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { runLocalCommand } from './local-command.ts'
-import { withKind } from './snapshot-kind.ts'
+import { withKind } from '../backup/snapshot-kind.ts'
 import { renderPairs } from './table.ts'
 
 /** Half of the numbers there are: no revision of ours comes near the other half. */

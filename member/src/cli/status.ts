@@ -3,9 +3,9 @@
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { Node, Status } from '../rest/contract.ts'
 import { runClientCommand } from './client-command.ts'
-import type { ClusterClient } from './cluster-client.ts'
+import type { ClusterClient } from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
-import { isOfUser, type MemberClient } from './member-client.ts'
+import { isOfUser, type MemberClient } from '../rest-client/member-client.ts'
 import { renderTable } from './table.ts'
 
 /** One member as `-o json` shows it; what only the member itself can say is null while it does not answer. */

@@ -6,11 +6,11 @@ import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { KeyEntry } from '../rest/contract.ts'
 import { CommandError, printOutcome } from './client-command.ts'
 import { readClientFlags } from './client-settings.ts'
-import { ClusterClient } from './cluster-client.ts'
+import { ClusterClient } from '../rest-client/cluster-client.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { shown, shownKey } from './key-text.ts'
-import { isOfUser, ProblemError } from './member-client.ts'
+import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
 
 interface Watched {
   readonly cluster: ClusterClient

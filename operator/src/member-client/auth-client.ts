@@ -6,7 +6,7 @@ import type { Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { Deadline } from '../deadline.ts'
 import { callGrpc, type Fields, type GrpcAnswer } from './grpc-call.ts'
-import { silenceOf } from './http-get.ts'
+import { silenceOf } from './connections.ts'
 import type { AuthAnswer, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 

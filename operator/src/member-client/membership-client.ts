@@ -14,7 +14,7 @@ import {
   readText,
   silenceOf,
   startRequest,
-} from './http-get.ts'
+} from './connections.ts'
 import type {
   ChangeAnswer,
   ChangeOptions,

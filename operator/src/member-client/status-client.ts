@@ -4,7 +4,7 @@
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { Deadline } from '../deadline.ts'
-import { closeAgents, memberAgents, openGet, readText, silenceOf } from './http-get.ts'
+import { closeAgents, memberAgents, openGet, readText, silenceOf } from './connections.ts'
 import type { MemberTrust } from './trust.ts'
 import type { MemberAnswer, MemberClient } from './member-client.ts'
 

@@ -9,7 +9,7 @@ import { DecorrelatedBackoff } from '../controller/backoff.ts'
 import type { Enqueue } from '../controller/reconciler.ts'
 import { Deadline, pause } from '../deadline.ts'
 import { EventParser } from './event-stream.ts'
-import { openGet } from './http-get.ts'
+import { openGet } from './connections.ts'
 import type { FollowedMember, MemberStreams } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 

@@ -3,7 +3,7 @@
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { MemberClient } from '../../../member/src/cli/member-client.ts'
+import { MemberClient } from '../../../member/src/rest-client/member-client.ts'
 import { fakeMember } from './support.ts'
 
 // Its own timers stand still; connections go on.

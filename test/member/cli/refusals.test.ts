@@ -1,8 +1,8 @@
 // What people read when a member or a file refuses them: the cause and what to do, in their terms.
 
 import { describe, expect, test } from 'vitest'
-import { describeRefusal, type KnownNodes } from '../../../member/src/cli/refusals.ts'
-import { kindOf } from '../../../member/src/cli/snapshot-kind.ts'
+import { describeRefusal, type KnownNodes } from '../../../member/src/rest-client/refusals.ts'
+import { kindOf } from '../../../member/src/backup/snapshot-kind.ts'
 
 const NODES: KnownNodes = [
   { id: 'a'.repeat(16), name: 'n1', status: 'follower' },

@@ -406,7 +406,7 @@ export const SEAMS: readonly Seam[] = [
     homes: [
       'lib/clock.ts',
       'lib/process-metrics.ts',
-      'member/src/cli/member-client.ts',
+      'member/src/rest-client/member-client.ts',
       'member/src/console/page/',
       ...SIMULATOR_HOMES,
     ],

@@ -18,7 +18,7 @@ import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
 import { lifelineCut } from '../lifeline.ts'
 import { type LogLine, renderLogLine } from '../log-line.ts'
-import { isOfUser, MemberClient } from '../member-client.ts'
+import { isOfUser, MemberClient } from '../../rest-client/member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
 const ANSWER_TIMEOUT_MS = 500

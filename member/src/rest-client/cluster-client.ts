@@ -6,7 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { Membership, Nodes, Problem } from '../rest/contract.ts'
-import type { ClientFlags } from './client-settings.ts'
+import type { ClientFlags } from '../cli/client-settings.ts'
 import { isRefused } from './connection-errors.ts'
 import {
   isOfUser,

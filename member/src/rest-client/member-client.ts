@@ -11,8 +11,8 @@ import {
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import type { Nodes, Problem, Status } from '../rest/contract.ts'
-import { authorizationOf, type ClientLogin, withLoginFlags } from './client-login.ts'
-import { type ClientTls, explainTls, withFlags } from './client-tls.ts'
+import { authorizationOf, type ClientLogin, withLoginFlags } from '../cli/client-login.ts'
+import { type ClientTls, explainTls, withFlags } from '../cli/client-tls.ts'
 import { isCut, speaksTls } from './connection-errors.ts'
 
 const ANSWER_BYTES_MAX = 1024 * 1024
