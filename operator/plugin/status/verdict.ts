@@ -1,5 +1,7 @@
-// Whether a cluster is well, and if not, why and what to do: from its status, and from what its members say now. Pure.
+// Words the health that the operator has recorded in a cluster's conditions, adds what the members
+// say now, and advises what to do. This module is pure.
 
+import { faultToleranceOf } from '../../../member/src/console/page/health.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { type Condition, conditionOf } from '../../src/api/conditions.ts'
 import { plain } from '../../src/api/pointers.ts'
@@ -178,7 +180,7 @@ function marginOf({ status }: RaftCluster): string {
   const healthy = (status.members ?? []).filter(
     (one) => one.healthy && ['Leader', 'Follower'].includes(one.role),
   )
-  const margin = healthy.length - (Math.floor(voters / 2) + 1)
+  const margin = faultToleranceOf({ voters, healthy: healthy.length })
   if (status.problem === 'NoSpace') return 'it serves reads, and may refuse writes'
   return margin > 0
     ? `it serves, and survives the loss of ${counted(margin, 'member')}`

@@ -1,7 +1,8 @@
-// PURE: whether the cluster is well and, if not, what to do: the first thing that the page says. The worst finding wins.
+// Words the cluster's health, and what to do about it, for the top of the page. It is pure.
 
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { counted, listed, sentence } from './format.ts'
+import { faultToleranceOf, healthOf, quorumOf } from './health.ts'
 
 export type Tone = 'good' | 'warn' | 'bad'
 
@@ -26,13 +27,7 @@ const NOT_TAKING_PART: ReadonlyMap<string | undefined, string> = new Map([
 ])
 
 export function verdictOf(state: ConsoleState): Verdict {
-  return (
-    ofOwnMember(state) ??
-    ofMajority(state) ??
-    ofAlarms(state) ??
-    ofWarnings(state) ??
-    healthy(state)
-  )
+  return ofOwnMember(state) ?? ofCluster(state)
 }
 
 export function diskShare({ diskBytes, diskFreeBytes }: Figures): number | undefined {
@@ -60,92 +55,97 @@ function ofOwnMember({
   }
 }
 
-function ofMajority(state: ConsoleState): Verdict | undefined {
-  const { voters, reached, majority } = votersOf(state)
+function ofCluster(state: ConsoleState): Verdict {
+  const { voters, reached } = votersOf(state)
   const leader = leaderOf(state)
-  // A follower that is served by a leader need not reach the others.
   const isServed =
     leader !== undefined && leader.id !== state.memberId && state.notReadyReason !== 'unconfirmed'
-  if (reached.length < majority && !isServed) {
-    const lost = namesOf(voters.filter(({ isReachable }) => !isReachable))
-    const detail =
-      `${state.name} reaches ${reached.length} of ${voters.length} voters, and ${majority} are needed. ` +
-      `Writes through it fail. Bring back ${lost}, or the network to them.`
-    return { tone: 'bad', title: 'No majority', detail }
-  }
-  if (leader !== undefined) return undefined
-  return {
-    tone: 'bad',
-    title: 'No leader',
-    detail: 'The members are electing one. Writes wait for it.',
-  }
-}
-
-function ofAlarms({ members }: ConsoleState): Verdict | undefined {
-  const raising = (alarm: string) =>
-    members.filter(({ figures }) => figures?.alarms.includes(alarm))
-  if (raising('CORRUPT').length > 0) {
-    const detail = `The alarm CORRUPT is raised on ${namesOf(raising('CORRUPT'))}. The log there says why.`
-    return { tone: 'bad', title: 'Damaged data', detail }
-  }
-  if (raising('NOSPACE').length === 0) return undefined
-  const detail =
-    `The disk is full or the quota is reached on ${namesOf(raising('NOSPACE'))}. ` +
-    'Delete keys and compact the history, or give the members more room.'
-  return { tone: 'bad', title: 'No space', detail }
-}
-
-function ofWarnings(state: ConsoleState): Verdict | undefined {
-  const { members, name, notReadyReason } = state
-  const warn = (title: string, detail = marginOf(state)): Verdict => ({
-    tone: 'warn',
-    title,
-    detail,
+  const health = healthOf({
+    voters: voters.length,
+    reachable: reached.length,
+    // A follower that a leader serves need not reach the others. A joining member knows no voters.
+    isViewPartial: isServed || voters.length === 0,
+    hasLeader: leader !== undefined,
+    symptoms: symptomsOf(state),
   })
-  const lost = members.filter(({ isReachable }) => !isReachable)
-  if (lost.length > 0) return warn(`${are(lost)} unreachable`)
-  if (notReadyReason === 'catchingUp') return warn(`${name} is catching up`)
-  if (notReadyReason === 'unconfirmed') {
-    return warn(
-      `${name} is not ready`,
-      'The leader has confirmed none of its reads for some seconds.',
-    )
+  if (health.state === 'healthy') return { tone: 'good', title: 'Healthy', detail: marginOf(state) }
+  if (health.state === 'degraded') return health.worst
+  if (health.cause === 'noLeader') {
+    return bad('No leader', 'The members are electing one. Writes wait for it.')
   }
-  const behind = members.filter(({ lag = 0 }) => lag > LAG_MAX)
-  if (behind.length > 0) return warn(`${are(behind)} behind`)
-  const filling = (shareOf: typeof diskShare) =>
-    members.filter(({ figures }) => figures !== undefined && (shareOf(figures) ?? 0) >= NEARLY_FULL)
-  if (filling(quotaShare).length > 0) {
-    return warn(
-      'The quota is nearly reached',
-      'Delete keys and compact the history, or raise the quota.',
-    )
-  }
-  if (filling(diskShare).length === 0) return undefined
-  return warn(
-    `${are(filling(diskShare))} nearly out of disk space`,
-    'A member with a full disk stores no writes.',
-  )
+  const lost = namesOf(voters.filter(({ isReachable }) => !isReachable))
+  const detail =
+    `${state.name} reaches ${reached.length} of ${voters.length} voters, and ${quorumOf(voters.length)} are needed. ` +
+    `Writes through it fail. Bring back ${lost}, or the network to them.`
+  return bad('No majority', detail)
 }
 
-function healthy(state: ConsoleState): Verdict {
-  return { tone: 'good', title: 'Healthy', detail: marginOf(state) }
+function symptomsOf(state: ConsoleState) {
+  const anyThat = (test: (member: MemberState) => boolean | undefined) =>
+    state.members.some(test) ? state.members.filter(test) : undefined
+  const [corrupt, full] = ['CORRUPT', 'NOSPACE'].map((alarm) =>
+    anyThat(({ figures }) => figures?.alarms.includes(alarm)),
+  )
+  const [nearQuota, nearDisk] = [quotaShare, diskShare].map((shareOf) =>
+    anyThat(({ figures }) => figures && (shareOf(figures) ?? 0) >= NEARLY_FULL),
+  )
+  const lost = anyThat(({ isReachable }) => !isReachable)
+  const behind = anyThat(({ lag = 0 }) => lag > LAG_MAX)
+  const compact = 'Delete keys and compact the history'
+  return {
+    corrupt:
+      corrupt &&
+      bad(
+        'Damaged data',
+        `The alarm CORRUPT is raised on ${namesOf(corrupt)}. The log there says why.`,
+      ),
+    noSpace:
+      full &&
+      bad(
+        'No space',
+        `The disk is full or the quota is reached on ${namesOf(full)}. ${compact}, or give the members more room.`,
+      ),
+    memberDown: lost && warn(`${are(lost)} unreachable`, marginOf(state)),
+    memberNotReady: ofReadiness(state),
+    lagging: behind && warn(`${are(behind)} behind`, marginOf(state)),
+    nearlyFull: nearQuota
+      ? warn('The quota is nearly reached', `${compact}, or raise the quota.`)
+      : nearDisk &&
+        warn(
+          `${are(nearDisk)} nearly out of disk space`,
+          'A member with a full disk stores no writes.',
+        ),
+  }
+}
+
+function ofReadiness(state: ConsoleState): Verdict | undefined {
+  const { name, notReadyReason } = state
+  if (notReadyReason === 'catchingUp') return warn(`${name} is catching up`, marginOf(state))
+  if (notReadyReason !== 'unconfirmed') return undefined
+  const detail = 'The leader has confirmed none of its reads for some seconds.'
+  return warn(`${name} is not ready`, detail)
+}
+
+function bad(title: string, detail: string): Verdict {
+  return { tone: 'bad', title, detail }
+}
+
+function warn(title: string, detail: string): Verdict {
+  return { tone: 'warn', title, detail }
 }
 
 function marginOf(state: ConsoleState): string {
-  const { voters, reached, majority } = votersOf(state)
+  const { voters, reached } = votersOf(state)
   const leads = `${leaderOf(state)?.name} leads`
   if (voters.length === 1) return `${leads}, as the only voter.`
-  const spare = reached.length - majority
+  const spare = faultToleranceOf({ voters: voters.length, healthy: reached.length })
   if (spare <= 0) return `${leads}. Writes stop if another voter fails.`
   return `${leads}. Writes go on if ${counted(spare, 'voter fails', 'voters fail')}.`
 }
 
 function votersOf({ members }: ConsoleState) {
   const voters = members.filter(({ role }) => role !== 'learner')
-  const reached = voters.filter(({ isReachable }) => isReachable)
-  // A member that joins knows no voters yet.
-  return { voters, reached, majority: voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1 }
+  return { voters, reached: voters.filter(({ isReachable }) => isReachable) }
 }
 
 function leaderOf({ members }: ConsoleState): MemberState | undefined {

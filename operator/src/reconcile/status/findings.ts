@@ -1,6 +1,7 @@
 // The conditions of a cluster, each judged from the model alone. docs/operator.md says of every type and reason what to do
 // about it. Pure.
 
+import { type Health, healthOf } from '../../../../member/src/console/page/health.ts'
 import type { Finding, FindingOf } from '../../api/conditions.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { authReady } from '../steps/auth.ts'
@@ -28,12 +29,18 @@ import { upToDate } from './up-to-date.ts'
  */
 const ELECTION_SECONDS = 5
 
+type Degradation = Pick<FindingOf<'Degraded'>, 'reason' | 'message'>
+
+/** A cluster that has not formed has no health yet. */
+type ClusterHealth = Health<Degradation> | undefined
+
 /** Every condition but `Ready`, which sums them up. */
 export function findingsOf(model: Model): readonly Finding[] {
   const [tls, auth, monitoring] = [tlsReady(model), authReady(model), monitoringReady(model)]
   const backup = backupHealthy(model)
+  const health = model.hasFormed ? clusterHealth(model, tls) : undefined
   return withAbsence(model, [
-    quorumAvailable(model),
+    quorumAvailable(model, health),
     membersHealthy(model),
     bootstrapped(model),
     upToDate(model),
@@ -43,46 +50,76 @@ export function findingsOf(model: Model): readonly Finding[] {
     ...(auth === undefined ? [] : [auth]),
     ...(monitoring === undefined ? [] : [monitoring]),
     ...(backup === undefined ? [] : [backup]),
-    degraded(model),
+    degraded(model, health),
     recoveryRequired(model),
     conflict(model),
   ])
 }
 
-function quorumAvailable(model: Model): FindingOf<'QuorumAvailable'> {
+function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterHealth {
+  const { electorate, members, observed, work } = model
+  const { voters, quorum, heard, healthy, serves } = electorate
+  // When enough pods run and none answers, it is probably the operator that is cut off.
+  const isUnobserved = heard === 0 && runningCount(model) >= quorum
+  const isElecting = (observed.servedSecondsAgo ?? Number.POSITIVE_INFINITY) < ELECTION_SECONDS
+  const restarted = members.filter((member) => member.isVoter && isBeingRestarted(model, member))
+  const down = healthy + restarted.length < voters && `${healthy} of ${voters} voters are healthy`
+  const replaced =
+    work.operation?.type === 'Replace' && `${work.operation.member} is being replaced`
+  return healthOf({
+    voters,
+    reachable: heard,
+    isViewPartial: isUnobserved,
+    hasLeader: serves || isElecting || isUnobserved,
+    symptoms: {
+      noSpace: symptom('NoSpace', outOfSpace(model)),
+      memberDown: symptom('RedundancyReduced', down),
+      memberNotReady: symptom('RedundancyReduced', replaced),
+      lagging: symptom('RedundancyReduced', laggards(model)),
+      nearlyFull: symptom('StorageNearFull', nearlyFull(model)),
+      certificateExpiring: symptom(
+        'CertificateExpiring',
+        tls?.reason === 'Expiring' && tls.message,
+      ),
+    },
+  })
+}
+
+function symptom(reason: Degradation['reason'], message: string | false | undefined) {
+  return typeof message === 'string' ? { reason, message } : undefined
+}
+
+function runningCount({ members }: Model): number {
+  return members.filter(({ pod }) => pod?.container === 'running' && !pod.isTerminating).length
+}
+
+function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'QuorumAvailable'> {
   const type = 'QuorumAvailable'
-  const { hasFormed, electorate, members, observed } = model
-  const { heard, quorum, voters, leader, serves } = electorate
-  if (!hasFormed) {
-    return {
-      type,
-      status: 'False',
-      reason: 'NotBootstrapped',
-      message: 'the cluster has not formed',
-    }
+  const { heard, quorum, voters, leader, serves } = model.electorate
+  if (health === undefined) {
+    const message = 'the cluster has not formed'
+    return { type, status: 'False', reason: 'NotBootstrapped', message }
   }
-  if (serves && heard >= quorum && leader !== undefined) {
+  if (health.state === 'unavailable') {
+    const unwell = model.members.filter(({ healthy, isVoter }) => !healthy && isVoter)
+    if (health.cause === 'noQuorum') {
+      const missing = unwell.filter(({ report }) => report?.state !== 'running')
+      const message = `${heard} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
+      return { type, status: 'False', reason: 'QuorumLost', message }
+    }
+    const message = `${heard} of ${voters} voters answer; they have no leader that serves: ${describeMembers(unwell)}`
+    return { type, status: 'False', reason: 'NoLeader', message }
+  }
+  if (heard === 0) {
+    const message = `no member answers the operator, although ${runningCount(model)} of ${voters} run`
+    return { type, status: 'Unknown', reason: 'Unobserved', message }
+  }
+  if (serves && leader !== undefined) {
     const message = `${leader.member.name} leads, confirmed by ${leader.confirmedBy} of ${voters} voters`
     return { type, status: 'True', reason: 'Available', message }
   }
-  const servedAgo = observed.servedSecondsAgo ?? Number.POSITIVE_INFINITY
-  if (heard >= quorum && servedAgo < ELECTION_SECONDS) {
-    const message = `${heard} of ${voters} voters answer and are electing a leader`
-    return { type, status: 'True', reason: 'Electing', message }
-  }
-  const unwell = members.filter(({ healthy, isVoter }) => !healthy && isVoter)
-  const alive = members.filter(({ pod }) => pod?.container === 'running' && !pod.isTerminating)
-  if (heard === 0 && alive.length >= quorum) {
-    const message = `no member answers the operator, although ${alive.length} of ${voters} run`
-    return { type, status: 'Unknown', reason: 'Unobserved', message }
-  }
-  if (heard < quorum) {
-    const missing = unwell.filter(({ report }) => report?.state !== 'running')
-    const message = `${heard} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
-    return { type, status: 'False', reason: 'QuorumLost', message }
-  }
-  const message = `${heard} of ${voters} voters answer; they have no leader that serves: ${describeMembers(unwell)}`
-  return { type, status: 'False', reason: 'NoLeader', message }
+  const message = `${heard} of ${voters} voters answer and are electing a leader`
+  return { type, status: 'True', reason: 'Electing', message }
 }
 
 function progressing(model: Model): FindingOf<'Progressing'> {
@@ -164,44 +201,18 @@ function heldMessage(model: Model): string {
   return model.freeze?.message ?? bootstrapped(model).message
 }
 
-function degraded(model: Model): FindingOf<'Degraded'> {
+function degraded(model: Model, health: ClusterHealth): FindingOf<'Degraded'> {
   const type = 'Degraded'
-  const { freeze, hasFormed, electorate, members, isDeleting } = model
+  const { freeze, isDeleting } = model
   if (freeze !== undefined) return { type, status: 'True', ...freeze }
   if (isDeleting && !isDeletionHeld(model)) {
     return { type, status: 'False', reason: 'AsExpected', message: 'it is being deleted' }
   }
-  if (hasFormed) {
-    const quorum = quorumAvailable(model)
-    if (quorum.status === 'False') {
-      return { type, status: 'True', reason: 'QuorumLost', message: quorum.message }
-    }
-    const noSpace = outOfSpace(model)
-    if (noSpace !== undefined) return { type, status: 'True', reason: 'NoSpace', message: noSpace }
-    const { healthy, voters } = electorate
-    const restarted = members.filter((member) => member.isVoter && isBeingRestarted(model, member))
-    if (healthy + restarted.length < voters) {
-      const message = `${healthy} of ${voters} voters are healthy`
-      return { type, status: 'True', reason: 'RedundancyReduced', message }
-    }
-    const { operation } = model.work
-    if (operation?.type === 'Replace') {
-      const message = `${operation.member} is being replaced`
-      return { type, status: 'True', reason: 'RedundancyReduced', message }
-    }
-    const behind = laggards(model)
-    if (behind !== undefined) {
-      return { type, status: 'True', reason: 'RedundancyReduced', message: behind }
-    }
-    const full = nearlyFull(model)
-    if (full !== undefined) {
-      return { type, status: 'True', reason: 'StorageNearFull', message: full }
-    }
-    const tls = tlsReady(model)
-    if (tls?.reason === 'Expiring') {
-      return { type, status: 'True', reason: 'CertificateExpiring', message: tls.message }
-    }
+  if (health?.state === 'unavailable') {
+    const { message } = quorumAvailable(model, health)
+    return { type, status: 'True', reason: 'QuorumLost', message }
   }
+  if (health?.state === 'degraded') return { type, status: 'True', ...health.worst }
   return { type, status: 'False', reason: 'AsExpected', message: 'nothing is wrong' }
 }
 
