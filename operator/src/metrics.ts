@@ -3,6 +3,7 @@
 
 import type { Clock } from '../../lib/clock.ts'
 import type { Counter, Family, Histogram, Registry, Sample } from '../../lib/metrics.ts'
+import { faultToleranceOf } from '../../member/src/console/page/health.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import type { ControllerObserver } from './controller/controller.ts'
 import type { InformerObserver } from './controller/informer.ts'
@@ -220,7 +221,7 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
     read: ({ members, voterCount }) => {
       if (voterCount === undefined || voterCount === 0) return []
       const healthy = members.filter(({ role, isHealthy }) => isHealthy && VOTERS.has(role)).length
-      return [[[], healthy - (Math.floor(voterCount / 2) + 1)]]
+      return [[[], faultToleranceOf({ voters: voterCount, healthy })]]
     },
   })
   perCluster('cluster_condition', 'Always 1; the labels say what a condition says, and why.', {

@@ -2,6 +2,7 @@
 // is ready, and only voters that take part are. (A selector on the voter label would leave a pod unprotected from its
 // restart until the operator has labelled it again.) Pure.
 
+import { quorumOf } from '../../../member/src/console/page/health.ts'
 import { selectorLabels } from '../api/labels.ts'
 import { type Builder, childMeta } from './render.ts'
 
@@ -12,7 +13,7 @@ export const buildDisruptionBudget: Builder = (context) => {
     kind: 'PodDisruptionBudget',
     metadata: childMeta(context, { name: metadata.name, component: 'member' }),
     spec: {
-      minAvailable: Math.floor(context.voters / 2) + 1,
+      minAvailable: quorumOf(context.voters),
       selector: { matchLabels: selectorLabels(metadata.name) },
       unhealthyPodEvictionPolicy: spec.disruption.unhealthyPodEviction,
     },

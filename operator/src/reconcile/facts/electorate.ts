@@ -1,6 +1,7 @@
 // Who leads, and whether there is a quorum: judged from what a majority of the voters says, never from one of them alone.
 // Pure.
 
+import { quorumOf } from '../../../../member/src/console/page/health.ts'
 import type { MemberView } from './members.ts'
 import { type Roster, votersOf } from './roster.ts'
 
@@ -28,7 +29,7 @@ export interface Electorate {
 /** A voter is its identity: another one under its name has no vote. */
 export function electorateOf(members: readonly MemberView[], roster: Roster): Electorate {
   const voters = new Set(votersOf(roster).map(({ raftId }) => raftId))
-  const quorum = Math.floor(voters.size / 2) + 1
+  const quorum = quorumOf(voters.size)
   const speaking = members.filter(
     ({ report }) => report?.state === 'running' && isOf(voters, report.memberId),
   )

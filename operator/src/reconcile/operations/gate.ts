@@ -2,6 +2,7 @@
 // answers with the first thing that speaks against it, by name and for people to read: without figures that tick, because it is
 // shown in the status. Pure.
 
+import { quorumOf } from '../../../../member/src/console/page/health.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { Facts } from '../facts/facts.ts'
 import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
@@ -39,7 +40,7 @@ export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | unde
   if (ending !== undefined) return blocker('MemberEnding', `${ending.name} is ending`)
   const staying = views.filter(({ name }) => voters.includes(name) && name !== subject)
   const healthy = staying.filter(isServing).length
-  const quorum = Math.floor(voters.length / 2) + 1
+  const quorum = quorumOf(voters.length)
   if (healthy < quorum) {
     const message = `${healthy} of ${voters.length} voters would be healthy, ${quorum} are needed`
     return blocker('Quorum', message)
