@@ -20,6 +20,8 @@ export interface Reply {
   readonly message?: Uint8Array
   /** Whether no member has seen the request. */
   readonly isUnsent?: boolean
+  /** The connection's error, if one kept the request from being sent. */
+  readonly cause?: Error | undefined
   /** The member had the request and has gone without a word: `status` is not its answer. */
   readonly isUnanswered?: true
 }

@@ -28,11 +28,21 @@ const GRPC = 'application/grpc'
 const CLOSED = status('unavailable', 'the client has been closed')
 const LOST = status('unavailable', 'the connection was lost before an answer came')
 const LATE = status('unavailable', 'no answer came in time')
+const UNREADABLE = status('unavailable', 'the answer is too large, or compressed')
+
+interface ChannelOptions {
+  readonly endpoints: readonly string[]
+  readonly credentials: Credentials
+  readonly timers: Timers
+  /** The endpoint that is asked first. */
+  readonly first: number
+  /** Unless this is false, a member without a leader refuses a call at once. */
+  readonly requiresLeader?: boolean
+  readonly messageBytesMax?: number
+}
 
 export class Http2Channel implements Channel {
-  readonly #endpoints: readonly string[]
-  readonly #credentials: Credentials
-  readonly #timers: Timers
+  readonly #options: ChannelOptions
   #next: number
   #connection: Connection | undefined
   /** Endpoints that cannot be used as they are. */
@@ -41,16 +51,8 @@ export class Http2Channel implements Channel {
   #hasWorked = false
   isClosed = false
 
-  constructor(options: {
-    readonly endpoints: readonly string[]
-    readonly credentials: Credentials
-    readonly timers: Timers
-    /** The endpoint that is asked first. */
-    readonly first: number
-  }) {
-    this.#endpoints = options.endpoints
-    this.#credentials = options.credentials
-    this.#timers = options.timers
+  constructor(options: ChannelOptions) {
+    this.#options = options
     this.#next = options.first
   }
 
@@ -67,7 +69,7 @@ export class Http2Channel implements Channel {
       const limit =
         timeoutMs === undefined
           ? undefined
-          : this.#timers.after(timeoutMs + GRACE_MS, () => finish(LATE))
+          : this.#options.timers.after(timeoutMs + GRACE_MS, () => finish(LATE))
       const onAbort = (): void => finish(LOST)
       const finish = (ending: Status): void => {
         limit?.cancel()
@@ -77,7 +79,7 @@ export class Http2Channel implements Channel {
         const trouble = this.#troubleOf(connection)
         if (trouble === undefined) {
           resolve({ status: ending, ...(message === undefined ? {} : { message }) })
-        } else resolve({ status: trouble, isUnsent: true })
+        } else resolve({ status: trouble, isUnsent: true, cause: connection.error })
       }
       signal?.addEventListener('abort', onAbort, { once: true })
       call.listen({
@@ -113,8 +115,9 @@ export class Http2Channel implements Channel {
 
   #connected(): Connection {
     if (this.#connection?.isUsable !== true) {
-      const endpoint = this.#endpoints[this.#next % this.#endpoints.length]!
-      this.#connection = new Connection(endpoint, this.#credentials, this.#timers)
+      const { endpoints } = this.#options
+      const endpoint = endpoints[this.#next % endpoints.length]!
+      this.#connection = new Connection(endpoint, this.#options)
     }
     return this.#connection
   }
@@ -131,7 +134,9 @@ export class Http2Channel implements Channel {
     if (isOurs || (isLasting && !this.#hasWorked)) this.#useless.add(endpoint)
     else this.#useless.delete(endpoint)
     const ending = status('unavailable', text)
-    return this.#useless.size === this.#endpoints.length ? { ...ending, isLasting: true } : ending
+    return this.#useless.size === this.#options.endpoints.length
+      ? { ...ending, isLasting: true }
+      : ending
   }
 
   /** What comes next goes to another member; calls under way stay where they are. */
@@ -152,17 +157,18 @@ class Connection {
   readonly #session: ClientHttp2Session
   readonly #pings: TimerHandle
   readonly endpoint: string
-  readonly #credentials: Credentials
+  readonly #options: ChannelOptions
   #isAnswering = true
-  #error: Error | undefined
+  error: Error | undefined
   /** What the member said as it hung up. */
   #farewell = ''
   /** Whether the member has said its first word: before it, no request counts. */
   wasOpen = false
 
-  constructor(endpoint: string, credentials: Credentials, timers: Timers) {
+  constructor(endpoint: string, channel: ChannelOptions) {
+    const { credentials, timers } = channel
     this.endpoint = endpoint
-    this.#credentials = credentials
+    this.#options = channel
     const options = {
       ...credentials,
       // As Go's programs do: an authority that is given counts, also when another one signed it.
@@ -182,7 +188,7 @@ class Connection {
     })
     // Each call hears of it by its own end.
     this.#session.on('error', (error) => {
-      this.#error = error
+      this.error = error
     })
     this.#session.once('close', () => this.#pings.cancel())
     this.#pings = timers.every(PING_MS, () => this.#ping())
@@ -196,20 +202,21 @@ class Connection {
   get trouble(): ReturnType<typeof troubleAt> {
     return troubleAt({
       endpoint: this.endpoint,
-      credentials: this.#credentials,
-      error: this.#error,
+      credentials: this.#options.credentials,
+      error: this.error,
       farewell: this.#farewell,
       nowMs: systemClock.wallMs(),
     })
   }
 
   begin(path: string, request: Uint8Array, { timeoutMs, token }: SendOptions): Http2Call {
+    const { requiresLeader = true, messageBytesMax = MESSAGE_BYTES_MAX } = this.#options
     const stream = this.#session.request({
       ':method': 'POST',
       ':path': path,
       'content-type': GRPC,
       te: 'trailers',
-      hasleader: 'true',
+      hasleader: String(requiresLeader),
       ...(token === undefined ? {} : { token }),
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${Math.ceil(timeoutMs)}m` }),
     })
@@ -217,12 +224,12 @@ class Connection {
     stream.on('error', (error) => {
       const cause = error.cause instanceof Error ? error.cause : error
       // It was given up here, and that is no reason.
-      if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.#error ??= cause
+      if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.error ??= cause
     })
     const head = Buffer.alloc(PREFIX_BYTES)
     head.writeUInt32BE(request.length, 1)
     stream.end(Buffer.concat([head, request]))
-    return new Http2Call(stream)
+    return new Http2Call(stream, messageBytesMax)
   }
 
   /** No more calls; ends with the last of them. */
@@ -231,12 +238,14 @@ class Connection {
   }
 
   close(): void {
+    this.#pings.cancel()
     this.#session.destroy()
   }
 
   #ping(): void {
-    if (!this.#isAnswering || !this.wasOpen) {
-      this.#session.destroy()
+    // A destroyed session throws on a ping, and emits `close` only when its socket has closed.
+    if (!this.#isAnswering || !this.wasOpen || this.#session.destroyed) {
+      this.close()
       return
     }
     this.#isAnswering = false
@@ -248,10 +257,12 @@ class Connection {
 
 class Http2Call implements LastingCall {
   readonly #stream: ClientHttp2Stream
+  readonly #messageBytesMax: number
   #ending: Status | undefined
 
-  constructor(stream: ClientHttp2Stream) {
+  constructor(stream: ClientHttp2Stream, messageBytesMax: number) {
     this.#stream = stream
+    this.#messageBytesMax = messageBytesMax
   }
 
   listen(listener: Listener): void {
@@ -262,7 +273,12 @@ class Http2Call implements LastingCall {
     }
     stream.on('response', onHeaders)
     stream.on('trailers', onHeaders)
-    stream.on('data', (chunk: Uint8Array) => void reader.push(chunk, MESSAGE_BYTES_MAX))
+    stream.on('data', (chunk: Uint8Array) => {
+      if (reader.push(chunk, this.#messageBytesMax) === undefined) return
+      this.#ending = UNREADABLE
+      reader.close()
+      stream.close(constants.NGHTTP2_CANCEL)
+    })
     stream.once('close', () => listener.ended(this.#ending ?? LOST))
   }
 
