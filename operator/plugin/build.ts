@@ -13,7 +13,7 @@ import { archiveOf } from './tar.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const PROGRAM = 'kubectl-raftbase'
 const ENTRY = '\0entry'
-const BUNDLED_PACKAGES = ['ws', 'yaml']
+const BUNDLED_PACKAGES = ['eventsource-parser', 'ws', 'yaml']
 /** It has a paragraph for each reason. */
 const REASONS_PAGE = 'docs/operator.md'
 
