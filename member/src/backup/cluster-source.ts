@@ -3,17 +3,19 @@
 // are asked: behind a tunnel, an address that a member advertises may be that of another cluster.
 
 import { reasonOf } from '../../../lib/connection-reason.ts'
-import type { ClientFlags } from '../cli/client-settings.ts'
-import { ANSWER_GRACE_MS, ClusterClient } from '../rest-client/cluster-client.ts'
-import { type Download, isOfUser, ProblemError } from '../rest-client/member-client.ts'
+import {
+  ANSWER_GRACE_MS,
+  type ClusterAccess,
+  ClusterClient,
+} from '../rest-client/cluster-client.ts'
+import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
+import type { Download } from '../rest-client/request.ts'
 import type { Status } from '../rest/contract.ts'
 import { BackupFailure, isFailure } from './failure.ts'
 
 /** How long one member may wait for the majority's confirmation. */
 const CONFIRM_MS = 10_000
 const ROUND_PAUSES = 10
-
-export type ClusterAccess = Omit<ClientFlags, 'output'>
 
 export interface Offer {
   readonly member: string

@@ -3,13 +3,24 @@
 
 import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
-import type { RestoreTarget } from '../cli/restore.ts'
+import type { InitialMember } from '../../../lib/identity.ts'
 import { roomOf } from '../boot/disk-space.ts'
 import { isMembersOwn, restoreDirectory } from '../node/snapshots/restore.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { readMetadata, RESTORED_FILE } from '../wal/metadata.ts'
 import { directoryFailure } from './failure.ts'
 import { loadBackup, type ReadOptions } from './reading.ts'
+
+/** The member that a restore makes. */
+export interface RestoreTarget {
+  readonly directory: string
+  readonly name: string
+  readonly token: string
+  readonly members: readonly InitialMember[]
+  readonly raiseRevisionBy: number
+  readonly compacts: boolean
+  readonly ifBlank: boolean
+}
 
 /** Called only once the directory is found blank. */
 type OpenBackup = () => Promise<ReadOptions>

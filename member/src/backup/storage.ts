@@ -2,7 +2,7 @@
 // with a BackupFailure.
 
 import type { Readable } from 'node:stream'
-import { systemTimers } from '../../../lib/clock.ts'
+import { untilStalled } from '../rest-client/body.ts'
 import { connectionFailure } from './failure.ts'
 
 /** How long a server may be silent. */
@@ -63,24 +63,16 @@ export async function* arriving(
   body: Readable,
   { server, signal }: { readonly server: string; readonly signal: AbortSignal },
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const watch = () =>
-    systemTimers.after(STALL_TIMEOUT_MS, () => body.destroy(new Error('nothing more came')))
   const stop = (): void => void body.destroy()
   signal.addEventListener('abort', stop)
-  let timer = watch()
   try {
     signal.throwIfAborted()
-    for await (const chunk of body as AsyncIterable<Buffer>) {
-      timer.cancel()
-      yield chunk
-      timer = watch()
-    }
+    yield* untilStalled(body, { stallTimeoutMs: STALL_TIMEOUT_MS })
   } catch (error) {
     signal.throwIfAborted()
     const isCut = (error as NodeJS.ErrnoException).code === 'ECONNRESET'
     throw connectionFailure(isCut ? new Error('the download broke off') : error, server)
   } finally {
-    timer.cancel()
     signal.removeEventListener('abort', stop)
     body.destroy()
   }

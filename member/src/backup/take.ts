@@ -3,7 +3,8 @@
 
 import type { BackupFacts, BackupTaken } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
-import { type ClusterAccess, type Offer, withSnapshot } from './cluster-source.ts'
+import type { ClusterAccess } from '../rest-client/cluster-client.ts'
+import { type Offer, withSnapshot } from './cluster-source.ts'
 import { BackupFailure, exists, failureOf, isFailure } from './failure.ts'
 import type { Progress } from './progress.ts'
 import { BackupChecker, checkBackup } from './reading.ts'

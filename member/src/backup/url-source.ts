@@ -1,7 +1,8 @@
 // A backup behind an http or https URL, which can only be read. The URL may be presigned or hold a password: no message shows
 // more of it than its origin and path.
 
-import type { IncomingMessage } from 'node:http'
+import http, { type IncomingMessage } from 'node:http'
+import https from 'node:https'
 import { systemTimers } from '../../../lib/clock.ts'
 import { BackupFailure, connectionFailure, notFound } from './failure.ts'
 import { showUrl } from './location.ts'
@@ -47,7 +48,7 @@ export class UrlSource implements BackupSource {
 
   #get(url: URL): Promise<IncomingMessage> {
     const { ca, signal } = this.#options
-    const { get } = process.getBuiltinModule(url.protocol === 'https:' ? 'node:https' : 'node:http')
+    const { get } = url.protocol === 'https:' ? https : http
     const options = { agent: false, ca, allowPartialTrustChain: true, signal }
     return new Promise((resolve, reject) => {
       const request = get(url, options, (response) => {

@@ -1,4 +1,4 @@
-// Who a command is once authentication is on: --user, --password and --password-file, and what to change when a member refuses.
+// Who a command is once authentication is on: --user, --password and --password-file.
 // No message here ever shows a password.
 
 import { variable } from '../../../lib/config.ts'
@@ -6,15 +6,11 @@ import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
 import type { Parsed } from '../../../lib/typed-text.ts'
 import { parsePath } from '../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../config/settings.ts'
+import type { ClientLogin } from '../rest-client/credentials.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
 
 const PASSWORD_FILE_BYTES_MAX = 4096
-
-export interface ClientLogin {
-  readonly user: string
-  readonly password: string
-}
 
 export const LOGIN_SETTINGS: readonly CommandSetting[] = [
   {
@@ -96,32 +92,4 @@ function readPasswordFile(text: string): Parsed<string> {
     if (error instanceof UnreadableFile) return { ok: false, reason: error.message }
     throw error
   }
-}
-
-export function authorizationOf({ user, password }: ClientLogin): string {
-  return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
-}
-
-interface RefusedProblem {
-  readonly code: string
-  readonly detail: string
-  readonly reason?: unknown
-}
-
-const CURES: Readonly<Record<string, string>> = {
-  userEmpty:
-    'authentication is on: give -user NAME with -password-file FILE, or set RAFTBASE_USER and RAFTBASE_PASSWORD',
-  authFailed:
-    'the user or the password is wrong: check both; root sets a new password with "etcdctl user passwd NAME"',
-  noPassword: 'the user has no password: give its certificate with -cert and -key, without -user',
-  userNotFound:
-    'no user has the common name of -cert: give -user, or have root add it with "etcdctl user add NAME --no-password"',
-}
-
-/** A member's words about credentials, for a reader who gives them as flags. */
-export function withLoginFlags<T extends RefusedProblem>(problem: T): T {
-  const { code, reason } = problem
-  if (code !== 'UNAUTHENTICATED' && code !== 'PERMISSION_DENIED') return problem
-  if (typeof reason !== 'string' || !Object.hasOwn(CURES, reason)) return problem
-  return { ...problem, detail: CURES[reason] }
 }

@@ -3,8 +3,9 @@
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
 import { parseAdvertiseUrl } from '../config/address.ts'
 import { listOf, oneOf } from '../config/setting-values.ts'
-import { type ClientLogin, LOGIN_SETTINGS, readClientLogin } from './client-login.ts'
-import { type ClientTls, readClientTls, TLS_CLIENT_SETTINGS } from './client-tls.ts'
+import type { ClusterAccess } from '../rest-client/cluster-client.ts'
+import { LOGIN_SETTINGS, readClientLogin } from './client-login.ts'
+import { readClientTls, TLS_CLIENT_SETTINGS } from './client-tls.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { CommandSetting } from './command.ts'
 
@@ -44,12 +45,8 @@ export const CLIENT_SETTINGS: readonly CommandSetting[] = [
   OUTPUT_SETTING,
 ]
 
-export interface ClientFlags {
-  readonly endpoints: readonly string[]
-  readonly timeoutMs: number
+export interface ClientFlags extends ClusterAccess {
   readonly output: (typeof OUTPUTS)[number]
-  readonly tls: ClientTls
-  readonly login?: ClientLogin | undefined
 }
 
 export function readClientFlags(flags: CommandFlags): ClientFlags {

@@ -14,12 +14,9 @@ import {
 import type { Command } from './command.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { shown, shownKey } from './key-text.ts'
-import {
-  type Download,
-  type MemberRequest,
-  ProblemError,
-  UnreachableError,
-} from '../rest-client/member-client.ts'
+import { type MemberRequest, ProblemError, UnreachableError } from '../rest-client/member-client.ts'
+import { readBody } from '../rest-client/body.ts'
+import type { Download } from '../rest-client/request.ts'
 import { renderTable } from './table.ts'
 
 /** What the largest answer takes, with room for what JSON puts around it. */
@@ -136,30 +133,15 @@ async function read(
   const failed: Failed[] = []
   for (const apiUrl of cluster.endpoints) {
     const timeoutMs = patienceFor(cluster, apiUrl)
-    const { signal } = new AbortController()
     try {
-      const download = await cluster.members.download({ apiUrl, path, signal, timeoutMs })
-      return { headers: download.headers, bytes: await collect(download) }
+      const download = await cluster.members.download({ apiUrl, path, timeoutMs })
+      return { headers: download.headers, bytes: await readBody(download.chunks, ANSWER_BYTES_MAX) }
     } catch (error) {
       if (error instanceof ProblemError && error.problem.status < 500) throw error
       failed.push({ url: apiUrl, error })
     }
   }
   throw new UnreachableError(describeFailed(failed))
-}
-
-async function collect(download: Download): Promise<Buffer> {
-  const parts: Uint8Array[] = []
-  let bytes = 0
-  for await (const chunk of download.chunks) {
-    bytes += chunk.length
-    if (bytes > ANSWER_BYTES_MAX) {
-      download.abort()
-      throw new Error('the answer is too large')
-    }
-    parts.push(chunk)
-  }
-  return Buffer.concat(parts)
 }
 
 /** At the first endpoint that takes it. */

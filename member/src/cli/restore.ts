@@ -1,9 +1,9 @@
 // `raftbase snapshot restore`.
 
-import type { InitialMember } from '../../../lib/identity.ts'
 import { resolve } from 'node:path'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
 import { parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
+import type { RestoreTarget } from '../backup/restore.ts'
 import { roomOf } from '../boot/disk-space.ts'
 import {
   integerIn,
@@ -23,17 +23,6 @@ import { renderPairs } from './table.ts'
 
 /** Half of the numbers there are: no revision of ours comes near the other half. */
 const BUMP_MAX = 2 ** 52
-
-/** The member that a restore makes. */
-export interface RestoreTarget {
-  readonly directory: string
-  readonly name: string
-  readonly token: string
-  readonly members: readonly InitialMember[]
-  readonly raiseRevisionBy: number
-  readonly compacts: boolean
-  readonly ifBlank: boolean
-}
 
 interface RestoreRequest extends RestoreTarget {
   readonly file: string

@@ -12,7 +12,8 @@ import { CommandError, type Printed, runClientCommand } from './client-command.t
 import { ANSWER_GRACE_MS, type ClusterClient } from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
 import { runLocalCommand } from './local-command.ts'
-import { type Download, isOfUser, ProblemError } from '../rest-client/member-client.ts'
+import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
+import type { Download } from '../rest-client/request.ts'
 import { withKind } from '../backup/snapshot-kind.ts'
 import { renderPairs } from './table.ts'
 

@@ -10,6 +10,7 @@ import { ClusterClient } from '../rest-client/cluster-client.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { shown, shownKey } from './key-text.ts'
+import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../rest-client/events.ts'
 import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
 
 interface Watched {
@@ -100,47 +101,15 @@ async function follow(
       const isGone = error instanceof ProblemError && error.problem.code === 'REVISION_COMPACTED'
       throw isGone ? compacted() : error
     })
-  for await (const event of eventsIn(chunks)) {
+  for await (const { event = '', data = '', id } of eventsOf(chunks, WATCH_EVENT_BYTES_MAX)) {
     state.heardAtMs = systemClock.monotonicMs()
-    if (event.type === 'compacted') throw compacted()
-    if (event.data !== '') print(event.type, event.data)
-    state.since = event.id ?? state.since
+    if (event === 'compacted') throw compacted()
+    if (data !== '') print(event, data)
+    state.since = id ?? state.since
   }
 }
 
 function compacted(): CommandError {
   const message = 'changes that were missed have been compacted: read the keys, then watch again'
   return new CommandError(message, 'REVISION_COMPACTED')
-}
-
-interface Event {
-  readonly type: string
-  readonly data: string
-  readonly id: string | undefined
-}
-
-/** One with an id and no data says where the watch begins; one with neither, that the member is still there. */
-async function* eventsIn(
-  chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Event, void, undefined> {
-  const decoder = new TextDecoder()
-  let rest = ''
-  for await (const chunk of chunks) {
-    const blocks = (rest + decoder.decode(chunk, { stream: true })).split('\n\n')
-    rest = blocks.pop()!
-    for (const block of blocks) {
-      const lines = new Map(
-        block.split('\n').map((line) => {
-          const mark = line.indexOf(': ')
-          return [line.slice(0, mark), line.slice(mark + 2)]
-        }),
-      )
-      const {
-        event: type = '',
-        data = '',
-        id,
-      } = Object.fromEntries(lines) as Record<string, string>
-      yield { type, data, id }
-    }
-  }
 }

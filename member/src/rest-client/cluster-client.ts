@@ -6,8 +6,8 @@ import { defined } from '../../../lib/defined.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import type { Membership, Nodes, Problem } from '../rest/contract.ts'
-import type { ClientFlags } from '../cli/client-settings.ts'
 import { isRefused } from './connection-errors.ts'
+import type { ClientLogin, ClientTls } from './credentials.ts'
 import {
   isOfUser,
   MemberClient,
@@ -24,6 +24,13 @@ export const ANSWER_GRACE_MS = 500
 const PAUSE_MS = 100
 /** A local read waits for nothing. */
 const READ_MS = 2000
+
+export interface ClusterAccess {
+  readonly endpoints: readonly string[]
+  readonly timeoutMs: number
+  readonly tls: ClientTls
+  readonly login?: ClientLogin | undefined
+}
 
 export type Change = Pick<MemberRequest, 'method' | 'path' | 'body'> & {
   readonly expectedEpoch?: number | undefined
@@ -53,7 +60,7 @@ export class ClusterClient {
   readonly #deadlineMs: number
   #knownNodes: KnownNodes = []
 
-  constructor({ endpoints, timeoutMs, tls, login }: Omit<ClientFlags, 'output'>) {
+  constructor({ endpoints, timeoutMs, tls, login }: ClusterAccess) {
     this.#client = new MemberClient({ timeoutMs: Math.min(timeoutMs, READ_MS), tls, login })
     this.#endpoints = endpoints
     this.#deadlineMs = systemClock.monotonicMs() + timeoutMs

@@ -1,5 +1,6 @@
 // What a request that failed tells of the address it was sent to. What it means in words, lib/connection-reason.ts says.
 
+import { connect } from 'node:tls'
 import { systemTimers } from '../../../lib/clock.ts'
 import { codeOf } from '../../../lib/connection-reason.ts'
 
@@ -17,7 +18,6 @@ export function isCut(error: unknown): boolean {
 
 /** Whether a server that closed a connection without an answer did so because it speaks TLS. */
 export function speaksTls(url: URL): Promise<boolean> {
-  const { connect } = process.getBuiltinModule('node:tls')
   return new Promise((resolve) => {
     const host = url.hostname.replace(/^\[|\]$/g, '')
     // Only asked whether it does: nothing is sent that would have to be trusted.

@@ -38,8 +38,7 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
     const answer = await members.ask(podNamed(pods, leader.name, 'to'), {
       method: 'POST',
       path: '/cluster/leader',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ target }),
+      json: { target },
     })
     const done = await members.json<TransferResult>(answer)
     result.leader = done.leaderName ?? done.leader

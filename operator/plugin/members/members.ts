@@ -1,14 +1,22 @@
 // Requests to the REST API of a cluster's members, through the API server. A read that fails is tried once more at a member
 // that serves; a change only if it was certainly not sent.
 
-import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Problem, Status } from '../../../member/src/rest/contract.ts'
+import { objectOf, problemOf, type RestAnswer } from '../../../member/src/rest-client/body.ts'
+import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../../member/src/rest-client/events.ts'
+import { RequestError } from '../../../member/src/rest-client/request-error.ts'
+import {
+  type Connection,
+  download,
+  request,
+  type RestRequest,
+} from '../../../member/src/rest-client/request.ts'
+import type { Status } from '../../../member/src/rest/contract.ts'
 import { memberHost, PORTS } from '../../src/api/names.ts'
 import { PODS } from '../../src/api/resource-types.ts'
 import { type MemberPod, podNamed, podsOf } from '../cluster.ts'
-import { Failure, isFailure, orFailure } from '../failure.ts'
-import { objectIn, readAll } from '../kube/streams.ts'
+import { Failure, isFailure, messageOf, orFailure } from '../failure.ts'
+import { BODY_BYTES_MAX } from '../kube/streams.ts'
 import { secured, TunnelAgent } from './agent.ts'
 import {
   type Asker,
@@ -19,23 +27,12 @@ import {
   rootLogin,
 } from './login.ts'
 
-export interface MemberRequest {
-  readonly method?: string
-  readonly path: string
-  readonly headers?: IncomingHttpHeaders
-  readonly body?: Buffer | string
-  readonly signal?: AbortSignal
-  readonly timeoutMs?: number
-}
-
-export interface MemberAnswer {
-  readonly status: number
-  readonly headers: IncomingHttpHeaders
-  readonly body: Buffer
-}
+type MemberRequest = Omit<RestRequest, 'timeoutMs' | 'bytesMax'> & { readonly timeoutMs?: number }
 
 const REQUEST_TIMEOUT_MS = 30_000
 const STATUS_TIMEOUT_MS = 10_000
+/** A watch sends a heartbeat every few seconds. */
+const SILENCE_MS_MAX = 30_000
 
 export class Members {
   readonly #asker: Asker
@@ -86,7 +83,7 @@ export class Members {
     this.#serving = this.#certificates = this.#login = undefined
   }
 
-  async askAny(asked: MemberRequest): Promise<MemberAnswer> {
+  async askAny(asked: MemberRequest): Promise<RestAnswer> {
     const isRead = (asked.method ?? 'GET') === 'GET'
     const first = await orFailure(this.ask(await this.serving(), asked))
     if (!isFailure(first)) {
@@ -100,71 +97,63 @@ export class Members {
     return this.ask(await this.serving(), asked)
   }
 
-  async ask(pod: MemberPod, asked: MemberRequest): Promise<MemberAnswer> {
+  async ask(pod: MemberPod, asked: MemberRequest): Promise<RestAnswer> {
     const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = asked
-    const late = AbortSignal.timeout(timeoutMs)
-    const signal = AbortSignal.any([late, ...(asked.signal === undefined ? [] : [asked.signal])])
-    const attempt = async (): Promise<MemberAnswer> => {
-      const answer = await this.send(pod, { ...asked, signal })
-      return { status: answer.statusCode!, headers: answer.headers, body: await readAll(answer) }
+    const endMs = performance.now() + timeoutMs
+    let isLate = false
+    const attempt = async (): Promise<RestAnswer> => {
+      const connection = await this.#connectionTo(pod)
+      const limits = { timeoutMs: Math.max(1, endMs - performance.now()), bytesMax: BODY_BYTES_MAX }
+      return request(connection, { ...asked, ...limits }).catch((error: unknown) => {
+        isLate = error instanceof RequestError && error.kind === 'timeout'
+        throw failureOf(error, asked.signal)
+      })
     }
     try {
       return await attempt().catch((error: unknown) => {
         // A tunnel can break while its member is well. A read gets a second one, within the same time.
-        if (method !== 'GET' || signal.aborted || !isFailure(error, 'broken')) throw error
+        const isOver = isLate || asked.signal?.aborted === true
+        if (method !== 'GET' || isOver || !isFailure(error, 'broken')) throw error
         return attempt()
       })
     } catch (error) {
       if (!isFailure(error, 'unreachable', 'broken')) throw error
-      const why = late.aborted ? `no answer within ${timeoutMs / 1000}s` : error.message
+      const why = isLate ? `no answer within ${timeoutMs / 1000}s` : error.message
       const isInDoubt = method !== 'GET' && error.kind === 'broken'
       const doubt = isInDoubt ? '; the change may or may not have been made' : ''
       throw new Failure(error.kind, `${pod.name}: ${why}${doubt}`)
     }
   }
 
-  /** Resolves with the head of the answer. The caller sets the deadline, by `signal`. */
-  async send(pod: MemberPod, asked: MemberRequest): Promise<IncomingMessage> {
-    const { method = 'GET', path, headers, body, signal } = asked
-    const { user, password } = await this.login()
-    const sent = request({
-      agent: this.#agentOf(pod),
-      host: memberHost(this.#asker.cluster, pod.name),
-      port: PORTS.api,
-      method,
-      path,
-      headers,
-      signal,
-      ...(password === undefined ? {} : { auth: `${user}:${password}` }),
-    })
-    return new Promise((resolve, reject) => {
-      const fail = (error: Error) => {
-        const why = `the connection broke (${error.message.trim()})`
-        reject(isFailure(error) ? error : new Failure('broken', why))
-      }
-      // A request that still waits for its tunnel tells of its end only once that is there.
-      const giveUp = () => fail(new Error('given up'))
-      signal?.addEventListener('abort', giveUp, { once: true })
-      sent.once('close', () => signal?.removeEventListener('abort', giveUp))
-      sent.on('response', resolve).on('error', fail).end(body)
-    })
+  /** Yields the server-sent events of `path` from the serving member, until that ends them. */
+  async *events(path: string, signal: AbortSignal): ReturnType<typeof eventsOf> {
+    const connection = await this.#connectionTo(await this.serving())
+    const times = { timeoutMs: SILENCE_MS_MAX, stallTimeoutMs: SILENCE_MS_MAX }
+    try {
+      const answer = await download(connection, {
+        path,
+        signal,
+        bytesMax: BODY_BYTES_MAX,
+        ...times,
+      })
+      if ('status' in answer) throw await this.refusalOf(answer)
+      yield* eventsOf(answer.chunks, WATCH_EVENT_BYTES_MAX)
+    } catch (error) {
+      throw failureOf(error, signal)
+    }
   }
 
-  async json<T>(answer: MemberAnswer): Promise<T> {
+  async json<T>(answer: RestAnswer): Promise<T> {
     if (answer.status >= 300) throw await this.refusalOf(answer)
-    const found = objectIn(answer.body.toString())
+    const found = objectOf(answer)
     if (found === undefined) throw new Failure('refused', 'the answer of the member is no JSON')
     return found as T
   }
 
-  async refusalOf({ status, body }: Pick<MemberAnswer, 'status' | 'body'>): Promise<Failure> {
-    const problem = objectIn(body.toString()) as Partial<Problem> | undefined
-    const {
-      detail = `the member answers with status ${status}`,
-      code,
-      field,
-      accepted,
-    } = problem ?? {}
+  async refusalOf(answer: RestAnswer): Promise<Failure> {
+    const { status } = answer
+    const problem = problemOf(answer)
+    const { detail = `the member answers with status ${status}`, code, field, accepted } = problem
     const { user, lack } = status === 401 || status === 403 ? await this.login() : {}
     if (lack !== undefined) {
       const other = 'or use --login USER with --password-file FILE'
@@ -173,7 +162,7 @@ export class Members {
     const parts = [
       `${detail}${code === undefined ? '' : ` (${code})`}`,
       ...(accepted === undefined ? [] : [`${field ?? 'it'} takes ${accepted}`]),
-      ...(problem?.outcome === 'unknown' ? ['the change may or may not have been made'] : []),
+      ...(problem.outcome === 'unknown' ? ['the change may or may not have been made'] : []),
       ...(status !== 401
         ? []
         : [`asked ${user ? `as ${user}` : 'without a password'}; --login names a user`]),
@@ -205,11 +194,14 @@ export class Members {
     throw noneAnswers(found.map(({ status }) => status).filter((one) => isFailure(one)))
   }
 
-  #agentOf(pod: MemberPod): TunnelAgent {
+  /** The URL says http in any case, because the agent adds TLS inside the tunnel. */
+  async #connectionTo(pod: MemberPod): Promise<Connection> {
+    const { user, password } = await this.login()
     const key = `${pod.name} ${pod.tls}`
     const agent = this.#agents.get(key) ?? new TunnelAgent(() => this.#connect(pod))
     this.#agents.set(key, agent)
-    return agent
+    const url = new URL(`http://${memberHost(this.#asker.cluster, pod.name)}:${PORTS.api}`)
+    return { url, agent, ...(password === undefined ? {} : { auth: `${user}:${password}` }) }
   }
 
   async #connect(pod: MemberPod): Promise<Duplex> {
@@ -220,6 +212,17 @@ export class Members {
     const servername = memberHost(cluster, pod.name)
     return secured(await open(), { ca, servername, ...(pod.tls === 'mutual' ? own : {}) })
   }
+}
+
+/** Words an error of the REST client. Any other error is returned as it is. */
+function failureOf(error: unknown, signal: AbortSignal | undefined): unknown {
+  if (signal?.aborted === true) return new Failure('broken', 'the connection broke (given up)')
+  if (!(error instanceof RequestError)) return error
+  const { kind, cause, message } = error
+  if (kind === 'timeout') return new Failure('broken', 'the member is silent')
+  if (kind === 'tooLarge') return new Failure('refused', message)
+  if (isFailure(cause)) return cause
+  return new Failure('broken', `the connection broke (${messageOf(cause).trim()})`)
 }
 
 /** One error for all members: a missing right is the same for each. */

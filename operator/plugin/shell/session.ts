@@ -10,15 +10,13 @@ import type {
   PutResult,
 } from '../../../member/src/rest/contract.ts'
 import { Failure, isFailure } from '../failure.ts'
-import { linesOf, objectIn, readAll } from '../kube/streams.ts'
+import { objectIn } from '../kube/streams.ts'
 import type { Members } from '../members/members.ts'
 import { type Output, plainText, tableOf } from '../output.ts'
 import { shellHelp, type Statement } from './statement.ts'
 import { quoted } from './words.ts'
 
 const PAGE_SIZE = 1000
-/** A watch says every few seconds that it lives. */
-const SILENCE_MS_MAX = 30_000
 
 interface SessionOptions {
   readonly members: Members
@@ -119,19 +117,11 @@ export class Session {
 
   /** Ends with an error that says where to go on: nothing is missed without a word. */
   async #watch({ key, number }: Statement, signal: AbortSignal): Promise<void> {
-    const silent = new AbortController()
-    const timer = setTimeout(() => silent.abort(), SILENCE_MS_MAX)
     let since = number
     let why = 'the member has ended it'
     try {
-      const answer = await this.#members.send(await this.#members.serving(), {
-        path: `/v1/watch${queryOf({ prefix: key.toString(), since })}`,
-        signal: AbortSignal.any([signal, silent.signal]),
-      })
-      const status = answer.statusCode!
-      if (status !== 200)
-        throw await this.#members.refusalOf({ status, body: await readAll(answer) })
-      for await (const { event, id, data } of eventsOf(linesOf(answer), () => timer.refresh())) {
+      const path = `/v1/watch${queryOf({ prefix: key.toString(), since })}`
+      for await (const { event, id, data } of this.#members.events(path, signal)) {
         const entry = objectIn(data ?? '') as KeyEntry | undefined
         if (event === 'compacted')
           throw new Failure('refused', 'the changes that come next are compacted')
@@ -143,9 +133,7 @@ export class Session {
       }
     } catch (error) {
       if (!isFailure(error, 'broken', 'unreachable')) throw error
-      why = silent.signal.aborted ? 'the member is silent' : error.message
-    } finally {
-      clearTimeout(timer)
+      why = error.message
     }
     if (signal.aborted) return
     this.#members.forget()
@@ -204,17 +192,4 @@ function queryOf(query: Readonly<Record<string, string | number | undefined>>): 
     value === undefined || value === '' ? [] : [`${name}=${encodeURIComponent(value)}`],
   )
   return parts.length === 0 ? '' : `?${parts.join('&')}`
-}
-
-/** Server-sent events, as members write them: each field on one line. */
-async function* eventsOf(lines: AsyncIterable<Buffer>, onLine: () => void) {
-  let fields: Partial<Record<string, string>> = {}
-  for await (const line of lines) {
-    onLine()
-    const [, name, value] = /^(event|id|data): (.*)$/s.exec(line.toString()) ?? []
-    if (name !== undefined) fields[name] = value
-    if (line.length > 0) continue
-    yield fields
-    fields = {}
-  }
 }

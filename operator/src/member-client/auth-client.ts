@@ -4,9 +4,12 @@
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
+import type { Reply } from '../../../member/src/client/channel.ts'
+import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
+import { CODES } from '../../../member/src/grpc/status.ts'
+import * as wire from '../../../member/src/wire/auth.gen.ts'
 import { Deadline } from '../deadline.ts'
-import { callGrpc, type Fields, type GrpcAnswer } from './grpc-call.ts'
-import { silenceOf } from './connections.ts'
+import { ANSWER_BYTES_MAX, silenceOf } from './connections.ts'
 import type { AuthAnswer, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
@@ -15,8 +18,12 @@ const STATUS_TIMEOUT_MS = 2000
 /** A member with little CPU needs a while for the hash of a password. */
 const TIMEOUT_MS = 8000
 
-/** gRPC's Canceled, DeadlineExceeded and Unavailable: the change may happen yet. */
-const UNKNOWN_STATUSES: ReadonlySet<number> = new Set([1, 4, 14])
+/** After these, the change may still happen. */
+const UNKNOWN_STATUSES: ReadonlySet<number> = new Set([
+  CODES.canceled,
+  CODES.deadlineExceeded,
+  CODES.unavailable,
+])
 
 /** etcd's clients tell its errors apart by their texts, so these never change. */
 const REFUSALS: ReadonlyMap<string, AuthRefusal> = new Map([
@@ -50,72 +57,90 @@ export class AuthClient implements AuthCaller {
     { token, signal }: Parameters<AuthCaller['call']>[2],
   ): Promise<AuthAnswer> {
     const usualMs = request.type === 'status' ? STATUS_TIMEOUT_MS : TIMEOUT_MS
-    const { timers, trust, mustLead, timeoutMs = usualMs } = this.#options
-    const [method, ...texts] = callOf(request)
-    const url = new URL(`/etcdserverpb.Auth/${method}`, baseUrl)
+    const { timers, mustLead, timeoutMs = usualMs } = this.#options
+    const [method, message] = callOf(request)
+    signal.throwIfAborted()
     if (!READS.has(request.type)) mustLead()
     const deadline = new Deadline({ timers, timeoutMs, signal })
+    let channel: Http2Channel | undefined
+    // Closing the channel ends the call, and leaves no connection to a member that hangs.
+    deadline.signal.addEventListener('abort', () => channel?.close())
     try {
-      return answerOf(
-        request,
-        await callGrpc(url, { texts, token, trust, signal: deadline.signal }),
-      )
+      channel = this.#channelTo(new URL(baseUrl))
+      const reply = await channel.call(`/etcdserverpb.Auth/${method}`, message, { token })
+      signal.throwIfAborted()
+      if (deadline.hasPassed) return { kind: 'unknown', detail: 'no answer in time' }
+      return answerOf(request, reply)
     } catch (error) {
       if (signal.aborted) throw error
-      return { kind: 'unknown', detail: silenceOf(error, deadline.hasPassed).detail }
+      return { kind: 'unknown', detail: silenceOf(error).detail }
     } finally {
       deadline.cancel()
+      channel?.close()
     }
+  }
+
+  /** Each call has a connection of its own: calls are rare, and certificates rotate. */
+  #channelTo(url: URL): Http2Channel {
+    const { timers, trust } = this.#options
+    return new Http2Channel({
+      endpoints: [url.origin],
+      first: 0,
+      credentials: url.protocol === 'https:' ? trust.of(url) : {},
+      timers,
+      requiresLeader: false,
+      messageBytesMax: ANSWER_BYTES_MAX,
+    })
   }
 }
 
-/** The method, then the fields of its request. */
-function callOf(request: AuthRequest): readonly [string, ...string[]] {
+function callOf(request: AuthRequest): readonly [method: string, message: Uint8Array] {
   switch (request.type) {
     case 'status':
-      return ['AuthStatus']
+      return ['AuthStatus', wire.encodeAuthStatusRequest({})]
     case 'login':
-      return ['Authenticate', request.user, request.password]
+      return ['Authenticate', wire.encodeAuthenticateRequest(accountOf(request))]
     case 'getUser':
-      return ['UserGet', request.user]
+      return ['UserGet', wire.encodeAuthUserGetRequest({ name: request.user })]
     case 'addRole':
-      return ['RoleAdd', request.role]
+      return ['RoleAdd', wire.encodeAuthRoleAddRequest({ name: request.role })]
     case 'addUser':
-      return ['UserAdd', request.user, request.password]
+      return ['UserAdd', wire.encodeAuthUserAddRequest(accountOf(request))]
     case 'deleteUser':
-      return ['UserDelete', request.user]
+      return ['UserDelete', wire.encodeAuthUserDeleteRequest({ name: request.user })]
     case 'setPassword':
-      return ['UserChangePassword', request.user, request.password]
+      return ['UserChangePassword', wire.encodeAuthUserChangePasswordRequest(accountOf(request))]
     case 'grantRole':
-      return ['UserGrantRole', request.user, request.role]
+      return ['UserGrantRole', wire.encodeAuthUserGrantRoleRequest(request)]
     case 'enable':
-      return ['AuthEnable']
+      return ['AuthEnable', wire.encodeAuthEnableRequest({})]
     case 'disable':
-      return ['AuthDisable']
+      return ['AuthDisable', wire.encodeAuthDisableRequest({})]
     default:
       return unreachable(request)
   }
 }
 
-function answerOf({ type }: AuthRequest, answer: GrpcAnswer): AuthAnswer {
-  if (!answer.isOk) {
-    const { status, message: detail } = answer
-    if (UNKNOWN_STATUSES.has(status)) return { kind: 'unknown', detail }
+function accountOf({ user, password }: Extract<AuthRequest, { password: string }>) {
+  return wire.newAuthUserAddRequest({ name: user, password })
+}
+
+/** Throws when the message cannot be decoded. */
+function answerOf({ type }: AuthRequest, { status, message, cause }: Reply): AuthAnswer {
+  if (cause !== undefined) return { kind: 'unknown', detail: silenceOf(cause).detail }
+  if (status.code !== CODES.ok) {
+    const detail = status.message || 'it gave no reason'
+    if (UNKNOWN_STATUSES.has(status.code)) return { kind: 'unknown', detail }
     return { kind: 'refused', detail, ...defined({ reason: REFUSALS.get(detail) }) }
   }
-  const { fields } = answer
+  if (message === undefined) return { kind: 'unknown', detail: 'its answer has no message' }
   if (type === 'status') {
-    return { kind: 'done', isEnabled: numberIn(fields, 2) !== 0, revision: numberIn(fields, 3) }
+    const { enabled, authRevision } = wire.decodeAuthStatusResponse(message)
+    return { kind: 'done', isEnabled: enabled, revision: authRevision }
   }
-  if (type === 'login') return { kind: 'done', ...defined({ token: textsIn(fields, 2)[0] }) }
-  return type === 'getUser' ? { kind: 'done', roles: textsIn(fields, 2) } : { kind: 'done' }
-}
-
-function numberIn(fields: Fields, field: number): number {
-  return fields.get(field)?.findLast((value) => typeof value === 'number') ?? 0
-}
-
-function textsIn(fields: Fields, field: number): readonly string[] {
-  const values = fields.get(field) ?? []
-  return values.flatMap((value) => (typeof value === 'number' ? [] : [value.toString('utf8')]))
+  if (type === 'login') {
+    return { kind: 'done', token: wire.decodeAuthenticateResponse(message).token }
+  }
+  if (type !== 'getUser') return { kind: 'done' }
+  return { kind: 'done', roles: wire.decodeAuthUserGetResponse(message).roles }
 }

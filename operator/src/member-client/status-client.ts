@@ -3,14 +3,12 @@
 
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
-import { Deadline } from '../deadline.ts'
-import { closeAgents, memberAgents, openGet, readText, silenceOf } from './connections.ts'
+import { request } from '../../../member/src/rest-client/request.ts'
+import { ANSWER_BYTES_MAX, ConnectionPool, silenceOf } from './connections.ts'
 import type { MemberTrust } from './trust.ts'
 import type { MemberAnswer, MemberClient } from './member-client.ts'
 
 const STATUS_TIMEOUT_MS = 2000
-/** Nine members with all their URLs are a few kilobytes. */
-const STATUS_BYTES_MAX = 256 * 1024
 
 interface StatusClientOptions {
   readonly timers: Timers
@@ -20,7 +18,7 @@ interface StatusClientOptions {
 
 export class StatusClient implements MemberClient {
   readonly #options: StatusClientOptions
-  readonly #agents = memberAgents()
+  readonly #pool = new ConnectionPool()
 
   constructor(options: StatusClientOptions) {
     this.#options = options
@@ -30,29 +28,19 @@ export class StatusClient implements MemberClient {
     baseUrl: string,
     { signal }: { readonly signal: AbortSignal },
   ): Promise<MemberAnswer> {
-    const { timers, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
-    const deadline = new Deadline({ timers, timeoutMs, signal })
+    const { timers, trust, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
+    const asked = { path: '/v1/status', bytesMax: ANSWER_BYTES_MAX, timers, timeoutMs, signal }
     try {
-      const answer = await openGet(new URL('/v1/status', baseUrl), {
-        agents: this.#agents,
-        trust: this.#options.trust,
-        accept: 'application/json',
-        signal: deadline.signal,
-      })
-      const text = await readText(answer, STATUS_BYTES_MAX)
-      if (text === undefined) return malformed('its answer is too large')
-      if (answer.statusCode !== 200) return malformed(`it answers ${answer.statusCode ?? 0}`)
-      return readStatus(text)
+      const { status, body } = await request(this.#pool.to(baseUrl, trust), asked)
+      return status === 200 ? readStatus(body.toString()) : malformed(`it answers ${status}`)
     } catch (error) {
       if (signal.aborted) throw error
-      return silenceOf(error, deadline.hasPassed)
-    } finally {
-      deadline.cancel()
+      return silenceOf(error)
     }
   }
 
   close(): void {
-    closeAgents(this.#agents)
+    this.#pool.close()
   }
 }
 

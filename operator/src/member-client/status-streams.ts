@@ -4,18 +4,21 @@
 import type { Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
+import { eventsOf } from '../../../member/src/rest-client/events.ts'
+import { download } from '../../../member/src/rest-client/request.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
 import { DecorrelatedBackoff } from '../controller/backoff.ts'
 import type { Enqueue } from '../controller/reconciler.ts'
-import { Deadline, pause } from '../deadline.ts'
-import { EventParser } from './event-stream.ts'
-import { openGet } from './connections.ts'
+import { pause } from '../deadline.ts'
+import { ANSWER_BYTES_MAX, connectionTo } from './connections.ts'
 import type { FollowedMember, MemberStreams } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
 const CONNECT_TIMEOUT_MS = 5000
 /** Members send a comment every few seconds. */
 const INACTIVITY_MS = 30_000
+/** An event is a status without its lists. */
+const EVENT_BYTES_MAX = 64 * 1024
 const BACKOFF_BASE_MS = 200
 const BACKOFF_MAX_MS = 10_000
 /** Streams of all clusters together; members beyond are polled only. */
@@ -121,42 +124,28 @@ export class StatusStreams implements MemberStreams {
 
   /** Reads one stream to its end, whatever that is; returns whether it had been open. Never throws. */
   async #read(baseUrl: string, signal: AbortSignal, onEvent: () => void): Promise<boolean> {
-    const { timers, inactivityMs = INACTIVITY_MS, log } = this.#options
-    const connecting = new Deadline({ timers, timeoutMs: CONNECT_TIMEOUT_MS, signal })
+    const { timers, trust, inactivityMs = INACTIVITY_MS, log } = this.#options
     let isOpen = false
     try {
-      const answer = await openGet(new URL('/v1/status/stream', baseUrl), {
-        agents: false,
-        trust: this.#options.trust,
-        accept: 'text/event-stream',
-        signal: connecting.signal,
+      const answer = await download(connectionTo(baseUrl, trust), {
+        path: '/v1/status/stream',
+        headers: { accept: 'text/event-stream' },
+        timeoutMs: CONNECT_TIMEOUT_MS,
+        stallTimeoutMs: inactivityMs,
+        bytesMax: ANSWER_BYTES_MAX,
+        timers,
+        signal,
       })
-      connecting.stopTimer()
-      if (answer.statusCode !== 200) {
-        answer.destroy()
-        return false
-      }
+      if ('status' in answer) return false
       isOpen = true
       this.#openCount++
-      const parser = new EventParser()
-      let silence = timers.after(inactivityMs, () => answer.destroy())
-      try {
-        for await (const chunk of answer as AsyncIterable<Uint8Array>) {
-          silence.cancel()
-          silence = timers.after(inactivityMs, () => answer.destroy())
-          const events = parser.push(chunk)
-          if (events === undefined) break
-          if (events.some(({ name }) => name === 'status')) onEvent()
-        }
-      } finally {
-        silence.cancel()
-        answer.destroy()
+      for await (const { event } of eventsOf(answer.chunks, EVENT_BYTES_MAX)) {
+        if (event === 'status') onEvent()
       }
     } catch (err) {
       // Members come and go: the reconcile that an end triggers says what is wrong, if anything is.
       log.debug({ err, baseUrl }, 'status stream failed')
     } finally {
-      connecting.cancel()
       if (isOpen) this.#openCount--
     }
     return isOpen

@@ -1,6 +1,7 @@
 // How a change finds the leader from any endpoint, and how long it tries.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { systemTimers } from '../../../lib/clock.ts'
 import { command, type FakeMember, fakeMember, type Reply } from './support.ts'
 
 const DONE: Reply = { json: { compactRevision: 5, revision: 9 } }
@@ -33,7 +34,7 @@ test('whom a member names as the leader is asked next, and again later, though n
 })
 
 test('a member has three seconds and a little to say so, and nobody is asked once time is up', async () => {
-  const patience = vi.spyOn(AbortSignal, 'timeout')
+  const patience = vi.spyOn(systemTimers, 'after')
   const now = performance.now.bind(performance)
   let aheadMs = 0
   vi.spyOn(performance, 'now').mockImplementation(() => now() + aheadMs)
@@ -50,7 +51,8 @@ test('a member has three seconds and a little to say so, and nobody is asked onc
   })
   expect([slow.asked.length, other.asked.length]).toEqual([1, 0])
   expect(slow.asked[0]!.query.get('timeout')).toBe('3000ms')
-  expect(patience.mock.calls).toEqual([[3500]])
+  // The first timer bounds the answer, and the second the connection.
+  expect(patience.mock.calls.map(([delayMs]) => delayMs)).toEqual([3500, 2000])
 })
 
 test('the members are those that the leader has, whoever was asked', async () => {

@@ -7,7 +7,6 @@ import type { AddressInfo, Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { EventParser } from '../../../operator/src/member-client/event-stream.ts'
 import { StatusClient } from '../../../operator/src/member-client/status-client.ts'
 import { StatusStreams } from '../../../operator/src/member-client/status-streams.ts'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
@@ -279,24 +278,5 @@ describe('status streams', () => {
     open[0]!.write('x'.repeat(70_000))
     await eventually('it gives up and connects anew', () => open.length === 2)
     expect(open.length).toBe(2)
-  })
-})
-
-function parse(chunks: readonly string[]): unknown[] {
-  const parser = new EventParser()
-  return chunks.flatMap((chunk): unknown[] => [...(parser.push(Buffer.from(chunk)) ?? ['refused'])])
-}
-
-describe('the parser of server-sent events', () => {
-  test.each<[string, readonly string[], readonly unknown[]]>([
-    ['one event', ['event: status\ndata: {}\n\n'], [{ name: 'status', data: '{}' }]],
-    ['an event cut anywhere', 'event: a\ndata: b\n\n'.split(''), [{ name: 'a', data: 'b' }]],
-    ['lines that end in CR LF', ['event: a\r\ndata: b\r\n\r\n'], [{ name: 'a', data: 'b' }]],
-    ['data of several lines', ['data: a\ndata: b\n\n'], [{ name: 'message', data: 'a\nb' }]],
-    ['an event without data', ['event: a\n\n'], []],
-    ['comments and unknown fields', [': hello\nid: 7\nretry: 10\n\n'], []],
-    ['an unfinished event', ['data: a\n'], []],
-  ])('%s', (_what, chunks, events) => {
-    expect(parse(chunks)).toEqual(events)
   })
 })

@@ -1,0 +1,65 @@
+// Describes the certificates and the login of a command or a backup tool, and explains which flag
+// to change when they do not work. No message here ever shows a password.
+
+import { whyNotBelieved } from '../../../lib/tls/dialled-certificate.ts'
+import { SPEAKS_NO_TLS, troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
+import { refusalOf } from '../../../lib/tls/judge.ts'
+import type { Problem } from '../rest/contract.ts'
+
+export interface ClientTls {
+  /** PEM; undefined: the authorities that Node.js trusts. */
+  readonly ca: Buffer | undefined
+  readonly cert: Buffer | undefined
+  readonly key: Buffer | undefined
+}
+
+export interface ClientLogin {
+  readonly user: string
+  readonly password: string
+}
+
+/** What TLS has to do with a request that has failed, and what to change; undefined when it has nothing to do with it. */
+export function explainTls(
+  error: unknown,
+  about: { readonly url: URL; readonly tls: ClientTls | undefined; readonly nowMs: number },
+): string | undefined {
+  const { url, tls, nowMs } = about
+  if (url.protocol === 'http:') {
+    const isCut = (error as NodeJS.ErrnoException).code === 'ECONNRESET'
+    return isCut
+      ? `closed the connection without an answer, as a member with certificates does to http: try https://${url.host}`
+      : undefined
+  }
+  const refusal = refusalOf(error)
+  if (refusal === undefined) {
+    const trouble = troubleOfDial(error)
+    return trouble === SPEAKS_NO_TLS ? `${trouble} (try http://${url.host})` : trouble
+  }
+  const [trusted, cure] =
+    tls?.ca === undefined
+      ? ['that Node.js trusts', 'name the file of the one that has signed it (-cacert)']
+      : ['in the file of -cacert', 'name the file of the one that has signed it']
+  return whyNotBelieved(refusal, { nowMs, trusted, cure })
+}
+
+const CURES: Readonly<Record<string, string>> = {
+  userEmpty:
+    'authentication is on: give -user NAME with -password-file FILE, or set RAFTBASE_USER and RAFTBASE_PASSWORD',
+  authFailed:
+    'the user or the password is wrong: check both; root sets a new password with "etcdctl user passwd NAME"',
+  noPassword: 'the user has no password: give its certificate with -cert and -key, without -user',
+  userNotFound:
+    'no user has the common name of -cert: give -user, or have root add it with "etcdctl user add NAME --no-password"',
+}
+
+/** Rewords a member's refusal of credentials for a user who gave them as flags. */
+export function withFlags(problem: Problem & { readonly got?: string }): Problem {
+  const { code, reason = '', detail, got } = problem
+  if (code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED') {
+    return Object.hasOwn(CURES, reason) ? { ...problem, detail: CURES[reason]! } : problem
+  }
+  if (code !== 'CERTIFICATE_REFUSED') return problem
+  if (reason === 'missing') return { ...problem, detail: `${detail}: name one with -cert and -key` }
+  const shown = got === undefined ? '' : ` (${got})`
+  return { ...problem, detail: `refuses the certificate of -cert, and says: ${detail}${shown}` }
+}
