@@ -43,6 +43,10 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
+const HEALTH: AllowedImport = { path: 'member/src/console/page/health.ts' }
+const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body', 'events'].map(
+  (name) => ({ path: `member/src/rest-client/${name}.ts` }),
+)
 const RAFT_TYPES: readonly AllowedImport[] = [
   types('member/src/raft/types.ts'),
   types('member/src/raft/message.ts'),
@@ -217,11 +221,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
+  { root: 'member/src/rest-client/', imports: [LIB, types('member/src/rest/contract.ts')] },
   { root: 'member/src/' },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
   {
     root: 'operator/src/resources/',
-    imports: [ASSERT, ...SHARED_WITH_MEMBER, { path: 'operator/src/api/' }],
+    imports: [ASSERT, ...SHARED_WITH_MEMBER, HEALTH, { path: 'operator/src/api/' }],
     externals: [],
   },
   ...PLANNING.map(
@@ -230,6 +235,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       imports: [
         ASSERT,
         ...SHARED_WITH_MEMBER,
+        HEALTH,
         { path: 'operator/src/api/' },
         { path: 'operator/src/resources/' },
         ...PLANNING.map((path) => ({ path })),
@@ -310,14 +316,19 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       types('operator/src/api/kube-object.ts'),
       { path: 'operator/src/controller/backoff.ts' },
       types('operator/src/controller/reconciler.ts'),
+      ...REST_CLIENT,
+      types('member/src/client/channel.ts'),
+      { path: 'member/src/client/http2-channel.ts' },
+      { path: 'member/src/grpc/status.ts' },
+      { path: 'member/src/wire/auth.gen.ts' },
       types('member/src/rest/contract.ts'),
       OPERATOR_DEADLINE,
     ],
-    externals: ['node:http', 'node:http2', 'node:https'],
+    externals: ['node:http', 'node:https'],
   },
   {
     root: 'operator/src/',
-    imports: [LIB, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
+    imports: [LIB, HEALTH, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
   },
   {
     // A client of the API server, bundled to one file.
@@ -327,6 +338,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'operator/src/api/' },
       { path: 'operator/src/pki/' },
       { path: 'operator/src/version.ts' },
+      HEALTH,
+      ...REST_CLIENT,
       types('member/src/rest/contract.ts'),
     ],
   },
@@ -354,6 +367,7 @@ export const PACKAGE_HOMES: readonly {
   { name: 'rolldown', homes: ['operator/plugin/build.ts'] },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
+  { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
   { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
@@ -402,11 +416,10 @@ export const SEAMS: readonly Seam[] = [
     code: /\bDate\s*\.\s*now\b|(?<![\w$.#])Date\s*\(\s*\)|\bnew\s+Date\b(?!\s*\(\s*[^)\s])|(?<![\w$.#])(?:performance|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b(?!\s*[:?])|\bprocess\s*\.\s*(?:hrtime|nextTick)\b|\bAbortSignal\s*\.\s*timeout\b/,
     modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
     within: SOURCES,
-    // The second only measures this process; the next two are clients, outside every simulation.
+    // The second only measures this process; the third is a client, outside every simulation.
     homes: [
       'lib/clock.ts',
       'lib/process-metrics.ts',
-      'member/src/rest-client/member-client.ts',
       'member/src/console/page/',
       ...SIMULATOR_HOMES,
     ],
