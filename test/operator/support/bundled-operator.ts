@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const FOLDERS = [join(ROOT, 'lib/'), join(ROOT, 'operator/src/')]
+const FOLDERS = ['lib/', 'member/src/', 'operator/'].map((folder) => join(ROOT, folder))
 const CLIENT = '@kubernetes/client-node'
 const ENTRY = '\0entry'
 /** Node.js itself writes its compile cache at the end of the process, which a killed one never reaches. */
