@@ -11,14 +11,14 @@ import { integerIn, parseDataDir } from '../../config/setting-values.ts'
 import { DEV_MEMBER_COUNTS, DEV_PORT_OFFSET_MAX } from '../../config/settings.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
-import type { ClientTls } from '../client-tls.ts'
+import type { ClientTls } from '../../rest-client/credentials.ts'
 import { certificatePaths, type DevCertificates, makeCertificates } from './certificates.ts'
 import { DevMembers, NODE_FLAGS, type MemberEnd } from './members.ts'
 import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
 import { lifelineCut } from '../lifeline.ts'
 import { type LogLine, renderLogLine } from '../log-line.ts'
-import { isOfUser, MemberClient } from '../member-client.ts'
+import { isOfUser, MemberClient } from '../../rest-client/member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
 const ANSWER_TIMEOUT_MS = 500

@@ -1,0 +1,177 @@
+// Asks single members on behalf of a command or a backup tool. It connects directly, with the
+// user's credentials, and tells refusals apart from requests that never reached a member.
+
+import http from 'node:http'
+import https from 'node:https'
+import { systemClock } from '../../../lib/clock.ts'
+import type { Nodes, Problem, Status } from '../rest/contract.ts'
+import { objectOf, problemOf, type RestAnswer } from './body.ts'
+import { isCut, speaksTls } from './connection-errors.ts'
+import { type ClientLogin, type ClientTls, explainTls, withFlags } from './credentials.ts'
+import { RequestError } from './request-error.ts'
+import { type Connection, type Download, download, request } from './request.ts'
+
+const POOL = { keepAlive: true, maxSockets: 4 } as const
+const ANSWER_BYTES_MAX = 1024 * 1024
+/** A host that is gone answers nothing at all, not even a refusal: the next one is asked sooner than the answer is due. */
+const CONNECT_TIMEOUT_MS = 2000
+/** Of an answer that has begun, between two pieces of it. */
+const STALL_TIMEOUT_MS = 30_000
+
+export interface MemberRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+  readonly apiUrl: string
+  /** With its query. */
+  readonly path: string
+  /** Sent as JSON. */
+  readonly body?: object
+  /** Sent as it is. */
+  readonly value?: Uint8Array | undefined
+  /** Instead of the client's own. */
+  readonly timeoutMs?: number
+}
+
+/** A member's answer that is a refusal: the problem document of docs/errors.md. */
+export class ProblemError extends Error {
+  readonly problem: Problem
+
+  constructor(problem: Problem) {
+    const said = withFlags(problem)
+    super(said.detail)
+    this.name = 'ProblemError'
+    this.problem = said
+  }
+}
+
+/** Whether the user is refused: every member has the same users, so asking another one is no use. */
+export function isOfUser(error: unknown): error is ProblemError {
+  if (!(error instanceof ProblemError)) return false
+  return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
+}
+
+/** No member took the request: nothing was sent, or what answered is no member. */
+export class UnreachableError extends Error {
+  constructor(message: string, cause?: unknown) {
+    super(message, { cause })
+    this.name = 'UnreachableError'
+  }
+}
+
+export class MemberClient {
+  readonly #agent = new http.Agent(POOL)
+  readonly #secureAgent: https.Agent
+  readonly #timeoutMs: number
+  readonly #tls: ClientTls | undefined
+  readonly #login: ClientLogin | undefined
+
+  constructor(options: {
+    readonly timeoutMs: number
+    readonly tls?: ClientTls
+    readonly login?: ClientLogin | undefined
+  }) {
+    this.#login = options.login
+    this.#timeoutMs = options.timeoutMs
+    this.#tls = options.tls
+    // A CA that the user names is trusted even if it is an intermediate one, as in Go's programs.
+    this.#secureAgent = new https.Agent({ ...POOL, ...options.tls, allowPartialTrustChain: true })
+  }
+
+  /** What this member says about itself. Rejects when it does not answer in time or not as a member does. */
+  async status(apiUrl: string): Promise<Status> {
+    const answer = await this.request({ method: 'GET', apiUrl, path: '/v1/status' })
+    // One that is parked may not know its id.
+    if (typeof answer['dataDirectory'] !== 'object') throw notAMember()
+    return answer as unknown as Status
+  }
+
+  /** Every member as this one sees it. Rejects as {@link status}. */
+  async nodes(apiUrl: string): Promise<Nodes['nodes']> {
+    const answer = await this.request({ method: 'GET', apiUrl, path: '/cluster/nodes' })
+    if (!Array.isArray(answer['nodes'])) throw notAMember()
+    return answer['nodes'] as Nodes['nodes']
+  }
+
+  /**
+   * The JSON object of a successful answer. Rejects with ProblemError for a refusal, with UnreachableError when the request
+   * certainly did not reach a member, and with any other error when it may have.
+   */
+  async request(options: MemberRequest): Promise<Readonly<Record<string, unknown>>> {
+    const { method, apiUrl, path, body: json, value: body, timeoutMs = this.#timeoutMs } = options
+    const headers = body === undefined ? {} : { 'content-type': 'application/octet-stream' }
+    const limits = { timeoutMs: Math.max(1, timeoutMs), bytesMax: ANSWER_BYTES_MAX }
+    const answer = await this.#ask(new URL(path, apiUrl), (connection, target) =>
+      request(connection, { method, path: target, headers, json, body, ...limits }),
+    )
+    const result = answer.status === 200 ? objectOf(answer) : undefined
+    if (result === undefined) throw refusalIn(answer)
+    return result
+  }
+
+  /**
+   * The body of a successful answer, as it arrives. Rejects as `request` until the answer has begun, within `timeoutMs`;
+   * afterwards `chunks` throws when the connection breaks, when nothing comes for STALL_TIMEOUT_MS or when `signal` aborts.
+   */
+  async download(
+    options: Pick<MemberRequest, 'apiUrl' | 'path' | 'timeoutMs'> & {
+      readonly signal?: AbortSignal
+    },
+  ): Promise<Download> {
+    const { apiUrl, path, signal, timeoutMs = this.#timeoutMs } = options
+    const limits = { timeoutMs, bytesMax: ANSWER_BYTES_MAX, stallTimeoutMs: STALL_TIMEOUT_MS }
+    const answer = await this.#ask(new URL(path, apiUrl), (connection, target) =>
+      download(connection, { path: target, signal, ...limits }),
+    )
+    if ('status' in answer) throw refusalIn(answer)
+    return answer
+  }
+
+  close(): void {
+    this.#agent.destroy()
+    this.#secureAgent.destroy()
+  }
+
+  /** Gives `send` the connection and the path of `url`, and explains why no answer began. */
+  async #ask<T>(url: URL, send: (connection: Connection, path: string) => Promise<T>): Promise<T> {
+    const isSecure = url.protocol === 'https:'
+    const connection = {
+      url,
+      agent: isSecure ? this.#secureAgent : this.#agent,
+      connectTimeoutMs: CONNECT_TIMEOUT_MS,
+      ...(this.#login && { auth: `${this.#login.user}:${this.#login.password}` }),
+    }
+    try {
+      return await send(connection, url.pathname + url.search)
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.phase === 'reading') throw error
+      const { cause = error, message, phase } = error
+      // A server with TLS closes a plaintext connection without an answer.
+      if (isCut(error) && !isSecure && (await speaksTls(url))) {
+        throw new UnreachableError(`it speaks https, not http: try https://${url.host}`, cause)
+      }
+      const why = explainTls(cause, { url, tls: this.#tls, nowMs: systemClock.wallMs() }) ?? message
+      throw phase === 'connecting' ? new UnreachableError(why, cause) : new Error(why, { cause })
+    }
+  }
+}
+
+/** Other ports of a member answer as well, and know nothing of what is asked here. */
+function refusalIn(answer: RestAnswer): Error {
+  const { status } = answer
+  const problem = problemOf(answer)
+  const { code, detail, reason } = problem
+  if (status < 400 || detail === undefined) {
+    // A proxy may have passed the request on and lost the answer.
+    if (status >= 500) return new Error(`what answers is no member, and failed (HTTP ${status})`)
+    return notAMember()
+  }
+  if (code === undefined) return new UnreachableError(detail)
+  const isPeerPort = code === 'NOT_FOUND' && reason === 'malformed'
+  if (isPeerPort) return new UnreachableError(`${detail}; ${GIVE_API}`)
+  return new ProblemError(problem as Problem)
+}
+
+const GIVE_API = 'give the address of the REST API (-api-addr, port 8080 by default)'
+
+function notAMember(): UnreachableError {
+  return new UnreachableError(`does not answer as a member does; ${GIVE_API}`)
+}
