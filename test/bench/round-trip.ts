@@ -37,7 +37,11 @@ const admission = new Admission({
   read: () => Promise.resolve(),
 })
 const app = createRestApp({
-  node: Object.assign(member, { keys: new Keys(() => member), mustServe: () => member }),
+  node: Object.assign(member, {
+    keys: new Keys(() => member),
+    serving: member,
+    mustServe: () => member,
+  }),
   admission,
   log: createLogger({ level: 'silent' }),
   metrics: new Registry(),

@@ -109,7 +109,7 @@ test('it says until when its certificate lasts, and for which advertised hosts i
   )
   const seconds = Math.floor(VALID.notAfterMs / 1000)
   const name = 'raftbase_tls_certificate_expiry_seconds'
-  expect(registry.render()).toContain(`${name}{use="client"} ${seconds}\n`)
+  expect(await registry.render()).toContain(`${name}{use="client"} ${seconds}\n`)
   const warned = lines.filter((line) => line.includes('not valid for advertised hosts'))
   expect(warned.map((line) => (JSON.parse(line) as { missing: unknown }).missing)).toEqual([
     ['db.example', '10.0.0.1'],

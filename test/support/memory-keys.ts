@@ -8,15 +8,16 @@ import {
   type KeyNode,
   type KeyWatch,
 } from '../../member/src/node/key-node.ts'
-import type { KeyValue, MemberRequests } from '../../member/src/node/member-node.ts'
+import type { KeyValue } from '../../member/src/node/member-node.ts'
+import type { ServingMember } from '../../member/src/node/serving-member.ts'
 
 export class MemoryKeys implements KeyNode {
-  readonly #node: MemberRequests
+  readonly #node: Pick<ServingMember, 'get' | 'put' | 'delete'>
   /** Of every key that was ever written, by its bytes as Latin-1. */
   readonly #names: () => Iterable<string>
   readonly #listeners = new Map<KeyListener, string>()
 
-  constructor(node: MemberRequests, names: () => Iterable<string>) {
+  constructor(node: Pick<ServingMember, 'get' | 'put' | 'delete'>, names: () => Iterable<string>) {
     this.#node = node
     this.#names = names
   }

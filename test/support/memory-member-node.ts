@@ -2,6 +2,7 @@
 // `mode` says how the cluster behind it is doing. Waits are real: they end at their deadline or when the client goes.
 
 import { RaftbaseError } from '../../lib/errors.ts'
+import type { AuthNode } from '../../member/src/node/auth-node.ts'
 import type {
   CallOptions,
   CompactionResult,
@@ -11,8 +12,6 @@ import type {
   FinalizeResult,
   GetResult,
   KeyValue,
-  MemberNode,
-  MemberRequests,
   MembershipOutcome,
   MembershipRequest,
   NodeInfo,
@@ -22,6 +21,7 @@ import type {
   PutResult,
   SnapshotExport,
 } from '../../member/src/node/member-node.ts'
+import type { MemberNode, ServingMember } from '../../member/src/node/serving-member.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { MemoryKeys } from './memory-keys.ts'
 
@@ -55,7 +55,8 @@ function peer(
   return { id, name, connected: seen.match !== undefined, ...seen }
 }
 
-export class MemoryMemberNode implements MemberNode, MemberRequests {
+export class MemoryMemberNode implements MemberNode {
+  access: AuthNode | undefined
   mode: ClusterMode = 'normal'
   state: NodeStatus['state'] = 'running'
   leader: MemberId | undefined = MEMBER_IDS[0]
@@ -74,8 +75,11 @@ export class MemoryMemberNode implements MemberNode, MemberRequests {
   #compactRevision = 0
   #watchers: (() => void)[] = []
 
-  mustServe(): MemberRequests {
-    return this
+  /** It has only the methods that REST and the probes call. */
+  readonly serving = this as unknown as ServingMember
+
+  mustServe(): ServingMember {
+    return this.serving
   }
 
   async put(
@@ -87,6 +91,7 @@ export class MemoryMemberNode implements MemberNode, MemberRequests {
     const previous = history.at(-1)?.kv
     this.#revision++
     const kv: KeyValue = {
+      lease: '',
       key: request.key.slice(),
       value: request.value.slice(),
       createRevision: previous?.createRevision ?? this.#revision,

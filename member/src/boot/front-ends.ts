@@ -119,7 +119,7 @@ function createGrpc(options: ClientOptions): GrpcServer {
   const { config, live, host, log } = options
   return new GrpcServer({
     ...config.grpc,
-    member: () => host.serving,
+    node: host,
     meters: registerCallMetrics(options.registry, systemClock, (path) =>
       options.view.traffic.of(path),
     ),

@@ -5,7 +5,8 @@ import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../lib/etcd-version.ts
 import type { Registry } from '../../../lib/metrics.ts'
 import { failureStatus } from '../etcd-api/server.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
-import type { Consistency, MemberNode, NodeStatus } from '../node/member-node.ts'
+import type { Consistency, NodeStatus } from '../node/member-node.ts'
+import type { MemberNode } from '../node/serving-member.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'
 
 /** One byte: the read of a probe is of a key that need not exist. */
@@ -54,7 +55,7 @@ export async function answerEndpoint(
 ): Promise<ShortAnswer | undefined> {
   // The only one that takes every method.
   if (path === '/metrics') {
-    return { status: 200, headers: METRICS_TYPE, body: options.metrics.render() }
+    return { status: 200, headers: METRICS_TYPE, body: await options.metrics.render() }
   }
   const endpoint = ENDPOINTS.get(path)
   if (endpoint === undefined) return undefined

@@ -4,7 +4,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import type { Admission } from '../node/requests/admission.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { MemberNode, ServingMember } from '../node/serving-member.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { CostlyReads } from './costly-reads.ts'
 import { Header } from './header.ts'
@@ -12,8 +12,7 @@ import { LastEvents } from './last-events.ts'
 import type { Status } from '../grpc/status.ts'
 
 export interface ServicesOptions {
-  /** Undefined while it takes no part in its cluster. */
-  readonly member: () => ServingMember | undefined
+  readonly node: Pick<MemberNode, 'serving'>
   readonly admission: Admission
   readonly clock: Clock
   readonly timers: Timers
@@ -51,7 +50,7 @@ export class Services {
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0
   readonly #messageBytesMax: () => number
-  readonly #member: () => ServingMember | undefined
+  readonly #node: Pick<MemberNode, 'serving'>
   #header: Header | undefined
 
   constructor(options: ServicesOptions) {
@@ -63,11 +62,11 @@ export class Services {
     this.txnOpsMax = options.txnOpsMax ?? TXN_OPS_DEFAULT
     this.#messageBytesMax = options.messageBytesMax
     this.costlyReads = new CostlyReads(options)
-    this.#member = options.member
+    this.#node = options.node
   }
 
   get member(): ServingMember | undefined {
-    return this.#member()
+    return this.#node.serving
   }
 
   get messageBytesMax(): number {

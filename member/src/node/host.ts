@@ -16,7 +16,6 @@ import type {
   ConfigFileStatus,
   DataDirectoryStatus,
   DiskRoom,
-  MemberNode,
   MembershipFileStatus,
   MemberPhase,
   NodeInfo,
@@ -26,6 +25,7 @@ import type {
   TlsReport,
 } from './member-node.ts'
 import { Readiness } from './readiness.ts'
+import type { MemberNode } from './serving-member.ts'
 
 /** Between the reads that confirm readiness. */
 const READ_PERIOD_MS = 1000

@@ -1,4 +1,4 @@
-// What front ends ask of the key space beside single keys (member-node.ts): lists, writes on a condition, and changes as they
+// What front ends ask of the key space beside single keys (facade.ts): lists, writes on a condition, and changes as they
 // come.
 
 import { RaftbaseError } from '../../../lib/errors.ts'

@@ -1,8 +1,8 @@
-// What the REST API and the probes see of a member: requests with a deadline, reads, membership and status. Lists, conditions
-// and watches are in key-node.ts; etcd's services see a member through serving-member.ts.
+// The requests, results and status records that cross the member's façade (facade.ts).
 
 import type { TlsStatus } from '../tls/holder.ts'
 import type { Caller } from '../auth/auth-store.ts'
+import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 
 export type MemberPhase =
@@ -110,15 +110,7 @@ export interface CallOptions {
 /** Whether an answer has everything that was acknowledged before, anywhere, or is from the state as it is here. */
 export type Consistency = 'linearizable' | 'serializable'
 
-export interface KeyValue {
-  readonly key: Uint8Array
-  readonly value: Uint8Array
-  readonly createRevision: number
-  readonly modRevision: number
-  readonly version: number
-  /** Its id in hex; empty or absent for a key without one. */
-  readonly lease?: string
-}
+export type KeyValue = StoredKeyValue
 
 export interface PutResult {
   readonly revision: number
@@ -289,73 +281,6 @@ export interface PeerInfo {
   readonly progress: 'probe' | 'replicate' | 'snapshot' | undefined
   /** Heard of within an election timeout. */
   readonly active: boolean | undefined
-}
-
-/** What a member that takes part in its cluster does for clients. */
-export interface MemberRequests {
-  /**
-   * Rejects with RaftbaseError: INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER, TIMEOUT, SHUTTING_DOWN or
-   * NO_SPACE mean it did not happen and will not; OUTCOME_UNKNOWN means it may have.
-   */
-  put(request: { key: Uint8Array; value: Uint8Array }, options: CallOptions): Promise<PutResult>
-  delete(request: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult>
-  /** Linearizable by read index, or from local state as it is. Rejects as `put`, but never with OUTCOME_UNKNOWN. */
-  get(
-    request: { key: Uint8Array; consistency: Consistency; revision?: number },
-    options: CallOptions,
-  ): Promise<GetResult>
-  /**
-   * Makes every revision before `revision` unreadable; its memory comes back by and by. Rejects with REVISION_COMPACTED when
-   * it has happened before, REVISION_FUTURE, and as `put`.
-   */
-  compact(request: { revision: number }, options: CallOptions): Promise<CompactionResult>
-  /**
-   * The state, to be read by a client: with everything acknowledged before the call, or as it is here. Rejects as `get`,
-   * with OVERLOADED also when several are being read already.
-   */
-  exportSnapshot(
-    request: { consistency: Consistency },
-    options: CallOptions,
-  ): Promise<SnapshotExport>
-  /** Hands leadership to `target` (or the most caught-up voter) and waits until it is confirmed. Leader only: NOT_LEADER. */
-  transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
-  /**
-   * Leader only, safe to repeat: what is so already is answered as done. Rejects as node/cluster/membership.ts says, with
-   * MEMBERSHIP_CONFLICT if the newest change is not `expectedEpoch`.
-   */
-  changeMembership(
-    request: MembershipRequest,
-    options: CallOptions & { readonly expectedEpoch?: number; readonly mustBeAllowed?: () => void },
-  ): Promise<MembershipOutcome>
-  /**
-   * Any member, safe to repeat: what has been raised stays so. Rejects with LEVEL_UNSUPPORTED while a member does not
-   * understand the level, with MEMBERSHIP_CONFLICT, and as `put`.
-   */
-  finalize(request: FinalizeRequest, options: CallOptions): Promise<FinalizeResult>
-}
-
-/** What is known of a member, whether it takes part or not. */
-export interface MemberView {
-  /** Every member as this one sees it, sorted by name. Never waits. */
-  nodes(): readonly NodeInfo[]
-  /** Never waits; answered without quorum and during recovery. */
-  status(): NodeStatus
-  /** Whether this member can serve linearizable requests; never waits. */
-  isReady(): boolean
-  /** Why it cannot; undefined when it can. */
-  notReadyReason(): NotReadyReason | undefined
-  /** Milliseconds since the core was last given its time; undefined while it does not run. */
-  tickAgeMs(): number | undefined
-  /**
-   * Calls `listener` whenever state, phase, readiness, role, term, leader or membership may have changed, until the function
-   * it returns is called. The listener must not throw.
-   */
-  onChange(listener: () => void): () => void
-}
-
-export interface MemberNode extends MemberView {
-  /** Throws NOT_READY while the member does not take part in its cluster. */
-  mustServe(): MemberRequests
 }
 
 /** What a node tells its metrics. Called on hot paths: implementations only add numbers up. */

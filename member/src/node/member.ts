@@ -24,8 +24,6 @@ import type {
   FinalizeRequest,
   FinalizeResult,
   GetResult,
-  MemberRequests,
-  MemberView,
   MembershipOutcome,
   MembershipRequest,
   MemberPhase,
@@ -61,14 +59,14 @@ import { Membership, type MembershipCall } from './cluster/membership.ts'
 import type { Publisher } from './cluster/publisher.ts'
 import { type Recovered, recover } from './start/recovery.ts'
 import { Requests } from './requests/requests.ts'
-import type { ServingMember } from './serving-member.ts'
+import type { MemberView, ServingMember } from './serving-member.ts'
 import type { Snapshotter } from './snapshots/snapshotter.ts'
 import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
 import { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
 
-export class Member implements MemberRequests, MemberView, ServingMember {
+export class Member implements MemberView, ServingMember {
   readonly #options: MemberOptions
   /** Not the state and the entries it began with, which are replaced and forgotten. */
   readonly #recovered: Omit<Recovered, 'stateMachine' | 'raftInitial'>

@@ -1,19 +1,68 @@
-// What the services of etcd's API ask of a member that takes part in its cluster.
+// The one façade of a member. REST, the probes and etcd's services (behind gRPC, the JSON gateway
+// and embedding) each hold a `MemberNode`, which exists for the life of the process. It gives them
+// the `ServingMember` while the member takes part in its cluster.
 
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
+import type { AuthNode } from './auth-node.ts'
 import type { Access } from './auth/access.ts'
+import type { KeyNode } from './key-node.ts'
 import type { Exporter } from './snapshots/exporter.ts'
 import type { ClusterChanges } from './cluster/cluster-changes.ts'
 import type { FirstLevel } from './cluster/first-level.ts'
 import type { Leases } from './requests/leases.ts'
-import type { MemberRequests, NodeStatus } from './member-node.ts'
+import type {
+  CallOptions,
+  CompactionResult,
+  Consistency,
+  DeleteResult,
+  FinalizeRequest,
+  FinalizeResult,
+  GetResult,
+  MembershipOutcome,
+  MembershipRequest,
+  NodeInfo,
+  NodeStatus,
+  NotReadyReason,
+  PutResult,
+  SnapshotExport,
+} from './member-node.ts'
 import type { Requests } from './requests/requests.ts'
 import type { Watching } from './requests/watching.ts'
 
 export type { ChangeRefusal, ClusterRequest, ShownMember } from './cluster/change-rules.ts'
 export type { SizedExport } from './snapshots/exporter.ts'
 
+/** What is known of a member, whether it takes part or not. */
+export interface MemberView {
+  /** Every member as this one sees it, sorted by name. Never waits. */
+  nodes(): readonly NodeInfo[]
+  /** Never waits; answered without quorum and during recovery. */
+  status(): NodeStatus
+  /** Whether this member can serve linearizable requests; never waits. */
+  isReady(): boolean
+  /** Why it cannot; undefined when it can. */
+  notReadyReason(): NotReadyReason | undefined
+  /** Milliseconds since the core was last given its time; undefined while it does not run. */
+  tickAgeMs(): number | undefined
+  /**
+   * Calls `listener` whenever state, phase, readiness, role, term, leader or membership may have changed, until the function
+   * it returns is called. The listener must not throw.
+   */
+  onChange(listener: () => void): () => void
+}
+
+export interface MemberNode extends MemberView {
+  /** This is undefined while the member does not take part in its cluster. */
+  readonly serving: ServingMember | undefined
+  /** Returns `serving`, or throws NOT_READY with the reason. */
+  mustServe(): ServingMember
+  readonly keys: KeyNode
+  /** This is undefined until the member has read its log, and with it the users. */
+  readonly access: AuthNode | undefined
+}
+
+/** `requests` takes callbacks, for the hot path. The methods below wrap it in promises. */
 export interface ServingMember {
   readonly clusterId: string
   readonly memberId: MemberId
@@ -24,11 +73,50 @@ export interface ServingMember {
   readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
   status(): NodeStatus
-  readonly transferLeader: MemberRequests['transferLeader']
   readonly clusterChanges: Pick<ClusterChanges, 'change' | 'members'>
   readonly exporter: Pick<Exporter, 'hash' | 'open'>
   readonly requests: Pick<Requests, 'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm'>
   readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin'>
   readonly firstLevel: Pick<FirstLevel, 'wait'>
   readonly watching: Pick<Watching, 'watch' | 'cancel' | 'resume' | 'isInStep' | 'before'>
+
+  /**
+   * Rejects with RaftbaseError: INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER, TIMEOUT, SHUTTING_DOWN or
+   * NO_SPACE mean it did not happen and will not; OUTCOME_UNKNOWN means it may have.
+   */
+  put(request: { key: Uint8Array; value: Uint8Array }, options: CallOptions): Promise<PutResult>
+  delete(request: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult>
+  /** Linearizable by read index, or from local state as it is. Rejects as `put`, but never with OUTCOME_UNKNOWN. */
+  get(
+    request: { key: Uint8Array; consistency: Consistency; revision?: number },
+    options: CallOptions,
+  ): Promise<GetResult>
+  /**
+   * Makes every revision before `revision` unreadable; its memory comes back by and by. Rejects with REVISION_COMPACTED when
+   * it has happened before, REVISION_FUTURE, and as `put`.
+   */
+  compact(request: { revision: number }, options: CallOptions): Promise<CompactionResult>
+  /**
+   * The state, to be read by a client: with everything acknowledged before the call, or as it is here. Rejects as `get`,
+   * with OVERLOADED also when several are being read already.
+   */
+  exportSnapshot(
+    request: { consistency: Consistency },
+    options: CallOptions,
+  ): Promise<SnapshotExport>
+  /** Hands leadership to `target` (or the most caught-up voter) and waits until it is confirmed. Leader only: NOT_LEADER. */
+  transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
+  /**
+   * Leader only, idempotent: what is so already is answered as done. Rejects as node/cluster/membership.ts says, with
+   * MEMBERSHIP_CONFLICT if the newest change is not `expectedEpoch`.
+   */
+  changeMembership(
+    request: MembershipRequest,
+    options: CallOptions & { readonly expectedEpoch?: number; readonly mustBeAllowed?: () => void },
+  ): Promise<MembershipOutcome>
+  /**
+   * Any member, idempotent: what has been raised stays so. Rejects with LEVEL_UNSUPPORTED while a member does not
+   * understand the level, with MEMBERSHIP_CONFLICT, and as `put`.
+   */
+  finalize(request: FinalizeRequest, options: CallOptions): Promise<FinalizeResult>
 }

@@ -6,16 +6,15 @@ import type { IncomingMessage } from 'node:http'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { AccessRule } from '../auth/permission-table.ts'
+import type { MemberNode } from '../node/serving-member.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../node/auth-node.ts'
-import type { CallOptions, MemberView } from '../node/member-node.ts'
+import type { CallOptions } from '../node/member-node.ts'
 import { parseAuthorization } from './authorization.ts'
 import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
 import { KV_PREFIX, percentDecode } from './target.ts'
 
 const FIRST_KEY = new Uint8Array(1)
-
-type JudgingNode = Pick<MemberView, 'status'> & { readonly access: AuthNode | undefined }
 
 interface Asked {
   readonly rule: AccessRule
@@ -28,12 +27,12 @@ interface Asked {
 
 /** Who sent a request, and whether that user may have it carried out. */
 export class RequestAccess {
-  readonly #node: JudgingNode
+  readonly #node: MemberNode
   readonly #asked: Asked
   /** Undefined until it is admitted, and while authentication is off. */
   caller: Caller | undefined
 
-  constructor(node: JudgingNode, asked: Asked) {
+  constructor(node: MemberNode, asked: Asked) {
     this.#node = node
     this.#asked = asked
   }

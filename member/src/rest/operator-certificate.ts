@@ -2,9 +2,9 @@
 
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import type { MemberNode } from '../node/serving-member.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { type CertificateNames, verifiedNames } from '../tls/verified-names.ts'
-import type { MemberNode } from '../node/member-node.ts'
 
 /** Of the certificate that the operator signs for itself. */
 export const OPERATOR_COMMON_NAME = 'raftbase-operator'

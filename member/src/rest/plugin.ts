@@ -15,18 +15,16 @@ import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import type { AccessRule } from '../auth/permission-table.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
-import type { AuthNode } from '../node/auth-node.ts'
-import type { KeyNode } from '../node/key-node.ts'
-import type { CallOptions, MemberNode } from '../node/member-node.ts'
+import type { CallOptions } from '../node/member-node.ts'
 import type { Admission } from '../node/requests/admission.ts'
+import type { MemberNode } from '../node/serving-member.ts'
 import type { RequestAccess } from './access.ts'
 import type { Gate } from './gate.ts'
 import type { RequestLedger, RequestScope } from './ledger.ts'
 import type { RestLimits } from './limits.ts'
 
 export interface RestAppOptions {
-  /** `access` is undefined until the member has read its log. */
-  readonly node: MemberNode & { readonly keys: KeyNode; readonly access: AuthNode | undefined }
+  readonly node: MemberNode
   readonly admission: Admission
   readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
   readonly metrics: Registry

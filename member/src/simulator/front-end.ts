@@ -102,7 +102,11 @@ export class FrontEnd {
     if (known !== undefined) return known
     const { world, electionMs } = this.#options
     const services = new Services({
-      member: () => via.member,
+      node: {
+        get serving() {
+          return via.member
+        },
+      },
       admission: new Admission({
         limits: admissionLimits(electionMs),
         clock: process,

@@ -47,7 +47,7 @@ async function serve(
       isAuthEnabled: false,
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
-    metrics: { render: () => 'a_total 1\n' },
+    metrics: { render: async () => 'a_total 1\n' },
     variables: () => ({ cmdline: ['raftbase'] }),
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     apiUrls: ['http://10.0.0.7:8080'],
@@ -356,13 +356,13 @@ describe.each<[string, Kind]>([
   )
 
   test('a long answer reaches a slow reader whole, and the answer to HEAD has no body', async () => {
-    const metrics = { render: () => 'a_total 1\n'.repeat(200_000) }
+    const metrics = { render: async () => 'a_total 1\n'.repeat(200_000) }
     const { session } = await overHttp2(kind, UNASKED, 10_000, { metrics })
     const bodyOf = async (method: string): Promise<string> => {
       const stream = session.request({ ':method': method, ':path': '/metrics' })
       return Buffer.concat(await Array.fromAsync(stream as AsyncIterable<Buffer>)).toString()
     }
-    expect((await bodyOf('GET')) === metrics.render()).toBe(true)
+    expect((await bodyOf('GET')) === (await metrics.render())).toBe(true)
     expect(await bodyOf('HEAD')).toBe('')
   })
 })

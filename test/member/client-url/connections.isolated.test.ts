@@ -30,7 +30,7 @@ async function serve(
       isAuthEnabled: false,
     },
     pages: new Pages(PAGES),
-    metrics: { render: () => '' },
+    metrics: { render: async () => '' },
     variables: () => ({}),
     log: { error: () => undefined },
     apiUrls: [],

@@ -81,7 +81,7 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
       isAuthEnabled: false,
     },
     pages: new Pages({ corsOrigins: [], hostWhitelist: ['*'], advertiseClientUrls: [] }),
-    metrics: { render: () => '' },
+    metrics: { render: async () => '' },
     variables: () => ({}),
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     apiUrls: [],

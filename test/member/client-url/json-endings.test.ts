@@ -67,7 +67,12 @@ test.each([
   const status = node.status()
   node.status = () => ({ ...status, alarms: ['NOSPACE', 'CORRUPT'] })
   node.mode = 'overloaded'
-  const options = { node, metrics: { render: () => '' }, variables: () => ({}), healthTimeoutMs: 1 }
+  const options = {
+    node,
+    metrics: { render: async () => '' },
+    variables: () => ({}),
+    healthTimeoutMs: 1,
+  }
   const answer = await answerEndpoint({ method: 'GET', path, query }, options)
   const code = ['"true"', 'ok'].includes(said) ? 200 : 503
   expect(answer).toMatchObject({ status: code, body: expect.stringContaining(said) })

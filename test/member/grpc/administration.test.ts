@@ -43,7 +43,7 @@ function ask(
   Object.assign(member, { clusterChanges, isLearner: whole.role === 'learner' })
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({
-    member: () => member,
+    node: { serving: member },
     admission: {
       maybeRefuse: () => false,
       maybeEnter: () => true,

@@ -81,7 +81,7 @@ export class ApplyingMember {
       start: position,
     })
     this.server = new GrpcServer({
-      member: () => this as unknown as ServingMember,
+      node: { serving: this as unknown as ServingMember },
       admission: {
         maybeRefuse: () => false,
         maybeEnter: () => true,

@@ -47,7 +47,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
   const timers = new ManualTimers()
   const { member } = loneMember(new Store())
   const grpc = new GrpcServer({
-    member: () => member,
+    node: { serving: member },
     admission: undefined as unknown as Admission,
     clock: timers,
     timers,

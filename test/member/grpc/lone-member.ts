@@ -32,7 +32,7 @@ export function loneMember(store: Store): LoneMember {
     watching,
   } as unknown as ServingMember
   const services = new Services({
-    member: () => member,
+    node: { serving: member },
     admission: undefined as unknown as Admission,
     clock: timers,
     timers,

@@ -37,7 +37,11 @@ function scene() {
   const state = { leader: '1' as string | undefined }
   Object.defineProperty(member, 'leader', { get: () => state.leader })
   const server = new GrpcServer({
-    member: () => member,
+    node: {
+      get serving() {
+        return member
+      },
+    },
     admission: undefined as unknown as Admission,
     clock: timers,
     timers,

@@ -36,7 +36,7 @@ function scene(
   })
   const errors: unknown[] = []
   const services = new Services({
-    member: () => member && ({ access: openAccess(), ...member } as unknown as ServingMember),
+    node: { serving: member && ({ access: openAccess(), ...member } as unknown as ServingMember) },
     admission,
     clock: timers,
     timers,

@@ -77,6 +77,7 @@ const KV: KeyValue = {
   key: Buffer.from('a'),
   value: Buffer.from('x'),
   createRevision: 2,
+  lease: '',
   modRevision: 2,
   version: 1,
 }

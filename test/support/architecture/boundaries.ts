@@ -1,5 +1,5 @@
-// The boundary table as data: which module may import what, through which files, and which of them
-// may touch the outside world. Whoever changes a line here changes the architecture;
+// The boundary table as data: which module may import what, and through which files.
+// Whoever changes a line here changes the architecture;
 // docs/architecture.md tells the same story in prose.
 
 /** A file that may be imported, and how. A trailing slash in `path` means everything below it. */
@@ -36,7 +36,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ['etcd-api', 'login'],
   ['grpc', 'http2'],
   ['node'],
-  ['apply', 'wal', 'transport', 'tls', 'wire'],
+  ['apply', 'wal', 'transport', 'listener', 'tls', 'wire'],
   ['raft', 'mvcc', 'lease', 'auth', 'config'],
   ['version.ts'],
 ]
@@ -58,6 +58,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
 ]
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const TLS: AllowedImport = { path: 'member/src/tls/' }
+const LISTENER: AllowedImport = { path: 'member/src/listener/' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const HEALTH: AllowedImport = { path: 'member/src/console/page/health.ts' }
@@ -133,7 +134,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     root: 'member/src/transport/',
     facade: ['transport.ts', 'peer-transport.ts', 'tls.ts'],
-    imports: [LIB, LIMITS, TLS, WIRE, ...RAFT_TYPES],
+    imports: [LIB, LIMITS, TLS, LISTENER, WIRE, ...RAFT_TYPES],
   },
   {
     root: 'member/src/node/',
@@ -181,7 +182,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // What the console shows, and its files.
     root: 'member/src/console/',
-    imports: [LIB, types('member/src/node/member-node.ts'), types('member/src/raft/types.ts')],
+    imports: [LIB, types('member/src/node/'), types('member/src/raft/types.ts')],
   },
   {
     // Runs in the browser, which gets this folder and nothing else.
@@ -232,6 +233,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       LIMITS,
       TLS,
+      LISTENER,
       WIRE,
       { path: 'member/src/node/' },
       { path: 'member/src/etcd-api/' },
@@ -415,102 +417,3 @@ export const PACKAGE_HOMES: readonly {
   { name: 'fastify', homes: ['member/src/rest/'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },
 ]
-
-/** Something of the outside world, how code reaches it, and the only files that do. */
-export interface Seam {
-  readonly name: string
-  /** Identifiers, as a regular expression over code without comments and strings. */
-  readonly code: RegExp
-  /** `node:` modules that give the same. */
-  readonly modules: readonly string[]
-  /** Where it is forbidden: prefixes. */
-  readonly within: readonly string[]
-  /** Files and folders inside `within` that are the seam itself. */
-  readonly homes: readonly string[]
-}
-
-/** The simulator owns time, randomness, disk and network: a real one in it would make runs differ. */
-const SIMULATOR = ['member/src/simulator/', 'test/sim/']
-const SIMULATOR_HOMES = [
-  'test/sim/main.ts',
-  'test/sim/mutate.ts',
-  'test/sim/teeth.ts',
-  'member/src/simulator/drain.ts',
-  'test/sim/seeds.ts',
-  'test/sim/checkers/linearizability.test.ts',
-] as const
-const SOURCES = ['lib/', 'member/src/', 'operator/src/', ...SIMULATOR] as const
-const SIMULATED = [
-  'member/src/raft/',
-  'member/src/mvcc/',
-  'member/src/lease/',
-  'member/src/auth/',
-  'member/src/apply/',
-  'member/src/wire/',
-  'member/src/wal/',
-  'member/src/node/',
-  'member/src/transport/',
-] as const
-
-export const SEAMS: readonly Seam[] = [
-  {
-    name: 'time',
-    code: /\bDate\s*\.\s*now\b|(?<![\w$.#])Date\s*\(\s*\)|\bnew\s+Date\b(?!\s*\(\s*[^)\s])|(?<![\w$.#])(?:performance|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b(?!\s*[:?])|\bprocess\s*\.\s*(?:hrtime|nextTick)\b|\bAbortSignal\s*\.\s*timeout\b/,
-    modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
-    within: SOURCES,
-    // The second only measures this process; the third is a client, outside every simulation.
-    homes: [
-      'lib/clock.ts',
-      'lib/process-metrics.ts',
-      'member/src/console/page/',
-      ...SIMULATOR_HOMES,
-    ],
-  },
-  {
-    name: 'randomness',
-    code: /\bMath\s*\.\s*random\b|\b(?:randomBytes|randomUUID|randomInt|getRandomValues|randomFill(?:Sync)?)\b/,
-    modules: [],
-    within: SOURCES,
-    homes: ['lib/prng.ts'],
-  },
-  {
-    name: 'the disk',
-    code: /(?!)/,
-    modules: ['node:fs', 'node:fs/promises'],
-    within: [...SIMULATED, ...SIMULATOR],
-    homes: ['member/src/wal/disk.ts', ...SIMULATOR_HOMES],
-  },
-  {
-    name: 'the network',
-    code: /(?<![\w$.#])(?:fetch|WebSocket|EventSource)\s*\(/,
-    modules: [
-      'node:net',
-      'node:tls',
-      'node:http',
-      'node:https',
-      'node:http2',
-      'node:dgram',
-      'node:dns',
-      'node:dns/promises',
-    ],
-    within: [...SIMULATED, ...SIMULATOR],
-    homes: ['member/src/transport/socket.ts', 'member/src/transport/tls.ts'],
-  },
-  {
-    name: 'the process',
-    code: /(?<![\w$.#])process\b(?!\s*[:(?])|\bglobalThis\b/,
-    modules: ['node:process', 'node:child_process', 'node:cluster', 'node:os'],
-    within: SIMULATED,
-    homes: ['member/src/wal/disk.ts'],
-  },
-  {
-    name: 'the console',
-    code: /(?<![\w$.#])console\s*\./,
-    modules: ['node:console'],
-    within: SOURCES,
-    homes: SIMULATOR_HOMES,
-  },
-]
-
-/** The core is synchronous: nothing in it waits. */
-export const SYNCHRONOUS = ['member/src/raft/'] as const

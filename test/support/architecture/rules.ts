@@ -8,10 +8,9 @@ import {
   type ModuleBoundary,
   PACKAGE_ENTRY,
   PACKAGE_HOMES,
-  SEAMS,
-  SYNCHRONOUS,
 } from './boundaries.ts'
 import { type ImportReference, lineAt, type SourceFile } from './scan.ts'
+import { SEAMS, SYNCHRONOUS } from './seams.ts'
 
 export interface Rule {
   readonly name: string

@@ -10,7 +10,7 @@ import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold } from '../../transport/transport.ts'
 import type { Access } from '../auth/access.ts'
 import type { Identity } from '../identity.ts'
-import type { MemberRequests } from '../member-node.ts'
+import type { CallOptions } from '../member-node.ts'
 import type { NodeSettings } from '../settings.ts'
 import type { FirstLevel } from './first-level.ts'
 import type { Membership, MembershipChange } from './membership.ts'
@@ -30,7 +30,7 @@ export interface MembershipCoordinatorOptions {
     readonly access: Pick<Access, 'mustHave'>
     readonly membership: Membership
     readonly firstLevel: FirstLevel
-    readonly transferLeader: MemberRequests['transferLeader']
+    transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
   }
   readonly isRunning: () => boolean
   readonly settings: NodeSettings

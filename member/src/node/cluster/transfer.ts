@@ -8,7 +8,7 @@ import type { CallOptions } from '../member-node.ts'
 import { mustLead } from './must-lead.ts'
 import { bestSuccessor } from './successor.ts'
 
-/** To `target`, or to the most caught-up voter; see `MemberNode.transferLeader`. */
+/** To `target`, or to the most caught-up voter; see `ServingMember.transferLeader`. */
 export async function transferLeader(
   member: { readonly id: MemberId; readonly driver: Driver; readonly leaderWatch: LeaderWatch },
   target: MemberId | undefined,

@@ -2,7 +2,8 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError, hasCode } from '../../../../lib/errors.ts'
-import type { MemberNode, NodeInfo } from '../../node/member-node.ts'
+import type { NodeInfo } from '../../node/member-node.ts'
+import type { MemberNode } from '../../node/serving-member.ts'
 import { parseJsonBodies } from '../body.ts'
 import {
   type Cluster,

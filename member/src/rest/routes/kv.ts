@@ -152,7 +152,7 @@ function valueHeaders(kv: KeyValue) {
     'raftbase-create-revision': String(kv.createRevision),
     'raftbase-mod-revision': String(kv.modRevision),
     'raftbase-version': String(kv.version),
-    ...(kv.lease === undefined || kv.lease === '' ? {} : { 'raftbase-lease': kv.lease }),
+    ...(kv.lease === '' ? {} : { 'raftbase-lease': kv.lease }),
   }
 }
 

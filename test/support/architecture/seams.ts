@@ -1,0 +1,100 @@
+// Which files may reach time, randomness, disk, network and the process.
+
+/** Something of the outside world, how code reaches it, and the only files that do. */
+export interface Seam {
+  readonly name: string
+  /** Identifiers, as a regular expression over code without comments and strings. */
+  readonly code: RegExp
+  /** `node:` modules that give the same. */
+  readonly modules: readonly string[]
+  /** Where it is forbidden: prefixes. */
+  readonly within: readonly string[]
+  /** Files and folders inside `within` that are the seam itself. */
+  readonly homes: readonly string[]
+}
+
+/** The simulator owns time, randomness, disk and network: a real one in it would make runs differ. */
+const SIMULATOR = ['member/src/simulator/', 'test/sim/']
+const SIMULATOR_HOMES = [
+  'test/sim/main.ts',
+  'test/sim/mutate.ts',
+  'test/sim/teeth.ts',
+  'member/src/simulator/drain.ts',
+  'test/sim/seeds.ts',
+  'test/sim/checkers/linearizability.test.ts',
+] as const
+const SOURCES = ['lib/', 'member/src/', 'operator/src/', ...SIMULATOR] as const
+const SIMULATED = [
+  'member/src/raft/',
+  'member/src/mvcc/',
+  'member/src/lease/',
+  'member/src/auth/',
+  'member/src/apply/',
+  'member/src/wire/',
+  'member/src/wal/',
+  'member/src/node/',
+  'member/src/transport/',
+] as const
+
+export const SEAMS: readonly Seam[] = [
+  {
+    name: 'time',
+    code: /\bDate\s*\.\s*now\b|(?<![\w$.#])Date\s*\(\s*\)|\bnew\s+Date\b(?!\s*\(\s*[^)\s])|(?<![\w$.#])(?:performance|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b(?!\s*[:?])|\bprocess\s*\.\s*(?:hrtime|nextTick)\b|\bAbortSignal\s*\.\s*timeout\b/,
+    modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
+    within: SOURCES,
+    // The second only measures this process; the third is a client, outside every simulation.
+    homes: [
+      'lib/clock.ts',
+      'lib/process-metrics.ts',
+      'member/src/console/page/',
+      ...SIMULATOR_HOMES,
+    ],
+  },
+  {
+    name: 'randomness',
+    code: /\bMath\s*\.\s*random\b|\b(?:randomBytes|randomUUID|randomInt|getRandomValues|randomFill(?:Sync)?)\b/,
+    modules: [],
+    within: SOURCES,
+    homes: ['lib/prng.ts'],
+  },
+  {
+    name: 'the disk',
+    code: /(?!)/,
+    modules: ['node:fs', 'node:fs/promises'],
+    within: [...SIMULATED, ...SIMULATOR],
+    homes: ['member/src/wal/disk.ts', ...SIMULATOR_HOMES],
+  },
+  {
+    name: 'the network',
+    code: /(?<![\w$.#])(?:fetch|WebSocket|EventSource)\s*\(/,
+    modules: [
+      'node:net',
+      'node:tls',
+      'node:http',
+      'node:https',
+      'node:http2',
+      'node:dgram',
+      'node:dns',
+      'node:dns/promises',
+    ],
+    within: [...SIMULATED, ...SIMULATOR],
+    homes: ['member/src/transport/socket.ts', 'member/src/transport/tls.ts'],
+  },
+  {
+    name: 'the process',
+    code: /(?<![\w$.#])process\b(?!\s*[:(?])|\bglobalThis\b/,
+    modules: ['node:process', 'node:child_process', 'node:cluster', 'node:os'],
+    within: SIMULATED,
+    homes: ['member/src/wal/disk.ts'],
+  },
+  {
+    name: 'the console',
+    code: /(?<![\w$.#])console\s*\./,
+    modules: ['node:console'],
+    within: SOURCES,
+    homes: SIMULATOR_HOMES,
+  },
+]
+
+/** The core is synchronous: nothing in it waits. */
+export const SYNCHRONOUS = ['member/src/raft/'] as const
