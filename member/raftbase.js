@@ -68,7 +68,7 @@ async function prepareSources() {
   if (existsSync(new URL('../node_modules', import.meta.url))) {
     module.enableCompileCache(fileURLToPath(new URL(cache, import.meta.url)))
   }
-  if (hasFailpoints) (await import('../lib/failpoints.ts')).installFailpoints(process.env)
+  if (hasFailpoints) (await import('./failpoints.ts')).installFailpoints(process.env)
 }
 
 /** Runs this program again under another Node.js, which ends when this process does, however that happens. */

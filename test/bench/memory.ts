@@ -10,7 +10,7 @@ import { type MemberProcess, ProcessCluster } from '../support/process-cluster.t
 const KEYS = 100_000
 const IN_FLIGHT = 64
 const VALUE = Buffer.alloc(256, 120)
-/** Garbage of the writes is collected after this long without one (lib/quiet-collection.ts), and what a start needed. */
+/** Garbage of the writes is collected after this long without one (member/src/boot/quiet-collection.ts), and what a start needed. */
 const SETTLE_MS = 15_000
 
 /** Generous: this is not about how long a start takes. */

@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
-import { FAILPOINTS, type FailpointName } from '../../lib/failpoints.ts'
+import { FAILPOINTS, type FailpointName } from '../../member/failpoints.ts'
 import { eventually } from '../support/eventually.ts'
 import { IS_NIGHTLY } from '../support/nightly.ts'
 import { pollReady } from '../support/poll.ts'

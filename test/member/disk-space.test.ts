@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { DiskSpace, roomIn, roomOf } from '../../member/src/boot/disk-space.ts'
-import type { DiskRoom } from '../../member/src/node/member-node.ts'
+import type { DiskRoom } from '../../member/src/node/types.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
 
 const ROOM: DiskRoom = { sizeBytes: 1000, freeBytes: 400 }

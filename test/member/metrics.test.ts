@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { Registry } from '../../lib/metrics.ts'
 import { NodeMetrics } from '../../member/src/metrics/member-metrics.ts'
-import type { NodeStatus } from '../../member/src/node/member-node.ts'
+import type { NodeStatus } from '../../member/src/node/types.ts'
 import { MemoryMemberNode } from '../support/memory-member-node.ts'
 
 function scene(changed: Partial<NodeStatus>) {

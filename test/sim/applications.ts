@@ -13,7 +13,7 @@ import type { Member } from '../../member/src/node/member.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { Ask, Call, Row, Told } from './checkers/applications.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const TIMEOUT_MS = 2000
 /** How far back old revisions are read. */

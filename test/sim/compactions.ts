@@ -6,8 +6,8 @@ import type { Prng } from '../../lib/prng.ts'
 import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { SimProcess } from '../../member/src/simulator/process.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const REST_MS_MAX = 6000
 const TIMEOUT_MS = 3000

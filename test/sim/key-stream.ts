@@ -5,7 +5,7 @@ import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/node/key
 import { Keys } from '../../member/src/node/requests/keys.ts'
 import { type ToldEvent, Watched } from './checkers/watched.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { SimProcess } from '../../member/src/simulator/process.ts'
+import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 
 /** Until a client takes more: most keep up. */

@@ -18,7 +18,7 @@ import {
 import type { LeaseNews } from '../../member/src/simulator/checkers/checker.ts'
 import type { Answered, FrontEnd } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const HOLDERS = 3
 const TTL_SECONDS_MAX = 6

@@ -12,7 +12,7 @@ import { execFileSync, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { systemPrng } from '../../lib/prng.ts'
-import { describeFault } from '../../member/src/simulator/fault-plan.ts'
+import { describeFault } from '../../member/src/simulator/faults/fault-plan.ts'
 import { planOf } from '../../member/src/simulator/plan.ts'
 import type { RunCounts, RunFailure, RunOptions, RunResult } from './run.ts'
 

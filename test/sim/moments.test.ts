@@ -1,7 +1,7 @@
 // Faults that wait for a state do find members in it, each kind of them.
 
 import { expect, test } from 'vitest'
-import { MOMENTS } from '../../member/src/simulator/fault-plan.ts'
+import { MOMENTS } from '../../member/src/simulator/faults/fault-plan.ts'
 import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 

@@ -7,7 +7,7 @@ import type { RequestBody } from '../../member/src/apply/request.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../../member/src/mvcc/store.ts'
 import { randomBody } from '../member/apply/random-requests.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const REST_MS_MAX = 800
 const TIMEOUT_MS = 2000

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
-import { MemoryFileSystem } from '../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
 import { foundersOf, TOKEN } from '../../member/src/simulator/cluster.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'

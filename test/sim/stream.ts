@@ -5,7 +5,7 @@ import type { Chronicle } from './checkers/chronicle.ts'
 import type { WatchedRange } from './checkers/watched.ts'
 import type { FrontEnd } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 export interface WatchContext {
   readonly world: World

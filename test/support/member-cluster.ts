@@ -14,7 +14,7 @@ import type { NodeSettings } from '../../member/src/node/settings.ts'
 import { nodeSettings } from '../../member/src/node/settings.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { ManualTimers } from './manual-timers.ts'
-import { MemoryFileSystem } from '../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 import { MemoryNetwork } from './memory-transport.ts'
 
 const DATA_DIRECTORY = '/data'

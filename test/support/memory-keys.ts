@@ -8,8 +8,8 @@ import {
   type KeyNode,
   type KeyWatch,
 } from '../../member/src/node/key-node.ts'
-import type { KeyValue } from '../../member/src/node/member-node.ts'
-import type { ServingMember } from '../../member/src/node/serving-member.ts'
+import type { KeyValue } from '../../member/src/node/types.ts'
+import type { ServingMember } from '../../member/src/node/facade.ts'
 
 export class MemoryKeys implements KeyNode {
   readonly #node: Pick<ServingMember, 'get' | 'put' | 'delete'>

@@ -20,8 +20,8 @@ import type {
   PeerInfo,
   PutResult,
   SnapshotExport,
-} from '../../member/src/node/member-node.ts'
-import type { MemberNode, ServingMember } from '../../member/src/node/serving-member.ts'
+} from '../../member/src/node/types.ts'
+import type { MemberNode, ServingMember } from '../../member/src/node/facade.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { MemoryKeys } from './memory-keys.ts'
 

@@ -5,7 +5,7 @@ import { encodeRequest } from '../../member/src/apply/request.ts'
 import { sealSnapshot } from '../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream } from '../../member/src/wal/snapshot-file.ts'
 import { foundersOf } from '../../member/src/node/start/recovery.ts'
-import type { MemoryFileSystem } from '../../member/src/simulator/memory-file-system.ts'
+import type { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 
 export const SOURCE_CLUSTER = '00000000000000c1'
 

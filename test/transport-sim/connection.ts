@@ -2,7 +2,7 @@
 // connection breaks.
 
 import type { Prng } from '../../lib/prng.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 import { Pipe, type WireProfile } from './pipe.ts'
 import type { SimSocket } from './socket.ts'
 

@@ -1,7 +1,7 @@
 // Makes the faults of a run's plan happen, each at its time. After `heal` the wires are whole and every member runs;
 // connections that broke without a word stay broken.
 
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 import type { Connection } from './connection.ts'
 import type { Action, Break, Fault } from './fault-plan.ts'
 import type { SimMember } from './member.ts'

@@ -11,8 +11,8 @@ import type {
   TransportHandler,
 } from '../../member/src/transport/transport.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
-import { SimProcess } from '../../member/src/simulator/process.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import { SimProcess } from '../../member/src/simulator/environment/process.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 import type { Deliveries } from './deliveries.ts'
 import { appendsOf, drawBytes, forwardOf, heartbeatOf } from './messages.ts'
 import type { SimNetwork } from './network.ts'

@@ -3,8 +3,8 @@
 
 import type { Prng } from '../../lib/prng.ts'
 import type { PeerNetwork, PeerPort, Server, Socket } from '../../member/src/transport/socket.ts'
-import { SimProcess } from '../../member/src/simulator/process.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import { SimProcess } from '../../member/src/simulator/environment/process.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 import { Connection, type Side } from './connection.ts'
 import type { WireProfile } from './pipe.ts'
 import { SimSocket, type SocketOptions } from './socket.ts'

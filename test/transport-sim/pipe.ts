@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Prng } from '../../lib/prng.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 export interface WireProfile {
   readonly delayMinMs: number

@@ -4,7 +4,7 @@
 import { SeededPrng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import { describeFailure, type RunFailure } from '../sim/run.ts'
-import { World } from '../../member/src/simulator/world.ts'
+import { World } from '../../member/src/simulator/environment/world.ts'
 import type { Connection, Side } from './connection.ts'
 import { Deliveries } from './deliveries.ts'
 import { FaultInjector } from './faults.ts'

@@ -3,7 +3,7 @@
 
 import type { Buffer } from 'node:buffer'
 import { Duplex } from 'node:stream'
-import type { Owner, World } from '../../member/src/simulator/world.ts'
+import type { Owner, World } from '../../member/src/simulator/environment/world.ts'
 import type { Pipe, Reader } from './pipe.ts'
 
 export interface SocketOptions {

@@ -3,7 +3,7 @@
 
 import type { Prng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
-import type { Owner } from '../../member/src/simulator/world.ts'
+import type { Owner } from '../../member/src/simulator/environment/world.ts'
 
 export interface StreamPlan {
   readonly id: number

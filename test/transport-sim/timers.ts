@@ -1,8 +1,8 @@
 // The timers of one life of a member, counted: after a stop none of them may be left.
 
 import type { TimerHandle, Timers } from '../../lib/clock.ts'
-import type { SimProcess } from '../../member/src/simulator/process.ts'
-import type { World } from '../../member/src/simulator/world.ts'
+import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
+import type { World } from '../../member/src/simulator/environment/world.ts'
 
 export class CountedTimers implements Timers {
   readonly #world: World

@@ -2,7 +2,7 @@
 // words, which say nothing of what to do.
 
 import type { Logger } from '../../../lib/logger.ts'
-import type { MemberView } from '../node/serving-member.ts'
+import type { MemberView } from '../node/facade.ts'
 
 const MAKE_ROOM =
   'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or make room on the disk if that is full'

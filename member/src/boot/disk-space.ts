@@ -5,7 +5,7 @@ import { statfs } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import type { DiskRoom } from '../node/member-node.ts'
+import type { DiskRoom } from '../node/types.ts'
 
 /** Volumes fill up in minutes, and a look costs a thread for a moment. */
 const PERIOD_MS = 15_000

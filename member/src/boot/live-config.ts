@@ -12,7 +12,7 @@ import { type FileContents, NOT_A_FILE, WatchedFiles } from '../../../lib/watche
 import type { AutoCompaction } from '../config/compaction-config.ts'
 import { type LoadedConfig, loadMemberConfig, type MemberConfig } from '../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
-import type { ConfigFileStatus } from '../node/member-node.ts'
+import type { ConfigFileStatus } from '../node/types.ts'
 import { MEMBER_SETTINGS } from '../config/settings.ts'
 
 /** What may change. */

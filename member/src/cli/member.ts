@@ -3,7 +3,7 @@
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ConfigProblem, describeProblem, quoteGiven } from '../../../lib/config.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { etcdVersionProblems } from '../../../lib/etcd-version.ts'
+import { etcdVersionProblems } from '../config/etcd-version.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import { readTextFile } from '../../../lib/text-file.ts'

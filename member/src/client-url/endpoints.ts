@@ -1,12 +1,12 @@
 // What etcd answers over plain HTTP beside its API: health, probes, versions, metrics and what the process says of itself.
 
 import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
-import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../lib/etcd-version.ts'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../config/etcd-version.ts'
 import type { Registry } from '../../../lib/metrics.ts'
 import { failureStatus } from '../etcd-api/server.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
-import type { Consistency, NodeStatus } from '../node/member-node.ts'
-import type { MemberNode } from '../node/serving-member.ts'
+import type { Consistency, NodeStatus } from '../node/types.ts'
+import type { MemberNode } from '../node/facade.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'
 
 /** One byte: the read of a probe is of a key that need not exist. */

@@ -3,7 +3,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { ShortAnswer } from '../../../lib/answering-server.ts'
-import { refuseForeignPage } from '../../../lib/foreign-page.ts'
+import { refuseForeignPage } from '../listener/foreign-page.ts'
 
 /** Stands for every page, or every name. */
 export const ANY = '*'

@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { defined } from '../../../lib/defined.ts'
-import type { NodeStatus } from '../node/member-node.ts'
+import type { NodeStatus } from '../node/types.ts'
 import type { Figures } from './state.ts'
 import { LATENCY_BOUNDS_MS, type Traffic } from './traffic.ts'
 

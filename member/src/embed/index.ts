@@ -21,7 +21,7 @@ export type { Machine } from '../client/machine.ts'
 export type { MachineDefinition } from '../client/machine-definition.ts'
 export type { Held, TenureOptions, Work } from '../client/tenure.ts'
 export type { Transaction } from '../client/transaction.ts'
-export type { NodeInfo, NodeStatus } from '../node/member-node.ts'
+export type { NodeInfo, NodeStatus } from '../node/types.ts'
 export {
   EmbeddedMember,
   type MemberEvents,

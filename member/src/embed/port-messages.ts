@@ -1,6 +1,6 @@
 // What a program and the thread of its member tell each other. Everything is copied on the way.
 
-import type { NodeInfo, NodeStatus } from '../node/member-node.ts'
+import type { NodeInfo, NodeStatus } from '../node/types.ts'
 import type { Status } from '../grpc/status.ts'
 
 /** What the other side makes the error anew from: its class does not travel. */

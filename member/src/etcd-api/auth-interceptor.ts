@@ -4,7 +4,7 @@
 
 import { METHOD_RULES } from '../auth/permission-table.ts'
 import type { Verification } from '../node/auth-node.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { ServingMember } from '../node/facade.ts'
 import { CallPermissions, credentialsOf } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { failureStatus, refusalAt } from './error-map.ts'

@@ -5,7 +5,7 @@ import type { Need } from '../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import { METHOD_RULES } from '../auth/permission-table.ts'
 import { type Credentials, ROOT, USER } from '../node/auth-node.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { ServingMember } from '../node/facade.ts'
 import type { Call } from '../grpc/connection.ts'
 
 export class CallPermissions {

@@ -1,7 +1,7 @@
 // The header of every answer: which cluster and member answered, at which revision and term.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { ServingMember } from '../node/facade.ts'
 import { Writer } from '../wire/writer.ts'
 
 const HEADER_TAG = (1 << 3) | 2

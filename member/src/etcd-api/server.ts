@@ -7,7 +7,7 @@ import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { PingTimes } from '../config/grpc-config.ts'
 import { STREAMS_DEFAULT } from '../config/limits.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { ServingMember } from '../node/facade.ts'
 import type {
   AnswerPlainly,
   Call,

@@ -1,7 +1,7 @@
 // Lets a call wait until a compaction has removed its old versions from this member's memory.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { ServingMember } from '../node/facade.ts'
 import type { UnaryCall } from './unary.ts'
 
 const POLL_MS = 5

@@ -1,6 +1,6 @@
 // What `raftbase etcd` says for --help and --version. The help is made from the table of flags.
 
-import { ETCD_VERSION } from '../../../lib/etcd-version.ts'
+import { ETCD_VERSION } from '../config/etcd-version.ts'
 import { VERSION } from '../version.ts'
 import { FLAGS, type Flag } from './flags.ts'
 

@@ -5,7 +5,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { httpUrl, type ListenAddress, withoutPlainTwins } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
-import type { MemberView } from '../node/serving-member.ts'
+import type { MemberView } from '../node/facade.ts'
 
 /** The member does not tell its listeners when its client URLs are recorded. */
 const LOOK_MS = 25

@@ -3,7 +3,7 @@
 
 import { describeProblem } from '../../../lib/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { etcdVersionProblems } from '../../../lib/etcd-version.ts'
+import { etcdVersionProblems } from '../config/etcd-version.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import type { Running } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'

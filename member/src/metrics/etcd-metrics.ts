@@ -2,12 +2,12 @@
 // metrics.ts feeds it; grpc/call-metrics.ts counts the calls of clients.
 
 import { descriptorsMax } from './descriptors.ts'
-import { ETCD_VERSION } from '../../../lib/etcd-version.ts'
+import { ETCD_VERSION } from '../config/etcd-version.ts'
 import type { Counter, Family, Gauge, Histogram, Registry, Sample } from '../../../lib/metrics.ts'
 import { countDescriptors } from '../../../lib/process-metrics.ts'
 import { alarmsOf, databaseBytes } from '../etcd-api/server.ts'
-import type { NodeStatus } from '../node/member-node.ts'
-import type { ServingMember } from '../node/serving-member.ts'
+import type { NodeStatus } from '../node/types.ts'
+import type { ServingMember } from '../node/facade.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
 
 /** Seconds. */

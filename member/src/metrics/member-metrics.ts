@@ -3,7 +3,7 @@
 
 import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
-import type { NodeObserver, NodeStatus } from '../node/member-node.ts'
+import type { NodeObserver, NodeStatus } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
 
 /** Seconds; powers of two from 0.1 ms, as a flush takes between that and seconds. */

@@ -4,7 +4,7 @@
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Need as NeedOfState } from '../apply/state-machine.ts'
 import type { Caller as CallerOfState } from '../auth/auth-store.ts'
-import type { CallOptions } from './member-node.ts'
+import type { CallOptions } from './types.ts'
 
 export type Caller = CallerOfState
 export type Need = NeedOfState

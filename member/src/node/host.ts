@@ -23,9 +23,9 @@ import type {
   NotReadyReason,
   StartupPhase,
   TlsReport,
-} from './member-node.ts'
+} from './types.ts'
 import { Readiness } from './readiness.ts'
-import type { MemberNode } from './serving-member.ts'
+import type { MemberNode } from './facade.ts'
 
 /** Between the reads that confirm readiness. */
 const READ_PERIOD_MS = 1000

@@ -3,7 +3,7 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from './auth-node.ts'
-import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './member-node.ts'
+import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './types.ts'
 
 export interface ListRequest {
   /** Empty: every key. */

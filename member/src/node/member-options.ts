@@ -9,7 +9,7 @@ import type { FileSystem } from '../wal/file-system.ts'
 import type { LoginOptions } from './auth-node.ts'
 import type { DataDirectory } from './start/data-directory.ts'
 import type { Founder, KnownBy } from './start/founding.ts'
-import type { NodeObserver } from './member-node.ts'
+import type { NodeObserver } from './types.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface MemberOptions {

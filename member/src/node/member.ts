@@ -31,7 +31,7 @@ import type {
   NotReadyReason,
   PutResult,
   SnapshotExport,
-} from './member-node.ts'
+} from './types.ts'
 import { handOver } from './cluster/hand-over.ts'
 import type { MemberOptions } from './member-options.ts'
 import {
@@ -59,7 +59,7 @@ import { Membership, type MembershipCall } from './cluster/membership.ts'
 import type { Publisher } from './cluster/publisher.ts'
 import { type Recovered, recover } from './start/recovery.ts'
 import { Requests } from './requests/requests.ts'
-import type { MemberView, ServingMember } from './serving-member.ts'
+import type { MemberView, ServingMember } from './facade.ts'
 import type { Snapshotter } from './snapshots/snapshotter.ts'
 import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
 import { Ticker } from './loop/ticker.ts'

@@ -14,7 +14,7 @@ import type {
   NodeStatus,
   NotReadyReason,
   PeerInfo,
-} from './member-node.ts'
+} from './types.ts'
 
 /** Entries that what is applied may be behind what is committed on a member that is ready. */
 const READY_LAG_ENTRIES_MAX = 10_000

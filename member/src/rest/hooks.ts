@@ -3,7 +3,7 @@
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { refuseForeignPage } from '../../../lib/foreign-page.ts'
+import { refuseForeignPage } from '../listener/foreign-page.ts'
 import { requestedTimeoutMs } from './gate.ts'
 import type { Services } from './plugin.ts'
 

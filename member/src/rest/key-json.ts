@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
-import type { KeyValue } from '../node/member-node.ts'
+import type { KeyValue } from '../node/types.ts'
 import type { KeyEntry } from './contract.ts'
 
 export function keyJson(key: Uint8Array): Pick<KeyEntry, 'key' | 'keyBase64'> {

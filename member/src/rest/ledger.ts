@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { CallOptions } from '../node/member-node.ts'
+import type { CallOptions } from '../node/types.ts'
 
 /** Undefined status: the client had gone before it was answered. */
 type OnLeave = (scope: RequestScope, status: number | undefined) => void

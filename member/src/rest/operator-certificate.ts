@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { MemberNode } from '../node/serving-member.ts'
+import type { MemberNode } from '../node/facade.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { type CertificateNames, verifiedNames } from '../tls/verified-names.ts'
 

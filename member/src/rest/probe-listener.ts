@@ -7,7 +7,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
-import type { MemberNode } from '../node/serving-member.ts'
+import type { MemberNode } from '../node/facade.ts'
 import { type Answer, problemAnswer } from './errors.ts'
 import {
   getHealth,

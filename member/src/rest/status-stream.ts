@@ -5,7 +5,7 @@ import type { ServerResponse } from 'node:http'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MemberNode } from '../node/serving-member.ts'
+import type { MemberNode } from '../node/facade.ts'
 import type { StatusEvent } from './contract.ts'
 import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 

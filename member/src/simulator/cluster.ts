@@ -16,14 +16,14 @@ import {
 import { History } from './checkers/history.ts'
 import { describeCluster } from '../node/start/join-plan.ts'
 import type { Member } from '../node/member.ts'
-import type { LogSink } from './log.ts'
+import type { LogSink } from './environment/log.ts'
 import { isBug, isDamageReport } from './ends.ts'
 import { SimMember, urlOf } from './member.ts'
-import { SimNetwork } from './network.ts'
-import { type NewestMembership, SimOperator } from './operator.ts'
+import { SimNetwork } from './environment/network.ts'
+import { type NewestMembership, SimOperator } from './faults/operator.ts'
 import type { Plan } from './plan.ts'
 import { Trace, type TraceLevel } from './trace.ts'
-import { type Owner, World } from './world.ts'
+import { type Owner, World } from './environment/world.ts'
 
 export const TOKEN = 'sim'
 /** Whom a cluster of so many is made of. */

@@ -1,7 +1,7 @@
 // Why lives end, and which of that shows a bug.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import type { SimDisk } from './disk.ts'
+import type { SimDisk } from './environment/disk.ts'
 
 /** What was done to a member, and what it has shown. */
 interface Past {

@@ -11,10 +11,10 @@ import { type Method, Services } from '../etcd-api/service-context.ts'
 import type { Status } from '../grpc/status.ts'
 import { admissionLimits } from '../config/limits.ts'
 import { Admission } from '../node/requests/admission.ts'
-import { simLogger } from './log.ts'
+import { simLogger } from './environment/log.ts'
 import type { SimMember } from './member.ts'
-import type { SimProcess } from './process.ts'
-import type { World } from './world.ts'
+import type { SimProcess } from './environment/process.ts'
+import type { World } from './environment/world.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 /** Of a message that is sent in pieces to clients that ask for them: a few events. */

@@ -6,7 +6,7 @@ import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
 import { type NodeSettings, nodeSettings } from '../node/settings.ts'
-import type { DiskSpeed } from './disk.ts'
+import type { DiskSpeed } from './environment/disk.ts'
 import {
   drawDiskLosses,
   drawFaults,
@@ -16,8 +16,8 @@ import {
   drawWipes,
   type Fault,
   LEVEL_MAX,
-} from './fault-plan.ts'
-import type { NetworkProfile } from './network.ts'
+} from './faults/fault-plan.ts'
+import type { NetworkProfile } from './environment/network.ts'
 import type { WorkloadProfile } from './workload.ts'
 
 export interface Plan {

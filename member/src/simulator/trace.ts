@@ -1,7 +1,7 @@
 // What a run did, one line an event: what makes two runs comparable byte for byte, and a failure readable. Lines are made
 // only while somebody wants them.
 
-import type { World } from './world.ts'
+import type { World } from './environment/world.ts'
 
 /** How much is told: nothing, what people want to see, or every message and disk operation. */
 export type TraceLevel = 'off' | 'timeline' | 'all'

@@ -5,11 +5,11 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
 import type { Member } from '../node/member.ts'
-import type { KeyValue } from '../node/member-node.ts'
+import type { KeyValue } from '../node/types.ts'
 import type { History, Outcome, ReadValue, Request, Response } from './checkers/history.ts'
 import type { SimMember } from './member.ts'
-import type { SimProcess } from './process.ts'
-import type { World } from './world.ts'
+import type { SimProcess } from './environment/process.ts'
+import type { World } from './environment/world.ts'
 
 export interface WorkloadProfile {
   readonly clients: number

@@ -13,7 +13,7 @@ import {
   type TlsFiles,
   type TlsMaterial,
 } from '../../../lib/tls/material.ts'
-import { weaknessesOf } from '../../../lib/tls/weaknesses.ts'
+import { weaknessesOf } from './weaknesses.ts'
 
 interface TlsLog {
   info(fields: object, message: string): void

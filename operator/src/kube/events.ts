@@ -1,7 +1,7 @@
 // Writes Events (events.k8s.io/v1) in the background: one at a time, each once in ten minutes for the same object, reason
 // and member, and never in the way of anything. What cannot be written is counted and dropped.
 
-import { BoundedQueue } from '../../../lib/bounded-queue.ts'
+import { BoundedQueue } from './bounded-queue.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { Logger } from '../../../lib/logger.ts'

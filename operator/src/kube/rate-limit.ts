@@ -1,7 +1,7 @@
 // Our own limit on requests to the API server: a token bucket with two lanes. Renewals of the Lease pass everybody who
 // waits, so that a burst of work never costs leadership. When the server asks to slow down, the normal lane pauses.
 
-import { BoundedQueue } from '../../../lib/bounded-queue.ts'
+import { BoundedQueue } from './bounded-queue.ts'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import { KubeError } from './errors.ts'
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import type { FailpointName } from '../../../lib/failpoints.ts'
+import type { FailpointName } from '../../../member/failpoints.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import { type Figure, type FaultRun, PATIENCE_MS } from './fault-run.ts'
 

@@ -11,7 +11,7 @@ import type { Status } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import { shownMembers } from '../../../member/src/node/cluster/change-rules.ts'
-import type { NodeStatus } from '../../../member/src/node/member-node.ts'
+import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { decodeMemberListResponse } from '../../../member/src/wire/cluster.gen.ts'
 import {
   decodeStatusResponse,

@@ -14,7 +14,7 @@ import { type Caller, OWN_WORK } from '../../../member/src/node/auth-node.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
-import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { stateOf } from '../../support/snapshot-files.ts'
 

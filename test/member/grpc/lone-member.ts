@@ -3,7 +3,7 @@
 import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import type { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
-import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'

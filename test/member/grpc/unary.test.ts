@@ -7,7 +7,7 @@ import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import { OK, type Status } from '../../../member/src/grpc/status.ts'
 import { unary, type UnaryCall, type UnaryMethod } from '../../../member/src/etcd-api/unary.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
-import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { openAccess } from '../../support/open-access.ts'
 

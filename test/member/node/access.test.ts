@@ -8,10 +8,10 @@ import { type AuthChange, AuthStore } from '../../../member/src/auth/auth-store.
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { type Caller, ROOT, type SignedTokens, USER } from '../../../member/src/node/auth-node.ts'
 import { Access } from '../../../member/src/node/auth/access.ts'
-import type { CallOptions } from '../../../member/src/node/member-node.ts'
+import type { CallOptions } from '../../../member/src/node/types.ts'
 import { Keys } from '../../../member/src/node/requests/keys.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
-import type { ServingMember } from '../../../member/src/node/serving-member.ts'
+import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { watch } from '../../support/member-cluster.ts'
 

@@ -10,7 +10,7 @@ import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import { Lives } from '../../../member/src/node/start/lives.ts'
 import type { Transport } from '../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { append, lone } from '../raft/builders.ts'
 
 const MEMBERS = ['a', 'b'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))

@@ -2,7 +2,7 @@
 // member (docs/testing.md, F54, X5).
 
 import { expect, test } from 'vitest'
-import type { SnapshotExport } from '../../../member/src/node/member-node.ts'
+import type { SnapshotExport } from '../../../member/src/node/types.ts'
 import { SnapshotBuilder } from '../../../member/src/node/snapshots/restore.ts'
 import { PortableSnapshotDecoder } from '../../../member/src/wal/portable-snapshot.ts'
 import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'

@@ -1,7 +1,7 @@
 // The feature level of a cluster over an upgrade: raised when asked for, not before every member understands it, and for good.
 
 import { expect, test } from 'vitest'
-import type { FinalizeRequest, FinalizeResult } from '../../../member/src/node/member-node.ts'
+import type { FinalizeRequest, FinalizeResult } from '../../../member/src/node/types.ts'
 import { type Host, MemberCluster } from '../../support/member-cluster.ts'
 
 /** What came of it: the answer, or the error. */

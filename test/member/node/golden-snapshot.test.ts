@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { loadSnapshot } from '../../../member/src/node/snapshots/restore.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { place } from '../../support/snapshot-files.ts'
 
 const GOLDEN = readFileSync(new URL('testdata/snapshot-file-format-1.snap', import.meta.url))

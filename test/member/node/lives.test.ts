@@ -7,7 +7,7 @@ import type { DataDirectory } from '../../../member/src/node/start/data-director
 import { Lives } from '../../../member/src/node/start/lives.ts'
 import { record } from '../../../member/src/node/start/recovery.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const ROOT = '/data'
 const PEER = '00000000000000aa' as MemberId

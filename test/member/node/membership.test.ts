@@ -4,7 +4,7 @@
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { NodeStatus } from '../../../member/src/node/member-node.ts'
+import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { eventually } from '../../support/eventually.ts'
 import { entryOf, idOf, MemberGroup, type Running } from './member-group.ts'
 

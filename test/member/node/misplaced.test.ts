@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { refuseMisplaced } from '../../../member/src/node/start/misplaced.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 test('of its entries a hundred are looked into', async () => {
   const fs = new MemoryFileSystem()

@@ -14,7 +14,7 @@ import {
   valueAt,
   type Watched,
 } from '../../support/member-cluster.ts'
-import type { OperationKind } from '../../../member/src/simulator/memory-file-system.ts'
+import type { OperationKind } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 /** Holds operations of one kind on a disk until `release`. */
 function hold(host: Host, kind: OperationKind): { readonly count: number; release(): void } {

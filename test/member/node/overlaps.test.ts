@@ -16,7 +16,7 @@ import type { ForwardRefused } from '../../../member/src/transport/transport.ts'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { openAccess } from '../../support/open-access.ts'
 
 const [SELF, PEER] = ['1', '2'].map((digit) => digit.repeat(16)) as [MemberId, MemberId]

@@ -6,13 +6,13 @@ import { expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/logger.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
-import type { DataDirectoryStatus } from '../../../member/src/node/member-node.ts'
+import type { DataDirectoryStatus } from '../../../member/src/node/types.ts'
 import type { KnownBy } from '../../../member/src/node/start/founding.ts'
 import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
 import { type OpenMemberOptions, Starter } from '../../../member/src/node/start/starter.ts'
 import type { Survivor } from '../../../member/src/node/start/survivor.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const FOUNDERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const of = (name: string) => identityOf({ token: 'parked', name, members: FOUNDERS })

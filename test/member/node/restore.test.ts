@@ -13,7 +13,10 @@ import {
 } from '../../../member/src/node/snapshots/restore.ts'
 import { sealSnapshot } from '../../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream } from '../../../member/src/wal/snapshot-file.ts'
-import { isChange, MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import {
+  isChange,
+  MemoryFileSystem,
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { MemberCluster, put, valueAt } from '../../support/member-cluster.ts'
 import { fileOf, place, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 

@@ -13,7 +13,7 @@ import type { MemberId, SnapshotMeta } from '../../../member/src/raft/types.ts'
 import type { Transport } from '../../../member/src/transport/transport.ts'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const [SELF, PEER, OTHER] = [1, 2, 3].map((n) => `${n}`.padStart(16, '0')) as [
   MemberId,

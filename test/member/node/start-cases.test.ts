@@ -29,7 +29,7 @@ import {
   writeMetadata,
   writeTombstone,
 } from '../../../member/src/wal/metadata.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const TOKEN = 'cases'
 const at = (name: string, ...more: string[]) => ({

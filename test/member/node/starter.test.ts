@@ -15,7 +15,7 @@ import { Starter } from '../../../member/src/node/start/starter.ts'
 import { writeMetadata } from '../../../member/src/wal/metadata.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { defaultSettings } from '../../support/member-cluster.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { MemoryNetwork } from '../../support/memory-transport.ts'
 
 const DIRECTORY = '/data'

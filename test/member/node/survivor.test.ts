@@ -27,7 +27,7 @@ import {
   isChange,
   MemoryFileSystem,
   SimulatedCrash,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const [DIRECTORY, TOKEN] = ['/data', 'survivor']
 const NAMES = ['a', 'b', 'c']

@@ -3,7 +3,7 @@
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Registry } from '../../../lib/metrics.ts'
-import type { NodeStatus } from '../../../member/src/node/member-node.ts'
+import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { createProbeServer } from '../../../member/src/rest/probe-listener.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { send, testApp } from './support.ts'

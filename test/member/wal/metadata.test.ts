@@ -21,7 +21,7 @@ import { IDENTITY } from '../../support/log-harness.ts'
 import {
   MemoryFileSystem,
   SimulatedCrash,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 
 const DIRECTORY = '/data'

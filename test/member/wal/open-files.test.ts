@@ -21,7 +21,7 @@ import {
 import {
   MemoryFileSystem,
   type Operation,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { fileOf, stateOf } from '../../support/snapshot-files.ts'
 
 const DIRECTORY = '/data'

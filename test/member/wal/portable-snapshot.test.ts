@@ -10,7 +10,7 @@ import {
   savePortableSnapshot,
 } from '../../../member/src/wal/portable-snapshot.ts'
 import { settle } from '../../support/log-harness.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { fileOf, place, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 
 const PATH = '/backups/a.snap'

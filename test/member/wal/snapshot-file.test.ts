@@ -5,7 +5,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
 import { SnapshotDecoder } from '../../../member/src/wal/snapshot-stream.ts'
 import { collect, IDENTITY, snapshotAt } from '../../support/log-harness.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const DIRECTORY = '/data/snap'
 const { clusterId } = IDENTITY

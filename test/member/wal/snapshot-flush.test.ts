@@ -6,7 +6,7 @@ import { IDENTITY, snapshotAt } from '../../support/log-harness.ts'
 import {
   MemoryFileSystem,
   type OperationKind,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const { clusterId } = IDENTITY
 const HEADER = { clusterId, meta: snapshotAt(5, 3) }

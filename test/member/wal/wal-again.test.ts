@@ -21,7 +21,7 @@ import {
 import {
   MemoryFileSystem,
   SimulatedCrash,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const MIB = 1024 * 1024
 /** Of an entry that needs a segment of its own. */

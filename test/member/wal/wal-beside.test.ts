@@ -15,7 +15,7 @@ import {
 import {
   MemoryFileSystem,
   type Operation,
-} from '../../../member/src/simulator/memory-file-system.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const DISK_FAILED = { type: 'error', code: 'DISK_FAILED' } as const
 const MIB = 1024 * 1024

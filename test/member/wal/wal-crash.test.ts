@@ -22,8 +22,8 @@ import {
   MemoryFileSystem,
   type Operation,
   SimulatedCrash,
-} from '../../../member/src/simulator/memory-file-system.ts'
-import type { Survival } from '../../../member/src/simulator/memory-inode.ts'
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
+import type { Survival } from '../../../member/src/simulator/environment/memory-inode.ts'
 
 /** Everything a run has done so far, as seen from outside. */
 interface Run {

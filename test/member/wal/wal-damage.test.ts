@@ -11,7 +11,10 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { isChange, MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import {
+  isChange,
+  MemoryFileSystem,
+} from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const FIRST = `${LOG_DIRECTORY}/0000000000000001.wal`
 const RECORDS_AT = 3 * 4096

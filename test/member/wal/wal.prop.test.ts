@@ -12,7 +12,7 @@ import {
   settle,
   snapshotAt,
 } from '../../support/log-harness.ts'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 interface World {
   readonly fs: MemoryFileSystem

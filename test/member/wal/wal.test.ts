@@ -2,7 +2,7 @@
 
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { MemoryFileSystem } from '../../../member/src/simulator/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import {
   batch,
   entries,

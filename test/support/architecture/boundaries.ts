@@ -194,7 +194,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     // Frames and streams of HTTP/2: it knows sockets, and nothing of what they carry.
     root: 'member/src/http2/',
     facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts'],
-    imports: [{ path: 'lib/serial-table.ts' }],
+    imports: [{ path: 'member/src/node/serial-table.ts' }],
     externals: ['node:buffer', 'node:stream'],
   },
   {

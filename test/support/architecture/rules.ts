@@ -310,7 +310,9 @@ function checkBarrels(sources: readonly SourceFile[]): string[] {
 function checkModuleState(sources: readonly SourceFile[]): string[] {
   return matches(
     // The simulator's drain counts immediates, which belong to the process.
-    sources.filter(({ path }) => isProduct(path) && path !== 'member/src/simulator/drain.ts'),
+    sources.filter(
+      ({ path }) => isProduct(path) && path !== 'member/src/simulator/environment/drain.ts',
+    ),
     /^(?:export\s+)?(?:(?:let|var)\s+\w+|const\s+\w+[^=\n]*=\s*new\s+(?:Map|Set|WeakMap|WeakSet)\b[^(\n]*\(\s*\)|const\s+\w+\b(?!\s*:\s*(?:readonly\b|Readonly))[^=\n]*=\s*\[\]\s*$)/gm,
     (found) =>
       `'${found.trim()}' is state of the module; let a constructor or an options object bring it`,

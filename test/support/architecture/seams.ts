@@ -19,7 +19,7 @@ const SIMULATOR_HOMES = [
   'test/sim/main.ts',
   'test/sim/mutate.ts',
   'test/sim/teeth.ts',
-  'member/src/simulator/drain.ts',
+  'member/src/simulator/environment/drain.ts',
   'test/sim/seeds.ts',
   'test/sim/checkers/linearizability.test.ts',
 ] as const

@@ -5,7 +5,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import { ALARM_LEVEL } from '../../apply/request.ts'
 import type { RaisedAlarm } from '../../apply/state-machine.ts'
 import { ROOT } from '../../node/auth-node.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   AlarmRequestAlarmAction as Action,
   type AlarmRequest,

@@ -8,7 +8,7 @@ import type {
   ClusterRequest,
   ServingMember,
   ShownMember,
-} from '../../node/serving-member.ts'
+} from '../../node/facade.ts'
 import * as wire from '../../wire/cluster.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { NOT_FOR_LEARNERS } from '../error-map.ts'

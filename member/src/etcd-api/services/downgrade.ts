@@ -1,7 +1,7 @@
 // etcd's Downgrade. A target is judged by etcd's rule, for tools that ask. None can be enabled: the way back to an earlier
 // raftbase is open until the upgrade is finalized, and needs no call.
 
-import { ETCD_VERSION } from '../../../../lib/etcd-version.ts'
+import { ETCD_VERSION } from '../../config/etcd-version.ts'
 import {
   DowngradeRequestDowngradeAction as Action,
   decodeDowngradeRequest,

@@ -2,7 +2,7 @@
 
 import { toSafe } from '../../apply/request.ts'
 import type { HashResult } from '../../mvcc/store.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   decodeHashKVRequest,
   decodeHashRequest,

@@ -3,7 +3,7 @@
 
 import type { Remaining } from '../../lease/lessor.ts'
 import type { WaitingLease } from '../../node/requests/leases.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import { decodeLeaseKeepAliveRequest } from '../../wire/lease.gen.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'

@@ -29,7 +29,7 @@ import {
   type TxnResult,
   validateTxn,
 } from '../../mvcc/store.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   type CompactionRequest,
   decodeCompactionRequest,

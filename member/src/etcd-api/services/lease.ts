@@ -6,7 +6,7 @@ import { randomId } from '../../../../lib/prng.ts'
 import { fromLease, LEASE_LEVEL, toLease } from '../../apply/request.ts'
 import type { Remaining } from '../../lease/lessor.ts'
 import type { WaitingLease } from '../../node/requests/leases.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   decodeLeaseGrantRequest,
   decodeLeaseLeasesRequest,

@@ -1,9 +1,9 @@
 // etcd's Maintenance service: what a member says of itself, and what an administrator asks of it alone.
 
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../../../lib/etcd-version.ts'
-import type { NodeStatus } from '../../node/member-node.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../config/etcd-version.ts'
+import type { NodeStatus } from '../../node/types.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   decodeDefragmentRequest,
   decodeMoveLeaderRequest,

@@ -1,10 +1,10 @@
 // The whole state as a stream, for `etcdctl snapshot save`: the same file as `raftbase snapshot save` makes. It holds what
 // this member has applied, so that it can be had without a majority and from a learner.
 
-import { ETCD_CLUSTER_VERSION } from '../../../../lib/etcd-version.ts'
+import { ETCD_CLUSTER_VERSION } from '../../config/etcd-version.ts'
 import { invariant } from '../../../../lib/assert.ts'
 import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../../config/limits.ts'
-import type { SizedExport } from '../../node/serving-member.ts'
+import type { SizedExport } from '../../node/facade.ts'
 import {
   decodeSnapshotRequest,
   type SnapshotRequest,

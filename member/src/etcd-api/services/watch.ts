@@ -5,7 +5,7 @@
 import { equalBytes } from '../../../../lib/bytes.ts'
 import { toSafe } from '../../apply/request.ts'
 import type { Told, Watcher, WatchOwner, WatchRequest as WatchedRange } from '../../mvcc/store.ts'
-import type { ServingMember } from '../../node/serving-member.ts'
+import type { ServingMember } from '../../node/facade.ts'
 import {
   decodeWatchRequest,
   type WatchCreateRequest,

@@ -20,7 +20,7 @@ import type {
   Verification,
   VerifiedToken,
 } from '../auth-node.ts'
-import type { CallOptions } from '../member-node.ts'
+import type { CallOptions } from '../types.ts'
 import { authError, loginIndex } from '../requests/outcomes.ts'
 import type { Requests } from '../requests/requests.ts'
 import { digestOf, SimpleTokens, TOKEN_LETTERS } from './simple-tokens.ts'

@@ -11,7 +11,7 @@ import type { Prng } from '../../../../lib/prng.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
 import { type Caller, ROOT } from '../auth-node.ts'
-import type { CallOptions } from '../member-node.ts'
+import type { CallOptions } from '../types.ts'
 import {
   MembershipCoordinator,
   type MembershipCoordinatorOptions,

@@ -13,7 +13,7 @@ import type { ProposeRefusal } from '../../raft/ready.ts'
 import type { ConfChangeSingle, ConfState, Index, MemberId } from '../../raft/types.ts'
 import type { Driver } from '../loop/driver.ts'
 import { memberIdOf } from '../identity.ts'
-import type { CallOptions, MembershipOutcome, MembershipRequest } from '../member-node.ts'
+import type { CallOptions, MembershipOutcome, MembershipRequest } from '../types.ts'
 import { mustLead } from './must-lead.ts'
 import type { Proposals } from '../requests/proposals.ts'
 

@@ -4,7 +4,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { Driver } from '../loop/driver.ts'
 import type { LeaderWatch } from './leader-watch.ts'
-import type { CallOptions } from '../member-node.ts'
+import type { CallOptions } from '../types.ts'
 import { mustLead } from './must-lead.ts'
 import { bestSuccessor } from './successor.ts'
 

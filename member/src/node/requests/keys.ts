@@ -16,9 +16,9 @@ import {
   type ListRequest,
   type ListResult,
 } from '../key-node.ts'
-import type { CallOptions, DeleteResult, PutResult } from '../member-node.ts'
+import type { CallOptions, DeleteResult, PutResult } from '../types.ts'
 import { rangeResult, txnResult } from './outcomes.ts'
-import type { ServingMember } from '../serving-member.ts'
+import type { ServingMember } from '../facade.ts'
 
 /** Keys and values of one list. */
 const LIST_BYTES_MAX = 4 * 1024 * 1024

@@ -17,7 +17,7 @@ import type {
   FinalizeResult,
   GetResult,
   PutResult,
-} from '../member-node.ts'
+} from '../types.ts'
 
 const AUTH_REFUSALS = {
   userEmpty: ['UNAUTHENTICATED', 'authentication is on, and the request names no user'],

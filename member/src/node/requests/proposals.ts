@@ -6,8 +6,8 @@
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { SerialTable } from '../../../../lib/serial-table.ts'
-import type { CallOptions } from '../member-node.ts'
+import { SerialTable } from '../serial-table.ts'
+import type { CallOptions } from '../types.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'
 import type { Term } from '../../raft/types.ts'
 

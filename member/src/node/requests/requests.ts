@@ -8,7 +8,7 @@ import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../app
 import type { Caller } from '../../auth/auth-store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
-import type { CallOptions, Consistency } from '../member-node.ts'
+import type { CallOptions, Consistency } from '../types.ts'
 import { historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 import type { Reads, WaitingRead } from './reads.ts'

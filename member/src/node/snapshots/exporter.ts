@@ -10,7 +10,7 @@ import type { StateMachine } from '../../apply/state-machine.ts'
 import type { HashResult, Refusal } from '../../mvcc/store.ts'
 import { bytesBeforeDigest, sealSnapshot } from '../../wal/portable-snapshot.ts'
 import { encodeSnapshotStream, SNAPSHOT_FORMAT_VERSION } from '../../wal/snapshot-file.ts'
-import type { CallOptions, SnapshotExport } from '../member-node.ts'
+import type { CallOptions, SnapshotExport } from '../types.ts'
 import { paced } from '../paced.ts'
 
 /** Records that are hashed before anybody looks at the time: fewer if they are large. */

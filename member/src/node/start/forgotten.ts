@@ -2,7 +2,7 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Identity } from '../identity.ts'
-import type { DataDirectoryStatus } from '../member-node.ts'
+import type { DataDirectoryStatus } from '../types.ts'
 
 /** The data directory under a member that its peers know from another one. */
 export type ForgetfulDirectory = 'blank' | 'restored' | 'another'

@@ -5,7 +5,7 @@ import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/logger.ts'
 import { type MembershipDocument, parseMembership } from '../../../../lib/membership-file.ts'
 import { UnreadableFile, whyUnreadable } from '../../../../lib/text-file.ts'
-import type { MembershipFileStatus } from '../member-node.ts'
+import type { MembershipFileStatus } from '../types.ts'
 import type { FoundMembership } from './start-plan.ts'
 
 const PERIOD_MS = 1000

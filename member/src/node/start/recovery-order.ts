@@ -4,7 +4,7 @@
 import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
 import type { MembershipDocument } from '../../../../lib/membership-file.ts'
 import type { Identity } from '../identity.ts'
-import type { LogEnd } from '../member-node.ts'
+import type { LogEnd } from '../types.ts'
 
 type OrderVerdict =
   /** There is no order, or it is for another member. */

@@ -10,7 +10,7 @@ import { differencesOf, type Fact, foreignDirectory, isOwnData, whose } from './
 import { awaitingReplacement } from './forgotten.ts'
 import { isOrderDone } from './recovery-order.ts'
 import { type Identity, identityOf, memberIdOf } from '../identity.ts'
-import type { DataDirectoryStatus } from '../member-node.ts'
+import type { DataDirectoryStatus } from '../types.ts'
 
 /** What the settings say. */
 export interface ConfiguredStart {

@@ -15,7 +15,7 @@ import type { MemberHost } from '../host.ts'
 import { type FoundCluster, planJoin } from './join-plan.ts'
 import type { Identity } from '../identity.ts'
 import type { Member } from '../member.ts'
-import type { DataDirectoryStatus } from '../member-node.ts'
+import type { DataDirectoryStatus } from '../types.ts'
 import type { MembershipSource } from './membership-source.ts'
 import { awaitingReplacement, type ForgetfulDirectory } from './forgotten.ts'
 import {

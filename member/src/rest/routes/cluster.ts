@@ -2,8 +2,8 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError, hasCode } from '../../../../lib/errors.ts'
-import type { NodeInfo } from '../../node/member-node.ts'
-import type { MemberNode } from '../../node/serving-member.ts'
+import type { NodeInfo } from '../../node/types.ts'
+import type { MemberNode } from '../../node/facade.ts'
 import { parseJsonBodies } from '../body.ts'
 import {
   type Cluster,

@@ -2,7 +2,7 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import type { TlsStatus } from '../../tls/holder.ts'
-import type { DiskRoom, NodeStatus, TlsReport } from '../../node/member-node.ts'
+import type { DiskRoom, NodeStatus, TlsReport } from '../../node/types.ts'
 import type { Status } from '../contract.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { events, json, NO_QUERY } from './schemas.ts'

@@ -4,8 +4,8 @@
 // system: one pause, when nobody waits, for each stretch (docs/performance.md).
 
 import { getHeapStatistics } from 'node:v8'
-import type { TimerHandle, Timers } from './clock.ts'
-import { busyShareMeter } from './process-metrics.ts'
+import type { TimerHandle, Timers } from '../../../lib/clock.ts'
+import { busyShareMeter } from '../../../lib/process-metrics.ts'
 
 const PERIOD_MS = 1000
 /** So many periods in a row must be quiet: a collection also discards compiled code, which a lull between loads still needs. */

@@ -2,11 +2,11 @@
 // that are exchanged, the feature level, and members that are started under another peer URL. Answers get lost, and calls are
 // made again, through another member.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MemberId } from '../raft/types.ts'
-import type { SimCluster } from './cluster.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { SimCluster } from '../cluster.ts'
 import type { FaultAction } from './fault-plan.ts'
-import { type SimLimit, type SimMember, urlOf } from './member.ts'
+import { type SimLimit, type SimMember, urlOf } from '../member.ts'
 import { updatePeerUrl } from './membership.ts'
 
 export type Operation = Extract<

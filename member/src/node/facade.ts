@@ -26,7 +26,7 @@ import type {
   NotReadyReason,
   PutResult,
   SnapshotExport,
-} from './member-node.ts'
+} from './types.ts'
 import type { Requests } from './requests/requests.ts'
 import type { Watching } from './requests/watching.ts'
 

@@ -4,8 +4,8 @@
 // delays and damage on demand; deterministic, randomness only from the Prng it is given.
 
 import { basename, dirname } from 'node:path'
-import { RaftbaseError, type ErrorCode } from '../../../lib/errors.ts'
-import type { DirectoryLock, FileHandle, FileSystem } from '../wal/file-system.ts'
+import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
+import type { DirectoryLock, FileHandle, FileSystem } from '../../wal/file-system.ts'
 import { stretchOf, within } from './memory-image.ts'
 import { MemoryDirectory, MemoryInode, type Survival } from './memory-inode.ts'
 

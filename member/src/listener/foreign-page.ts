@@ -3,7 +3,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
-import { RaftbaseError } from './errors.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
 
 /** Nobody can register a name in these, and make it lead here: RFC 6761, RFC 6762 appendix G, RFC 8375, ICANN. */
 const PRIVATE_DOMAIN =

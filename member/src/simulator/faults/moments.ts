@@ -1,10 +1,10 @@
 // Faults that wait for a state instead of a time: as soon as some member is at such a point, something happens to it there.
 // Most of these states last a few milliseconds, and no time that is drawn ever meets them.
 
-import type { SimCluster } from './cluster.ts'
+import type { SimCluster } from '../cluster.ts'
 import type { FaultAction, Moment } from './fault-plan.ts'
-import type { SimMember } from './member.ts'
-import type { Owner } from './world.ts'
+import type { SimMember } from '../member.ts'
+import type { Owner } from '../environment/world.ts'
 
 type Awaited = Extract<FaultAction, { type: 'await' }>
 

@@ -1,6 +1,6 @@
 // A first-in first-out queue that cannot be built without a limit: the caller that enqueues learns at once that it is full.
 
-import { invariant } from './assert.ts'
+import { invariant } from '../../../lib/assert.ts'
 
 export class BoundedQueue<T> {
   readonly limit: number

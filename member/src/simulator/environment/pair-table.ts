@@ -1,6 +1,6 @@
 // Something for each ordered pair of members, made when it is first asked for. It is looked up for every message.
 
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../../raft/types.ts'
 
 export class PairTable<Value> {
   readonly #rows = new Map<MemberId, Map<MemberId, Value>>()

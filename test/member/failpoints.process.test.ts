@@ -13,7 +13,7 @@ import {
   Failpoints,
   failpointsIn,
   parseFailpoints,
-} from '../../lib/failpoints.ts'
+} from '../../member/failpoints.ts'
 import { hasCode } from '../../lib/errors.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/process-cluster.ts'

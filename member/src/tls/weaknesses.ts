@@ -2,8 +2,8 @@
 // file, or another clock, cures it without a restart.
 
 import type { X509Certificate } from 'node:crypto'
-import { hasSigned } from '../pki/chain.ts'
-import type { CertificateWithKey, TlsFiles, TlsMaterial } from './material.ts'
+import { hasSigned } from '../../../lib/pki/chain.ts'
+import type { CertificateWithKey, TlsFiles, TlsMaterial } from '../../../lib/tls/material.ts'
 
 interface WeaknessOptions {
   readonly files: TlsFiles

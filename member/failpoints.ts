@@ -14,9 +14,9 @@
 
 import { writeSync } from 'node:fs'
 import module from 'node:module'
-import { systemTimers } from './clock.ts'
-import { ERROR_CODES, type ErrorCode, RaftbaseError } from './errors.ts'
-import { type Prng, systemPrng } from './prng.ts'
+import { systemTimers } from '../lib/clock.ts'
+import { ERROR_CODES, type ErrorCode, RaftbaseError } from '../lib/errors.ts'
+import { type Prng, systemPrng } from '../lib/prng.ts'
 
 const FAILPOINTS_VARIABLE = 'RAFTBASE_FAILPOINTS'
 

@@ -2,7 +2,7 @@
 // take and the faults they meet. A process that is killed while an operation is under way never sees its end; what of it
 // reached the platters is decided when power is lost.
 
-import type { Prng } from '../../../lib/prng.ts'
+import type { Prng } from '../../../../lib/prng.ts'
 import { isChange, MemoryFileSystem, type Fault, type Operation } from './memory-file-system.ts'
 import type { SimProcess } from './process.ts'
 

@@ -1,7 +1,7 @@
 // The faults of a run as data: what happens, to whom, when, for how long. Each run draws which kinds it knows at all and how
 // often they come (swarm testing: runs that leave kinds out get further with the others).
 
-import type { Prng } from '../../../lib/prng.ts'
+import type { Prng } from '../../../../lib/prng.ts'
 
 /** What a fault does; members are numbers from 0, taken modulo the number of members there are. */
 export type FaultAction =

@@ -1,25 +1,25 @@
 // One member's end of the simulated network: the Transport interface over SimNetwork, with snapshot streams that advance
 // piece by piece, can be cut anywhere, and end when either process does.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { PeerMessage } from '../raft/message.ts'
-import type { MemberId } from '../raft/types.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { PeerMessage } from '../../raft/message.ts'
+import type { MemberId } from '../../raft/types.ts'
 import type {
   NodeMessage,
   PeerAddress,
   PeerConnectionStatus,
   Transport,
   TransportHandler,
-} from '../transport/transport.ts'
+} from '../../transport/transport.ts'
 import {
   type Fields,
   helloFields,
   type Judgement,
   judgeHello,
   type KnownMembers,
-} from '../transport/handshake.ts'
-import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../transport/options.ts'
-import { encodeNodeMessage, encodePeerMessage } from '../wire/raft-codec.ts'
+} from '../../transport/handshake.ts'
+import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../transport/options.ts'
+import { encodeNodeMessage, encodePeerMessage } from '../../wire/raft-codec.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 import type { SimProcess } from './process.ts'
 import { SnapshotStream } from './snapshot-stream.ts'

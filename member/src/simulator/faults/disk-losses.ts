@@ -3,9 +3,9 @@
 // log to tell it from a new cluster, and nobody finds out about an old copy but those who recall more. So what is forgotten in part
 // is on every other disk.
 
-import type { SimCluster } from './cluster.ts'
+import type { SimCluster } from '../cluster.ts'
 import type { FaultAction } from './fault-plan.ts'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../member.ts'
 
 export type DiskLoss = Extract<FaultAction, { type: 'wipe' | 'loseDisk' }>
 

@@ -1,14 +1,14 @@
 // Makes the faults of a plan happen, and ends them. For the liveness phase a majority is made healthy and connected, and
 // everything else that is wrong stays wrong for ever.
 
-import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import type { Survival } from './memory-inode.ts'
-import type { SimCluster } from './cluster.ts'
+import { type Prng, SeededPrng } from '../../../../lib/prng.ts'
+import type { Survival } from '../environment/memory-inode.ts'
+import type { SimCluster } from '../cluster.ts'
 import { DiskLosses } from './disk-losses.ts'
 import { describeFault, type Fault, type FaultAction } from './fault-plan.ts'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../member.ts'
 import { changeMembership } from './membership.ts'
-import type { NetworkProfile } from './network.ts'
+import type { NetworkProfile } from '../environment/network.ts'
 import { Moments } from './moments.ts'
 import { Operations } from './operations.ts'
 

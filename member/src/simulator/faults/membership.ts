@@ -2,14 +2,14 @@
 // it is a good one. Answers get lost, and whoever asked asks again, of whoever leads by then. What the leader refuses is as
 // good as what it does; anything but an honest answer is a failure.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MembershipCall, MembershipChange } from '../node/cluster/membership.ts'
-import type { MemberId } from '../raft/types.ts'
-import { CheckFailure } from './checkers/checker.ts'
-import { membersOf } from './checkers/one-cluster.ts'
-import type { SimCluster } from './cluster.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { MembershipCall, MembershipChange } from '../../node/cluster/membership.ts'
+import type { MemberId } from '../../raft/types.ts'
+import { CheckFailure } from '../checkers/checker.ts'
+import { membersOf } from '../checkers/one-cluster.ts'
+import type { SimCluster } from '../cluster.ts'
 import type { MembershipAction } from './fault-plan.ts'
-import type { SimMember } from './member.ts'
+import type { SimMember } from '../member.ts'
 
 /** Members that belong to the cluster or wait to; more are not added. */
 const MEMBERS_MAX = 7

@@ -1,8 +1,8 @@
 // One snapshot on its way: pieces travel one by one, each with its delay, and the receiver's answer comes back. A stream
 // breaks when a connection or a process does, when it is cut for long, or when its sender gives up.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MemberId } from '../raft/types.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { MemberId } from '../../raft/types.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 
 /** Without progress for so long a stream is given up on both sides. */

@@ -2,7 +2,7 @@
 // timers and its end. A killed process runs nothing any more; a stopped one (SIGSTOP) finds everything that fell due
 // waiting when it goes on.
 
-import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
+import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Owner, World } from './world.ts'
 
 /** When a run begins for people: nothing depends on it. */

@@ -1,7 +1,7 @@
 // A queue with a limit against a plain array.
 
 import { expect, test } from 'vitest'
-import { BoundedQueue } from '../../lib/bounded-queue.ts'
+import { BoundedQueue } from '../../operator/src/kube/bounded-queue.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 
 test.each([1, 3, 5000])('of at most %i items gives them back once each, in order', (limit) => {

@@ -2,17 +2,17 @@
 // connections that come up, break and are noticed to be silent as the real transport's do. Messages pass through the codec,
 // so that no two members share an object.
 
-import type { Prng } from '../../../lib/prng.ts'
-import type { PeerMessage } from '../raft/message.ts'
-import type { MemberId } from '../raft/types.ts'
-import type { NodeMessage } from '../transport/transport.ts'
-import type { PeerIdentity } from '../transport/options.ts'
-import type { Fields, Judgement } from '../transport/handshake.ts'
-import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
-import { describeWire, type Parcel } from './describe.ts'
+import type { Prng } from '../../../../lib/prng.ts'
+import type { PeerMessage } from '../../raft/message.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { NodeMessage } from '../../transport/transport.ts'
+import type { PeerIdentity } from '../../transport/options.ts'
+import type { Fields, Judgement } from '../../transport/handshake.ts'
+import { decodeNodeMessage, decodePeerMessage } from '../../wire/raft-codec.ts'
+import { describeWire, type Parcel } from '../describe.ts'
 import { PairTable } from './pair-table.ts'
 import type { SimProcess } from './process.ts'
-import type { Trace } from './trace.ts'
+import type { Trace } from '../trace.ts'
 import type { World } from './world.ts'
 
 /** How the wires behave, beside what is cut. Probabilities are in 1/1024. */
