@@ -59,6 +59,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const TLS: AllowedImport = { path: 'member/src/tls/' }
 const LISTENER: AllowedImport = { path: 'member/src/listener/' }
+const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const HEALTH: AllowedImport = { path: 'member/src/console/page/health.ts' }
@@ -140,12 +141,13 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     root: 'member/src/node/',
     facade: [
       'loop/driver.ts',
-      'member-node.ts',
+      'types.ts',
+      'serial-table.ts',
       'key-node.ts',
       'auth-node.ts',
       'requests/admission.ts',
       'snapshots/restore.ts',
-      'serving-member.ts',
+      'facade.ts',
       'requests/leases.ts',
       'requests/proposals.ts',
       'requests/reads.ts',
@@ -176,6 +178,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/node/' },
       TLS,
       { path: 'member/src/auth/permission-table.ts' },
+      LISTENER,
       { path: 'member/src/console/' },
     ],
   },
@@ -221,6 +224,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/apply/' },
       { path: 'member/src/mvcc/' },
       { path: 'member/src/auth/' },
+      ETCD_VERSION,
       types('member/src/lease/'),
       types('member/src/config/'),
       { path: 'member/src/grpc/' },
@@ -236,6 +240,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LISTENER,
       WIRE,
       { path: 'member/src/node/' },
+      ETCD_VERSION,
       { path: 'member/src/etcd-api/' },
       { path: 'member/src/grpc/' },
     ],
