@@ -134,7 +134,7 @@ export class Registry {
 
   /** Lists what is registered, without reading any value. */
   list(): readonly { readonly name: string; readonly type: string }[] {
-    return this.#registry.getMetricsAsArray().map(({ name, type }) => ({ name, type: `${type}` }))
+    return this.#registry.getMetricsAsArray().map(({ name, type }) => ({ name, type }))
   }
 
   counter(options: MetricOptions): Counter {

@@ -122,7 +122,7 @@ function loginOf(given: Target['user'], flags: Flags): Target['user'] {
   if (isOidc(user)) delete user.authProvider.config?.['refresh-token']
   // kubectl runs an exec plugin only for a user who has no other credentials.
   const hasOthers = user.token || user.tokenFile || user.username || user.certFile || user.certData
-  if (user.exec && !hasOthers) mustAllowExecPlugin(String(user.exec.command))
+  if (user.exec && !hasOthers) mustAllowExecPlugin(user.exec.command)
   return {
     ...user,
     exec: user.exec && !hasOthers ? { ...user.exec, terminal: terminal() } : undefined,
