@@ -30,20 +30,21 @@ describe.each([
     image: 'member',
     manifests: ['package.json', 'member/s3/package.json'],
     roots: ['lib/', 'member/src/'],
-    choice: '--workspace=member/s3 --include-workspace-root',
+    choice: '--workspace=member/s3 --include-workspace-root --omit=dev',
   },
   {
     image: 'operator',
     manifests: ['operator/package.json'],
-    roots: ['lib/', 'operator/src/'],
-    choice: '--workspace=operator',
+    roots: ['lib/', 'operator/src/', 'member/src/client/', 'member/src/rest-client/'],
+    // The image gets only the bundle, and the root has the bundler.
+    choice: '--workspace=operator --include-workspace-root',
   },
 ])('the image of the $image', ({ image, manifests, roots, choice }) => {
   const dockerfile = readFileSync(join(ROOT, image, 'Dockerfile'), 'utf8')
 
   test('has the packages that its sources import, and no others', () => {
     expect(manifests.flatMap(dependenciesOf).toSorted()).toEqual(importedBelow(roots))
-    expect(dockerfile).toContain(`\nRUN npm ci ${choice} --omit=dev `)
+    expect(dockerfile).toContain(`\nRUN npm ci ${choice} `)
   })
 
   test('runs as a user without rights, from a base without a shell (X16)', () => {

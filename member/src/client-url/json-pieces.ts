@@ -1,5 +1,5 @@
 // A long answer as JSON, piece by piece: the same text as `toJson` gives for the whole, of which nothing is kept here (X4). It
-// relies on how grpc/long-answer.ts writes: fields come in their order, and a piece ends behind a field or behind the length of
+// relies on how etcd-api/long-answer.ts writes: fields come in their order, and a piece ends behind a field or behind the length of
 // a message.
 
 import { invariant } from '../../../lib/assert.ts'

@@ -1,5 +1,5 @@
 // What a member tells under etcd's names, with etcd's labels and buckets, so that dashboards and alerts made for etcd work.
-// metrics.ts feeds it; grpc/call-metrics.ts counts the calls of clients.
+// metrics.ts feeds it; etcd-api/call-metrics.ts counts the calls of clients.
 
 import { descriptorsMax } from './descriptors.ts'
 import { ETCD_VERSION } from '../config/etcd-version.ts'
