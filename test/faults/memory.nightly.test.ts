@@ -1,6 +1,7 @@
 // Memory stays where it is while keys are rewritten for half an hour (F59).
 
 import { expect, test, vi } from 'vitest'
+import { type Memory, memoryOf } from '../bench/compare/cluster/counters.ts'
 import { eventually } from '../support/eventually.ts'
 import { Churner, type Figures, figuresOf } from './support/churner.ts'
 import { sleep } from './support/duration.ts'
@@ -26,7 +27,7 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
   } as const
   await FaultRun.scenario('F59', options, async (run) => {
     const churner = new Churner({ run, workers: 6, keys: 40, valueBytes: 8000 })
-    const samples: (readonly Figures[])[] = []
+    const samples: (readonly (Figures & Memory)[])[] = []
     const fromMs = performance.now()
     churner.start()
     try {
@@ -37,7 +38,11 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
         (churner.bytes < CHURN_BYTES_MIN && lasts(CHURN_MS + PATIENCE_MS))
       ) {
         await sleep(5000)
-        samples.push(await Promise.all(run.members.map(figuresOf)))
+        const sample = run.members.map(async (member) => ({
+          ...(await figuresOf(member)),
+          ...memoryOf(member.child!.pid!),
+        }))
+        samples.push(await Promise.all(sample))
       }
     } finally {
       await churner.stop()
@@ -64,11 +69,12 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
         `${member.name} state`,
         `at most ${megabytes(most)} MB, ${megabytes(stateBytes)} MB at rest`,
       )
-      const growth = growthOf(of.map(({ residentBytes }) => residentBytes))
+      // The resident set also counts pages of Node.js' program, which the kernel drops and reloads.
+      const growth = growthOf(of.map(({ anonymousMb }) => anonymousMb * 2 ** 20))
       const hours = (growth.spans * CHURN_MS) / 3_600_000
       const limit = GROWTH_BYTES_MAX * hours + NOISE_BYTES
       run.note(
-        `${member.name} resident`,
+        `${member.name} anonymous memory`,
         `${megabytes(growth.bytes)} MB more, limit ${megabytes(limit)} MB`,
       )
       expect(growth.bytes, `${member.name} grows`).toBeLessThan(limit)
@@ -83,9 +89,10 @@ function megabytes(bytes: number): string {
   return (bytes / 1e6).toFixed(1)
 }
 
-/** The least of the last quarter against the least of the one before: half of the time is for warming up. */
+/** Compares the medians of the last two quarters: half of the time is for warming up. */
 function growthOf(figures: readonly number[]): { readonly bytes: number; readonly spans: number } {
   const quarter = Math.floor(figures.length / 4)
-  const least = (from: number): number => Math.min(...figures.slice(from, from + quarter))
-  return { bytes: least(3 * quarter) - least(2 * quarter), spans: 0.25 }
+  const median = (from: number): number =>
+    figures.slice(from, from + quarter).sort((a, b) => a - b)[quarter >> 1]!
+  return { bytes: median(3 * quarter) - median(2 * quarter), spans: 0.25 }
 }

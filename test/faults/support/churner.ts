@@ -86,7 +86,6 @@ export interface Figures {
   readonly revision: number
   readonly compactRevision: number
   readonly stateBytes: number
-  readonly residentBytes: number
 }
 
 export async function figuresOf(member: MemberProcess): Promise<Figures> {
