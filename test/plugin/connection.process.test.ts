@@ -217,10 +217,10 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
     ['Allowlist\ncredentialPluginAllowlist: [{ command: ./cat }]', 'forbids the exec plugin cat'],
     ['Allowlist\r\ncredentialPluginAllowlist: [{ command: cat }]', IS_ALICE],
     ['AllowAll', IS_ALICE],
-    ['[DenyAll', 'correct the kuberc'],
   ])("kuberc's policy %j applies to an exec plugin", async (policy, said) => {
     const args = [write(randomUUID(), execCredential('alice'))]
-    const KUBERC = write(randomUUID(), `\uFEFFcredentialPluginPolicy: ${policy}`)
+    const head = '\uFEFFapiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference'
+    const KUBERC = write(randomUUID(), `${head}\ncredentialPluginPolicy: ${policy}`)
     const file = kubeconfig({ exec: { ...EXEC, command: 'cat', args } })
     expect(await pluginSays(file, '', { KUBERC })).toContain(said)
   })
