@@ -2,7 +2,7 @@
 // Starts raftbase: the sources in a working copy, and the bundle in the npm package. This is plain
 // JavaScript, so that an old Node.js can hand over to the one that `make install` has installed.
 
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -56,8 +56,19 @@ function restartWithFlags() {
   // execve closes every descriptor but the standard three, so a process that needs one stays.
   if (channel !== undefined || env.RAFTBASE_LIFELINE_FD !== undefined) return
   const settings = [...execArgv, ...argv, ...Object.values(env)].join(' ')
-  if (/--inspect|\/(dev|proc\/self)\/fd\//.test(settings)) return
+  if (/--inspect|\/(dev|proc\/self)\/fd\//.test(settings) || holdsFile()) return
   process.execve(execPath, [execPath, ...flags, ...execArgv, ...process.argv.slice(1)], env)
+}
+
+/** Tells whether the parent has passed an open file or directory, as `flock` does for its lock. */
+function holdsFile() {
+  if (!existsSync('/dev/fd')) return false
+  return readdirSync('/dev/fd').some((fd) => {
+    // The descriptor that read the list is closed by now.
+    if (Number(fd) <= 2 || !existsSync(`/dev/fd/${fd}`)) return false
+    const stats = statSync(`/dev/fd/${fd}`)
+    return stats.isFile() || stats.isDirectory()
+  })
 }
 
 /** Turns on the compile cache, which also keeps the sources with their types stripped. */

@@ -1,7 +1,8 @@
 // The launcher gives a member its Node.js flags, and caches the sources with their types stripped.
 
 import { spawnSync, type SpawnSyncOptions } from 'node:child_process'
-import { expect, test } from 'vitest'
+import { closeSync, openSync } from 'node:fs'
+import { expect, onTestFinished, test } from 'vitest'
 import { NODE_FLAGS } from '../../../member/src/cli/dev/members.ts'
 import { LAUNCHER } from './support.ts'
 
@@ -38,6 +39,12 @@ test.each([{ RAFTBASE_LIFELINE_FD: '3' }, { RAFTBASE_CONFIG: '/dev/fd/3' }])(
     expect(launch([], { env })).toMatchObject({ flags: [] })
   },
 )
+
+test('a process that has inherited a file is not replaced, so a lock on that file holds', () => {
+  const fd = openSync(LAUNCHER, 'r')
+  onTestFinished(() => closeSync(fd))
+  expect(launch([], { stdio: ['pipe', 'pipe', 'pipe', fd] })).toMatchObject({ flags: [] })
+})
 
 test.each([{}, { RAFTBASE_FAILPOINTS: '' }])('with %j a second start strips no types', (env) => {
   launch([], { env })
