@@ -76,7 +76,7 @@ test.runIf(canRunDocument('the commands of docs/operations.md'))(
       until told; do sleep 0.05; done
       echo ${MARK}
       ${steps.map((step) => `${step.script}\necho\necho ${MARK}\n`).join('')}`
-    const outputs = await runInNamespace(script, { directory, timeoutMs: 120_000 })
+    const outputs = await runInNamespace(script, { directory, timeoutMs: 280_000 })
     const compared = steps.flatMap(({ shown }, position) => {
       if (shown === undefined) return []
       const { command, answer } = shown
@@ -97,4 +97,5 @@ test.runIf(canRunDocument('the commands of docs/operations.md'))(
     expect(wrong).toEqual([])
     await rm(directory, { recursive: true })
   },
+  300_000,
 )

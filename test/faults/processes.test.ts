@@ -30,6 +30,17 @@ test('a killed leader is replaced within 300 ms (F1)', async () => {
   })
 })
 
+/** A member on a busy machine sheds load, so only the nightly tier forbids that kind of failure. */
+function expectNoRequestLost(run: FaultRun): void {
+  const failed = run.load.withOutcome('failed')
+  const lost = failed.filter(
+    ({ outcome }) => outcome.type === 'failed' && outcome.detail !== '503 OVERLOADED',
+  )
+  expect(lost, 'requests that failed').toEqual([])
+  expect(run.load.withOutcome('unknown'), 'requests nobody knows about').toEqual([])
+  run.limit('requests refused for overload', failed.length, { max: 0 })
+}
+
 test('a follower that is killed, or stopped and continued, is not noticed by clients (F2)', async () => {
   await FaultRun.scenario('F2', { members: 3 }, async (run) => {
     const leader = await run.leader()
@@ -51,8 +62,7 @@ test('a follower that is killed, or stopped and continued, is not noticed by cli
       })
     }
     run.limitElections(term, 0)
-    expect(run.load.withOutcome('failed'), 'requests that failed').toEqual([])
-    expect(run.load.withOutcome('unknown'), 'requests nobody knows about').toEqual([])
+    expectNoRequestLost(run)
   })
 })
 
@@ -98,8 +108,7 @@ test('members terminated one after the other hand leadership over and lose no re
       await run.leader(run.members)
       run.avoided.clear()
     })
-    expect(run.load.withOutcome('failed'), 'requests that failed').toEqual([])
-    expect(run.load.withOutcome('unknown'), 'requests nobody knows about').toEqual([])
+    expectNoRequestLost(run)
   })
 })
 

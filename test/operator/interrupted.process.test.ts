@@ -119,10 +119,10 @@ describe.runIf(CAN_RUN)('two operators, one of them away in the middle (F56)', (
       await eventually('it is half-way', isHalfWay)
       cutOff(one)
       await eventually('two leads', () => two.isLeading)
-      expect(one.exit).toBe(1)
       expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
         code: 'notLeading',
       })
+      await eventually('one exits with 1', () => one.exit === 1)
       await eventually('it is over', isOver)
       expectUnharmed()
       expect(two.exit).toBeUndefined()

@@ -214,7 +214,7 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
 
   test.each([
     ['DenyAll', 'forbids the exec plugin cat'],
-    ['Allowlist\ncredentialPluginAllowlist: [{ command: ./cat }]', 'forbids the exec plugin cat'],
+    ['Allowlist\ncredentialPluginAllowlist: [{ command: /x/cat }]', 'forbids the exec plugin cat'],
     ['Allowlist\r\ncredentialPluginAllowlist: [{ command: cat }]', IS_ALICE],
     ['AllowAll', IS_ALICE],
   ])("kuberc's policy %j applies to an exec plugin", async (policy, said) => {

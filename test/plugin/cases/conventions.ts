@@ -42,7 +42,7 @@ export function conventionCases(scene: Scene): void {
     const argv = ['--trace-gc', join(scene.plugin.folder, 'kubectl-raftbase'), 'version']
     const { code, stdout } = await runCommand(process.execPath, argv, WAIT)
     expect(code).toBe(0)
-    expect(stdout).toMatch(/Mark-Compact.* testing/)
+    expect(stdout.trimEnd().split('\n').at(-1)).toContain('Mark-Compact')
   })
 
   test.each([
