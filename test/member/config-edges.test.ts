@@ -49,6 +49,8 @@ test.each<[string, string, string]>([
   ['snapshot-log-bytes', '68719476736', '68719476737'],
   ['quota-backend-bytes', '1048576', '1048575'],
   ['quota-backend-bytes', '68719476736', '68719476737'],
+  ['client-memory-bytes', '16777216', '16777215'],
+  ['client-memory-bytes', '68719476736', '68719476737'],
   ['max-request-bytes', '1024', '1023'],
   ['max-request-bytes', '16777216', '16777217'],
   ['auto-compaction-retention', '1s', '999ms'],

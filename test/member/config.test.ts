@@ -18,6 +18,7 @@ function load(argv: readonly string[], given: Given = {}) {
   return loadMemberConfig({
     argv: given.file === undefined ? argv : ['-config', 'n.json', ...argv],
     environment: given.environment ?? {},
+    memoryLimitBytes: Number.POSITIVE_INFINITY,
     readFile: () => given.file ?? '',
     workingDirectory: given.workingDirectory ?? '/srv/none',
   })
@@ -69,6 +70,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     electionMs: 1000,
     snapshotLogBytes: 64 * 1024 * 1024,
     quotaBackendBytes: 2 * 1024 * 1024 * 1024,
+    clientMemoryBytes: 256 * 1024 * 1024,
     maxRequestBytes: 1_572_864,
     autoCompaction: { mode: 'periodic', retentionMs: 0 },
     watchProgressMs: 600_000,

@@ -54,6 +54,7 @@ import {
   WATCH_PROGRESS_MS_MAX,
   WATCH_PROGRESS_MS_MIN,
 } from './limits.ts'
+import { type MemoryConfig, readMemory } from './memory-config.ts'
 import { type AuthConfig, readAuth } from './auth-config.ts'
 import {
   bytesIn,
@@ -81,7 +82,7 @@ import { checkTlsFiles, checkTlsUrls, type MemberTls, readTls } from './tls-conf
 const HTTP2_KINDS = ['node', 'own'] as const
 
 /** Frozen. URLs are canonical: lower case, port always given, no trailing slash. */
-export interface MemberConfig {
+export interface MemberConfig extends MemoryConfig {
   readonly name: string
   /** Absolute. */
   readonly dataDir: string
@@ -139,6 +140,8 @@ export interface ConfigSources {
   readonly readFile: (path: string) => string
   /** Relative paths are relative to it. */
   readonly workingDirectory: string
+  /** Infinity means no limit. The default is the limit of this process. */
+  readonly memoryLimitBytes?: number
   /** For `raftbase etcd`: a REST API only where it is asked for, etcd's metrics URLs, several peer URLs for a name. */
   readonly isEtcd?: true
 }
@@ -259,6 +262,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
       bytesIn(SNAPSHOT_LOG_BYTES_MIN, SNAPSHOT_LOG_BYTES_MAX),
     ),
     quotaBackendBytes: quotaBackendBytes < 0 ? undefined : quotaBackendBytes,
+    ...readMemory(reader, sources.memoryLimitBytes),
     maxRequestBytes: reader.read(
       'max-request-bytes',
       REQUEST_BYTES_DEFAULT,

@@ -57,6 +57,11 @@ export const QUOTA_BACKEND_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024
 export const QUOTA_BACKEND_BYTES_MIN = 1024 * 1024
 export const QUOTA_BACKEND_BYTES_MAX = 64 * 1024 * 1024 * 1024
 
+/** The memory that all clients together may hold. A memory limit lowers the default. */
+export const CLIENT_MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024
+export const CLIENT_MEMORY_BYTES_MIN = 16 * 1024 * 1024
+export const CLIENT_MEMORY_BYTES_MAX = 64 * 1024 * 1024 * 1024
+
 /** History kept by time, in milliseconds: from one second to ten years of 365 days. */
 export const COMPACTION_RETENTION_MS_MIN = 1000
 export const COMPACTION_RETENTION_MS_MAX = 87_600 * 3_600_000

@@ -3,6 +3,8 @@
 
 import type { SettingNames } from '../../../lib/config.ts'
 import {
+  CLIENT_MEMORY_BYTES_MAX,
+  CLIENT_MEMORY_BYTES_MIN,
   CLUSTER_MEMBERS_MAX,
   COMPACTION_RETENTION_REVISIONS_MAX,
   ELECTION_HEARTBEATS_MIN,
@@ -238,6 +240,13 @@ export const MEMBER_SETTINGS = [
     fallback: String(QUOTA_BACKEND_BYTES_DEFAULT),
     accepted: `0 (the default), negative (off), or ${QUOTA_BACKEND_BYTES_MIN} to ${QUOTA_BACKEND_BYTES_MAX} (bytes)`,
     isDynamic: true,
+  },
+  {
+    name: 'client-memory-bytes',
+    aliases: [],
+    help: 'bytes of memory for the unread answers, queued requests and watchers of all clients',
+    fallback: '1/16 of the memory limit, from 16 to 256 MiB',
+    accepted: `${CLIENT_MEMORY_BYTES_MIN} to ${CLIENT_MEMORY_BYTES_MAX} (bytes)`,
   },
   {
     name: 'sticky-alarms',

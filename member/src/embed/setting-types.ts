@@ -44,6 +44,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'election-timeout': 'amount',
   'snapshot-log-bytes': 'amount',
   'quota-backend-bytes': 'amount',
+  'client-memory-bytes': 'amount',
   'auto-compaction-mode': ['periodic', 'revision'],
   'auto-compaction-retention': 'amount',
   'max-request-bytes': 'amount',

@@ -92,6 +92,11 @@ export interface MemberSettings {
    * or 1048576 to 68719476736 (bytes). Default: 2147483648.
    */
   readonly quotaBackendBytes?: number | string | undefined
+  /**
+   * Bytes of memory for the unread answers, queued requests and watchers of all clients. Takes 16777216 to
+   * 68719476736 (bytes). Default: 1/16 of the memory limit, from 16 to 256 MiB.
+   */
+  readonly clientMemoryBytes?: number | string | undefined
   /** What autoCompactionRetention counts: time, or revisions. Takes periodic or revision. Default: periodic. */
   readonly autoCompactionMode?: 'periodic' | 'revision' | undefined
   /**
