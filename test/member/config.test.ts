@@ -9,6 +9,7 @@ import { loadMemberConfig, type MemberConfig } from '../../member/src/config/con
 import { ENVIRONMENT_PREFIX } from '../../member/src/config/settings.ts'
 
 interface Given {
+  readonly memoryLimitBytes?: number
   readonly environment?: Record<string, string>
   readonly file?: string
   readonly workingDirectory?: string
@@ -18,7 +19,7 @@ function load(argv: readonly string[], given: Given = {}) {
   return loadMemberConfig({
     argv: given.file === undefined ? argv : ['-config', 'n.json', ...argv],
     environment: given.environment ?? {},
-    memoryLimitBytes: Number.POSITIVE_INFINITY,
+    memoryLimitBytes: given.memoryLimitBytes ?? Number.POSITIVE_INFINITY,
     readFile: () => given.file ?? '',
     workingDirectory: given.workingDirectory ?? '/srv/none',
   })
@@ -70,6 +71,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     electionMs: 1000,
     snapshotLogBytes: 64 * 1024 * 1024,
     quotaBackendBytes: 2 * 1024 * 1024 * 1024,
+    memoryLimitBytes: Number.POSITIVE_INFINITY,
     clientMemoryBytes: 256 * 1024 * 1024,
     maxRequestBytes: 1_572_864,
     autoCompaction: { mode: 'periodic', retentionMs: 0 },
@@ -83,6 +85,19 @@ test('all flags unset are one member on the addresses of the example (design 4)'
       selfSignedYears: 1,
     },
   })
+})
+
+test.each([
+  [128, 8, 16],
+  [256, 24, 16],
+  [1024, 216, 64],
+  [16_384, 2048, 256],
+])('a memory limit of %d MiB gives a quota of %d and clients %d', (limit, quota, clients) => {
+  const given = { memoryLimitBytes: limit * 2 ** 20 }
+  const expected = { quotaBackendBytes: quota * 2 ** 20, clientMemoryBytes: clients * 2 ** 20 }
+  expect(accept([], given)).toMatchObject(expected)
+  expect(accept(['-quota-backend-bytes=0'], given)).toMatchObject(expected)
+  expect(accept(['-quota-backend-bytes=4Gi'], given).quotaBackendBytes).toBe(2 ** 32)
 })
 
 test('a retention means what the mode counts, in etcd’s words', () => {

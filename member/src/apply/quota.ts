@@ -8,6 +8,25 @@ import { LEASE_COST_BYTES } from './request.ts'
 /** What one record of the store beside key and value counts against the quota. */
 const KEY_OVERHEAD_BYTES = 256
 
+/** A lease takes about this much heap in the state, the leader's timers and a snapshot. */
+const LEASE_HEAP_BYTES = 320
+/** The heap grows to twice its live size before it is collected. */
+const HEAP_GROWTH = 2
+/** This much beside the records is not counted, so that a small quota counts records alone. */
+const UNCOUNTED_BYTES = 1024 * 1024
+
+/**
+ * The memory that the state takes with its history and leases, and that deleting its keys would
+ * add. It differs between members and versions, so it may only decide what a member proposes.
+ */
+export function footprintBytes(
+  store: Pick<Store, 'usedBytes' | 'liveKeyBytes' | 'leasedHeapBytes'>,
+  leaseCount: number,
+): number {
+  const heapBytes = HEAP_GROWTH * (store.leasedHeapBytes + leaseCount * LEASE_HEAP_BYTES)
+  return store.usedBytes + Math.max(0, heapBytes + store.liveKeyBytes - UNCOUNTED_BYTES)
+}
+
 export class Quota {
   readonly #store: Pick<Store, 'liveBytes' | 'keyCount'>
   readonly #leases: { readonly size: number }

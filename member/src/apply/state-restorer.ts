@@ -46,8 +46,10 @@ export class StateMachineRestorer {
 
 class StateReader {
   readonly #store = new StoreRestorer()
-  /** Bytes of the header seen so far, its length in front. */
-  #pending = new Uint8Array(0)
+  /** This collects the length of the header first, and then the header. */
+  #pending = new Uint8Array(HEADER_LENGTH_BYTES)
+  #filled = 0
+  #hasLength = false
   #header: StateHeader | undefined
 
   /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
@@ -56,18 +58,20 @@ class StateReader {
       this.#store.addChunk(bytes)
       return
     }
-    const joined = new Uint8Array(this.#pending.length + bytes.length)
-    joined.set(this.#pending)
-    joined.set(bytes, this.#pending.length)
-    this.#pending = joined
-    if (joined.length < HEADER_LENGTH_BYTES) return
-    const length = new DataView(joined.buffer).getUint32(0, true)
-    if (length > HEADER_BYTES_MAX) corrupt('header is too long', { length })
-    const end = HEADER_LENGTH_BYTES + length
-    if (joined.length < end) return
-    this.#header = readHeader(joined.slice(HEADER_LENGTH_BYTES, end))
-    this.#pending = new Uint8Array(0)
-    if (joined.length > end) this.#store.addChunk(joined.subarray(end))
+    const taken = bytes.subarray(0, this.#pending.length - this.#filled)
+    this.#pending.set(taken, this.#filled)
+    this.#filled += taken.length
+    if (this.#filled < this.#pending.length) return
+    if (this.#hasLength) {
+      this.#header = readHeader(this.#pending)
+    } else {
+      const length = new DataView(this.#pending.buffer).getUint32(0, true)
+      if (length > HEADER_BYTES_MAX) corrupt('header is too long', { length })
+      this.#pending = new Uint8Array(length)
+      this.#filled = 0
+      this.#hasLength = true
+    }
+    this.addChunk(bytes.subarray(taken.length))
   }
 
   /** The state, once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */

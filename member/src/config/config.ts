@@ -11,7 +11,7 @@ import {
   gatherSettings,
 } from '../../../lib/config.ts'
 import { LOG_LEVELS, type LogLevel } from '../../../lib/log-level.ts'
-import { parseBoolean, parseBytes, parseDuration } from '../../../lib/typed-text.ts'
+import { parseBoolean, parseDuration } from '../../../lib/typed-text.ts'
 import {
   type HostPort,
   hasSocket,
@@ -41,9 +41,6 @@ import {
   HEARTBEAT_MS_DEFAULT,
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
-  QUOTA_BACKEND_BYTES_DEFAULT,
-  QUOTA_BACKEND_BYTES_MAX,
-  QUOTA_BACKEND_BYTES_MIN,
   REQUEST_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MIN,
@@ -116,8 +113,6 @@ export interface MemberConfig extends MemoryConfig {
   readonly heartbeatMs: number
   readonly electionMs: number
   readonly snapshotLogBytes: number
-  /** Undefined: no quota. */
-  readonly quotaBackendBytes: number | undefined
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
   readonly watchProgressMs: number
@@ -225,11 +220,6 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
   const parseNew = (text: string) => parseInitialCluster(text, { repeatsNames: isEtcd })
   const parseCluster = state === 'new' ? parseNew : parseExistingCluster
   reader.read('log-format', 'json', oneOf(['json']))
-  const quotaBackendBytes = reader.read(
-    'quota-backend-bytes',
-    QUOTA_BACKEND_BYTES_DEFAULT,
-    parseQuota,
-  )
   return {
     name,
     dataDir,
@@ -261,7 +251,6 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
       SNAPSHOT_LOG_BYTES_DEFAULT,
       bytesIn(SNAPSHOT_LOG_BYTES_MIN, SNAPSHOT_LOG_BYTES_MAX),
     ),
-    quotaBackendBytes: quotaBackendBytes < 0 ? undefined : quotaBackendBytes,
     ...readMemory(reader, sources.memoryLimitBytes),
     maxRequestBytes: reader.read(
       'max-request-bytes',
@@ -356,14 +345,6 @@ function parseHeartbeat(text: string) {
     } as const
   }
   return parsed
-}
-
-/** 0 means the default, as for etcd; a negative number means no quota. */
-function parseQuota(text: string) {
-  const parsed = parseBytes(text)
-  if (!parsed.ok || parsed.value < 0) return parsed
-  if (parsed.value === 0) return { ok: true, value: QUOTA_BACKEND_BYTES_DEFAULT } as const
-  return bytesIn(QUOTA_BACKEND_BYTES_MIN, QUOTA_BACKEND_BYTES_MAX)(text)
 }
 
 /** Nobody can be told a port that the kernel has yet to choose. */

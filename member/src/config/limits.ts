@@ -2,6 +2,7 @@
 // stand where they are enforced: those of the REST API in rest/limits.ts, of watchers and other calls of etcd's API in grpc/.
 
 import { invariant } from '../../../lib/assert.ts'
+import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/default-quota.ts'
 
 /** Longest member name: it becomes a directory name, a host name label and a column of a table. */
 export const NAME_LENGTH_MAX = 63
@@ -52,9 +53,7 @@ export const SNAPSHOT_LOG_BYTES_DEFAULT = 64 * 1024 * 1024
 export const SNAPSHOT_LOG_BYTES_MIN = 64 * 1024
 export const SNAPSHOT_LOG_BYTES_MAX = 64 * 1024 * 1024 * 1024
 
-/** Size of the state, in bytes, beyond which writes are refused with NO_SPACE: etcd's default of 2 GiB. */
-export const QUOTA_BACKEND_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024
-export const QUOTA_BACKEND_BYTES_MIN = 1024 * 1024
+/** The largest space quota. The smallest and the default are in lib/default-quota.ts. */
 export const QUOTA_BACKEND_BYTES_MAX = 64 * 1024 * 1024 * 1024
 
 /** The memory that all clients together may hold. A memory limit lowers the default. */

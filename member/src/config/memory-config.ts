@@ -1,14 +1,21 @@
 // The settings that bound a member's memory. Their defaults follow the memory limit of the
-// container (docs/configuration.md).
+// container (docs/memory.md).
 
+import { defaultQuotaBytes, QUOTA_BACKEND_BYTES_MIN } from '../../../lib/default-quota.ts'
+import { parseBytes } from '../../../lib/typed-text.ts'
 import {
   CLIENT_MEMORY_BYTES_DEFAULT,
   CLIENT_MEMORY_BYTES_MAX,
   CLIENT_MEMORY_BYTES_MIN,
+  QUOTA_BACKEND_BYTES_MAX,
 } from './limits.ts'
 import { bytesIn, type SettingsReader } from './setting-values.ts'
 
 export interface MemoryConfig {
+  /** The memory that this member may use. Infinity means no limit. */
+  readonly memoryLimitBytes: number
+  /** Undefined means no quota. */
+  readonly quotaBackendBytes: number | undefined
   /** The budget for all unread answers, queued requests and watchers together. */
   readonly clientMemoryBytes: number
 }
@@ -30,5 +37,14 @@ export function readMemory(
     Math.min(CLIENT_MEMORY_BYTES_DEFAULT, share),
     bytesIn(CLIENT_MEMORY_BYTES_MIN, CLIENT_MEMORY_BYTES_MAX),
   )
-  return { clientMemoryBytes }
+  const quota = reader.read('quota-backend-bytes', 0, parseQuota) || defaultQuotaBytes(limitBytes)
+  const quotaBackendBytes = quota < 0 ? undefined : quota
+  return { memoryLimitBytes: limitBytes, quotaBackendBytes, clientMemoryBytes }
+}
+
+/** 0 means the default, as for etcd; a negative number means no quota. */
+function parseQuota(text: string) {
+  const parsed = parseBytes(text)
+  if (!parsed.ok || parsed.value <= 0) return parsed
+  return bytesIn(QUOTA_BACKEND_BYTES_MIN, QUOTA_BACKEND_BYTES_MAX)(text)
 }

@@ -2,6 +2,7 @@
 // docs/configuration.md and error messages are made from this table; `config.ts` gives the values their types.
 
 import type { SettingNames } from '../../../lib/config.ts'
+import { QUOTA_BACKEND_BYTES_DEFAULT, QUOTA_BACKEND_BYTES_MIN } from '../../../lib/default-quota.ts'
 import {
   CLIENT_MEMORY_BYTES_MAX,
   CLIENT_MEMORY_BYTES_MIN,
@@ -14,9 +15,7 @@ import {
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
   NAME_LENGTH_MAX,
-  QUOTA_BACKEND_BYTES_DEFAULT,
   QUOTA_BACKEND_BYTES_MAX,
-  QUOTA_BACKEND_BYTES_MIN,
   REQUEST_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MIN,
@@ -237,7 +236,7 @@ export const MEMBER_SETTINGS = [
     name: 'quota-backend-bytes',
     aliases: [],
     help: 'bytes of state beyond which writes are refused; negative for no quota',
-    fallback: String(QUOTA_BACKEND_BYTES_DEFAULT),
+    fallback: `${QUOTA_BACKEND_BYTES_DEFAULT}; less under a memory limit`,
     accepted: `0 (the default), negative (off), or ${QUOTA_BACKEND_BYTES_MIN} to ${QUOTA_BACKEND_BYTES_MAX} (bytes)`,
     isDynamic: true,
   },

@@ -19,14 +19,24 @@ interface Attached {
   highest: string
 }
 
+/** These estimate the heap that a lease with keys takes, and a key beside its own bytes. */
+const LEASE_HEAP_BYTES = 320
+const NAME_HEAP_BYTES = 64
+
 export class LeasedKeys {
   readonly #leases = new Map<string, Attached>()
+  #nameBytes = 0
+
+  get heapBytes(): number {
+    return this.#nameBytes + this.#leases.size * LEASE_HEAP_BYTES
+  }
 
   attach({ key, leaseHigh, leaseLow }: LeasedKey): void {
     if (leaseHigh === 0 && leaseLow === 0) return
     const lease = leaseText(leaseHigh, leaseLow)
     const name = asBuffer(key).toString('latin1')
     const attached = this.#leases.get(lease)
+    this.#nameBytes += key.length + NAME_HEAP_BYTES
     if (attached === undefined) {
       this.#leases.set(lease, { names: new Set([name]), lowest: name, highest: name })
       return
@@ -40,7 +50,9 @@ export class LeasedKeys {
     if (leaseHigh === 0 && leaseLow === 0) return
     const lease = leaseText(leaseHigh, leaseLow)
     const keys = this.#leases.get(lease)?.names
-    keys?.delete(asBuffer(key).toString('latin1'))
+    if (keys?.delete(asBuffer(key).toString('latin1')) === true) {
+      this.#nameBytes -= key.length + NAME_HEAP_BYTES
+    }
     if (keys?.size === 0) this.#leases.delete(lease)
   }
 

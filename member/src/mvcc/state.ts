@@ -30,6 +30,7 @@ export class State {
   keyCount = 0
   readonly leased = new LeasedKeys()
   liveBytes = 0
+  liveKeyBytes = 0
 
   /** Location of the newest record of `key`, also if it is a deletion, or -1. */
   locate(key: Uint8Array): Location {
@@ -175,11 +176,13 @@ export class State {
 
   #countLife(key: Uint8Array, value: Uint8Array): void {
     this.keyCount++
+    this.liveKeyBytes += key.length
     this.liveBytes += key.length + value.length
   }
 
   #uncountLife(key: Uint8Array, valueLength: number): void {
     this.keyCount--
+    this.liveKeyBytes -= key.length
     this.liveBytes -= key.length + valueLength
   }
 }

@@ -92,6 +92,16 @@ export class Store {
     return this.#state.liveBytes
   }
 
+  /** The part of `liveBytes` that is keys. Deleting a key stores it once more, in its tombstone. */
+  get liveKeyBytes(): number {
+    return this.#state.liveKeyBytes
+  }
+
+  /** An estimate of the heap that the index of leased keys takes. */
+  get leasedHeapBytes(): number {
+    return this.#state.leased.heapBytes
+  }
+
   /**
    * Reads an interval, in one go: many keys are better read in slices. Refuses an empty key, an unknown sort, and
    * revisions in the future or compacted.

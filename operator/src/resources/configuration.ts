@@ -2,6 +2,11 @@
 // content has an epoch, which members tell back once it is in force (docs/decisions/network.md#0024). A setting is in the file only when the
 // spec asks for it: a member of an older version refuses a file with one that it does not know. Pure.
 
+import {
+  defaultQuotaBytes,
+  QUOTA_BACKEND_BYTES_DEFAULT,
+  QUOTA_BACKEND_BYTES_MIN,
+} from '../../../lib/default-quota.ts'
 import { configName } from '../api/names.ts'
 import { bytesOf } from '../api/quantity.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
@@ -10,11 +15,6 @@ import { type Builder, childMeta, type Configuration } from './render.ts'
 export const CONFIG_FILE = 'member.json'
 /** The key of a file under which members find its number. */
 const EPOCH = 'epoch'
-
-const QUOTA_BYTES_MAX = 2 * 1024 ** 3
-const QUOTA_BYTES_MIN = 1024 ** 2
-/** Of a memory limit. The rest is for the heap, buffers of requests, and a snapshot that is being sent. */
-const QUOTA_SHARE = 0.5
 
 export const buildConfiguration: Builder = (context) => {
   const { epoch, settings } = context.configuration
@@ -44,17 +44,25 @@ export function readConfiguration(text: unknown): Configuration | undefined {
   }
 }
 
-/** `limits`: memory limits, in bytes, of the pods that there are; undefined for a pod without one. */
+/**
+ * `limits` are the memory limits of the existing pods in bytes, undefined for a pod without one.
+ * `currentQuota` is the quota that the cluster has had so far.
+ */
 export function settingsOf(
   cluster: RaftCluster,
   limits: readonly (number | undefined)[],
+  currentQuota = 0,
 ): Configuration['settings'] {
   const { raft, server } = cluster.spec
   const asked = server.quotaBackendBytes
   const wanted = asked === undefined ? undefined : bytesOf(asked)
+  // A quota above the default stays, because lowering it could stop the writes of a running cluster.
+  const running = limits.length === 0 ? [memoryLimitBytes(cluster)] : limits
+  const smallest = Math.min(...running.map((limit) => limit ?? Infinity))
+  const kept = currentQuota > defaultQuotaBytes(smallest) ? currentQuota : 0
   // While a limit is changed, some pods still have the old one: nobody may keep more than the smallest memory holds.
   const quotas = [memoryLimitBytes(cluster), ...limits].flatMap(
-    (limit) => quotaOf(wanted, limit) ?? [],
+    (limit) => quotaOf(limit, { wanted, kept }) ?? [],
   )
   const compaction = server.autoCompaction
   return {
@@ -69,11 +77,20 @@ export function settingsOf(
   }
 }
 
-/** Without a wish and a limit the member's own default holds. A state that outgrows its memory would kill every member at once. */
-export function quotaOf(wanted: number | undefined, limit: number | undefined): number | undefined {
+/** Without a wish and a limit the member's own default holds. */
+function quotaOf(
+  limit: number | undefined,
+  { wanted, kept }: { readonly wanted: number | undefined; readonly kept: number },
+): number | undefined {
   if (limit === undefined) return wanted
   if (wanted !== undefined) return Math.min(wanted, limit)
-  return Math.min(QUOTA_BYTES_MAX, Math.max(QUOTA_BYTES_MIN, Math.floor(limit * QUOTA_SHARE)))
+  return Math.max(defaultQuotaBytes(limit), Math.min(kept, legacyQuotaBytes(limit)))
+}
+
+/** The default of operators up to 0.2.0. The pod template of renderer 1 contains it. */
+export function legacyQuotaBytes(limit: number): number {
+  const half = Math.max(QUOTA_BACKEND_BYTES_MIN, Math.floor(limit / 2))
+  return Math.min(QUOTA_BACKEND_BYTES_DEFAULT, half)
 }
 
 export function memoryLimitBytes(cluster: RaftCluster): number | undefined {

@@ -5,7 +5,7 @@ import { memberUrl, PORTS } from '../api/names.ts'
 import { bytesOf, millisecondsOf } from '../api/quantity.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { MEMBERSHIP_FILE } from './config-map.ts'
-import { CONFIG_FILE, memoryLimitBytes, quotaOf } from './configuration.ts'
+import { CONFIG_FILE, legacyQuotaBytes, memoryLimitBytes } from './configuration.ts'
 import { CONFIG_FILE_RENDERER, IPV6_RENDERER } from './render.ts'
 
 export const MEMBERSHIP_DIRECTORY = '/etc/raftbase/membership'
@@ -57,10 +57,10 @@ export function memberArguments(
 
 /** A flag wins over the file: where there is one, it says these. */
 function sizeArguments(cluster: RaftCluster): readonly string[] {
-  const quota = quotaOf(undefined, memoryLimitBytes(cluster))
+  const limit = memoryLimitBytes(cluster)
   return [
     `-snapshot-log-bytes=${bytesOf(cluster.spec.raft.snapshotLogSize)}`,
-    ...(quota === undefined ? [] : [`-quota-backend-bytes=${quota}`]),
+    ...(limit === undefined ? [] : [`-quota-backend-bytes=${legacyQuotaBytes(limit)}`]),
   ]
 }
 

@@ -91,10 +91,10 @@ describe('what a memory limit allows a member', () => {
     ['1Gi', 512 * 1024 ** 2, 665],
     ['16Gi', 2 * 1024 ** 3, 10649],
     ['1000000000', 500_000_000, 619],
-  ])('%s allows half of it for the state and 65 percent for the heap', (memory, quota, heap) => {
+  ])('%s leaves a cluster of 0.2.0 its quota and its heap', (memory, quota, heap) => {
     const { cluster } = context({ resources: { limits: { memory } } })
     expect(memberArguments(cluster, 1)).toContain(`-quota-backend-bytes=${quota}`)
-    expect(settingsOf(cluster, [])).toMatchObject({ 'quota-backend-bytes': quota })
+    expect(settingsOf(cluster, [], quota)).toMatchObject({ 'quota-backend-bytes': quota })
     expect(memberEnvironment(cluster)).toContainEqual({
       name: 'NODE_OPTIONS',
       value: `--max-old-space-size=${heap}`,
@@ -110,10 +110,21 @@ describe('what a memory limit allows a member', () => {
 
   const MEBIBYTE = 1024 ** 2
   test.each([
-    ['a limit that grows counts once every pod has it', '1Gi', undefined, [128], 64],
-    ['a limit that shrinks counts at once', '128Mi', undefined, [1024], 64],
-    ['a pod without a limit holds nobody back', '1Gi', undefined, [undefined], 512],
-    ['a limit that goes counts until no pod has it', undefined, undefined, [1024, undefined], 512],
+    ['a quota of half the limit does not fall when the limit grows', 1536, 1536, 512, 512],
+    ['it becomes the default once that is larger', 4096, 4096, 512, 984],
+    ['it is half of a limit that shrinks', 512, 1024, 512, 256],
+    ['the default stays the default when the limit shrinks', 512, 1024, 216, 88],
+  ])('%s', (_what, limit, podLimit, before, after) => {
+    const { cluster } = context({ resources: { limits: { memory: `${limit}Mi` } } })
+    const settings = settingsOf(cluster, [podLimit * MEBIBYTE], before * MEBIBYTE)
+    expect(settings).toMatchObject({ 'quota-backend-bytes': after * MEBIBYTE })
+  })
+
+  test.each([
+    ['a limit that grows counts once every pod has it', '1Gi', undefined, [128], 8],
+    ['a limit that shrinks counts at once', '128Mi', undefined, [1024], 8],
+    ['a pod without a limit holds nobody back', '1Gi', undefined, [undefined], 216],
+    ['a limit that goes counts until no pod has it', undefined, undefined, [1024, undefined], 216],
     ['the quota of the spec is taken as it is', '1Gi', '700Mi', [1024], 700],
     ['and without a limit', undefined, '700Mi', [undefined], 700],
     ['but never more than the memory of a pod that has less', '1Gi', '700Mi', [256, 1024], 256],

@@ -23,6 +23,14 @@ interface ExporterOptions {
   readonly stateMachine: () => StateMachine
   /** Whether requests wait for their outcome. */
   readonly isBusy: () => boolean
+  readonly settings?: { readonly exportedBytesMax: number }
+}
+
+/** An export shares its memory with the store until that is compacted or replaced. */
+interface Pin {
+  readonly store: WeakRef<StateMachine['store']>
+  readonly sweptRevision: number
+  readonly bytes: number
 }
 
 export interface SizedExport extends SnapshotExport {
@@ -33,6 +41,7 @@ export interface SizedExport extends SnapshotExport {
 export class Exporter {
   readonly #options: ExporterOptions
   readonly #abort = new AbortController()
+  readonly #pins = new Set<Pin>()
   #count = 0
 
   constructor(options: ExporterOptions) {
@@ -41,13 +50,16 @@ export class Exporter {
 
   /** The state as it is now; to be released. Throws OVERLOADED or SHUTTING_DOWN. */
   open(): SizedExport {
+    this.#checkPins()
     this.#enter()
     const { clusterId, stateMachine } = this.#options
     const { store, members } = stateMachine()
     const capture = stateMachine().capture()
     const { meta } = capture
     const pace = { ...this.#options, signal: this.#abort.signal }
-    let isReleased = false
+    const { sweptRevision } = store
+    const pin = { store: new WeakRef(store), sweptRevision, bytes: capture.bytes }
+    this.#pins.add(pin)
     return {
       clusterId,
       formatVersion: SNAPSHOT_FORMAT_VERSION,
@@ -60,8 +72,7 @@ export class Exporter {
       bytesBeforeDigest: () =>
         bytesBeforeDigest({ clusterId, meta }, paced(capture.chunks(), pace)),
       release: () => {
-        if (isReleased) return
-        isReleased = true
+        if (!this.#pins.delete(pin)) return
         this.#count--
         capture.release()
       },
@@ -103,6 +114,20 @@ export class Exporter {
         hashing = store.hashing(revision)
       }
       yield hashing.step(HASHED_AT_ONCE)
+    }
+  }
+
+  /** Keeps slow clients from pinning one whole state each. */
+  #checkPins(): void {
+    const { stateMachine, settings } = this.#options
+    const { store } = stateMachine()
+    for (const pin of this.#pins) {
+      const isShared = pin.store.deref() === store && pin.sweptRevision === store.compactRevision
+      if (isShared || pin.bytes + store.usedBytes <= (settings?.exportedBytesMax ?? Infinity))
+        continue
+      throw new RaftbaseError('OVERLOADED', 'too many clients read the whole state', {
+        details: { reason: 'the memory limit has no room until an older snapshot has been read' },
+      })
     }
   }
 

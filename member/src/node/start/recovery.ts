@@ -21,6 +21,8 @@ import { Lives } from './lives.ts'
 import { ReplayedTail } from './replayed-tail.ts'
 import type { NodeSettings } from '../settings.ts'
 
+const SWEEP_RECORDS = 500
+
 export interface RecoverOptions {
   readonly directory: DataDirectory
   readonly initialMembers: readonly InitialMember[]
@@ -84,7 +86,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     prng: options.prng,
     onBatch: (batch) => {
       tail.add(batch)
-      return yielder.pause()
+      return mustSweep(stateMachine, settings) ? sweep(stateMachine, yielder) : yielder.pause()
     },
     onFlush: options.onFlush,
     onFailure: options.onFailure,
@@ -119,6 +121,18 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     stateMachine,
     raftInitial,
   }
+}
+
+/**
+ * A log may hold many times the quota in history that its own compactions removed. Sweeping reads
+ * the whole state, so a start puts it off for as long as the history fits.
+ */
+function mustSweep({ store, footprintBytes }: StateMachine, { quotaBytes }: NodeSettings): boolean {
+  return footprintBytes > quotaBytes && store.sweptRevision < store.compactRevision
+}
+
+async function sweep(stateMachine: StateMachine, yielder: Yielder): Promise<void> {
+  while (stateMachine.maintain(SWEEP_RECORDS)) await yielder.pause()
 }
 
 /**

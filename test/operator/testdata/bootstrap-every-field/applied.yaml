@@ -271,7 +271,7 @@ data:
     {
       "epoch": 1,
       "snapshot-log-bytes": 134217728,
-      "quota-backend-bytes": 536870912
+      "quota-backend-bytes": 226492416
     }
 ---
 apiVersion: apps/v1

@@ -1,0 +1,26 @@
+// The default space quota under a memory limit, which member and operator share. docs/memory.md
+// explains the numbers, and test/faults/memory-limit.nightly.test.ts checks them.
+
+/** This is etcd's default, and ours without a memory limit. */
+export const QUOTA_BACKEND_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024
+export const QUOTA_BACKEND_BYTES_MIN = 1024 * 1024
+
+/** Node.js and the garbage between two collections need this much, whatever the state holds. */
+const RUNTIME_BYTES = 160 * 1024 * 1024
+/** Installing a snapshot takes two states. The other shares are for indexes, log and clients. */
+const SHARES = 4
+
+/** The largest quota that is safe under a memory limit. Infinity stands for no limit. */
+export function safeQuotaBytes(limitBytes: number): number {
+  const share = Math.max((limitBytes - RUNTIME_BYTES) / SHARES, limitBytes / 16)
+  return Math.max(QUOTA_BACKEND_BYTES_MIN, Math.floor(share))
+}
+
+export function defaultQuotaBytes(limitBytes: number): number {
+  return Math.min(QUOTA_BACKEND_BYTES_DEFAULT, safeQuotaBytes(limitBytes))
+}
+
+/** The memory limit under which a quota is safe. */
+export function neededMemoryBytes(quotaBytes: number): number {
+  return RUNTIME_BYTES + SHARES * quotaBytes
+}

@@ -1,0 +1,40 @@
+// Warns when the quota or the state does not fit the memory limit, and says what to set. Neither
+// keeps a member from starting: the data may come from a version or a container with more room.
+
+import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/default-quota.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import type { MemberStatus } from '../node/status.ts'
+
+const MIB = 1024 * 1024
+/** The suggested quota lets the state grow by this factor. */
+const HEADROOM = 1.25
+
+type Usage = Pick<MemberStatus, 'isLogRead' | 'quotaBytes' | 'quotaUsedBytes'>
+
+/** Returns a check to be called periodically. It logs each condition when that begins. */
+export function memoryCheck(
+  memoryLimitBytes: number,
+  log: Pick<Logger, 'warn'>,
+): (usage: Usage) => void {
+  const safeBytes = safeQuotaBytes(memoryLimitBytes)
+  let checkedQuotaBytes = 0
+  let wasOver = false
+  return ({ isLogRead, quotaBytes = Infinity, quotaUsedBytes }) => {
+    if (!isLogRead) return
+    if (quotaBytes !== checkedQuotaBytes && quotaBytes > safeBytes) {
+      const cure = `raise the memory limit, or set -quota-backend-bytes=${safeBytes}`
+      log.warn({ memoryLimitBytes, quotaBytes, cure }, 'quota is too large for the memory limit')
+    }
+    checkedQuotaBytes = quotaBytes
+    const isOver = quotaUsedBytes > Math.max(safeBytes, quotaBytes)
+    if (isOver && !wasOver) {
+      const wanted = Math.ceil((quotaUsedBytes * HEADROOM) / MIB) * MIB
+      const cure =
+        `set -quota-backend-bytes=${wanted} and give the member ` +
+        `${neededMemoryBytes(wanted) / MIB} MiB of memory, or delete keys and compact`
+      const fields = { memoryLimitBytes, quotaBytes, quotaUsedBytes, cure }
+      log.warn(fields, 'state is too large for the memory limit')
+    }
+    wasOver = isOver
+  }
+}
