@@ -324,9 +324,8 @@ spec:
                 resources:
                   type: object
                   description: >-
-                    Resources of each member's container. A memory limit also bounds the state: half of it, at most
-                    2Gi, may be used by keys and values before writes are refused, unless server.quotaBackendBytes says
-                    otherwise.
+                    Resources of each member's container. A memory limit also bounds the state: it decides the default
+                    of server.quotaBackendBytes.
                   x-kubernetes-validations:
                     - rule: >-
                         !has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits)
@@ -536,7 +535,8 @@ spec:
                       maxLength: 32
                       description: >-
                         Amount of keys, values and their history beyond which writes are refused, 1Mi to 64Gi and less
-                        than the memory limit. Half of the memory limit, at most 2Gi, unless set; 2Gi without a limit.
+                        than the memory limit. The default is a quarter of what the limit leaves after 160Mi, at most
+                        2Gi. A cluster that had a larger quota keeps it, up to half of the limit.
                       x-kubernetes-validations:
                         - rule: >-
                             isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0

@@ -13,7 +13,7 @@ import { isMalformed } from '../wire/reader.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type JudgedState, refusalOfRequest } from './needs.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
-import { Quota } from './quota.ts'
+import { footprintBytes, Quota } from './quota.ts'
 import {
   type ConfChangeContext,
   type DecodedRequest,
@@ -149,6 +149,10 @@ export class StateMachine {
   /** What counts against the quota. */
   get quotaUsedBytes(): number {
     return this.#quota.usedBytes
+  }
+
+  get footprintBytes(): number {
+    return footprintBytes(this.#store, this.#leases.size)
   }
 
   /** Whether writes are refused for want of space, for a member that runs with this quota. */

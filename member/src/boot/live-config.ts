@@ -119,7 +119,9 @@ export class LiveConfig {
     const decoded = decodeText(content.bytes)
     if (!decoded.ok) return decoded.reason
     const readFile = (): string => decoded.text
-    const loaded = loadMemberConfig({ argv, environment, readFile, workingDirectory })
+    const { memoryLimitBytes } = this.#options.loaded.config
+    const sources = { argv, environment, readFile, workingDirectory, memoryLimitBytes }
+    const loaded = loadMemberConfig(sources)
     if (loaded.kind === 'refused') return loaded.problems.map(describeProblem).join('; ')
     invariant(loaded.kind === 'config', 'a file asks for no more than settings')
     const epoch = loaded.fileEpoch

@@ -26,6 +26,7 @@ import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
 import { removeAbandoned } from './listening.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { type Logins, openLogins } from '../login/logins.ts'
+import { memoryCheck } from './memory-log.ts'
 import { MemberHost } from '../node/host.ts'
 import { identityOf, isIdOf } from '../node/identity.ts'
 import { describeCluster } from '../node/start/join-plan.ts'
@@ -53,6 +54,7 @@ import { DiskFileSystem } from '../wal/disk.ts'
 const TRANSPORT_GRACE_MS = 200
 /** How many election timeouts without a word from a peer close its connections. */
 const SILENT_ELECTIONS = 2
+const MEMORY_CHECK_MS = 1000
 
 export interface RunningMember {
   stop(): Promise<void>
@@ -130,6 +132,7 @@ async function openAll(
   })
   if (live !== undefined) await followConfig(live, host, lifecycle)
   await followDisk(config, host, lifecycle)
+  await followMemory(options, host)
   const metrics = new NodeMetrics(registry)
   metrics.observe(host)
   logAlarms(host, log)
@@ -220,6 +223,19 @@ function followDisk(
       return disk
     },
     close: async () => disk.stop(),
+  })
+}
+
+async function followMemory(
+  { config, log, lifecycle }: OpenOptions,
+  host: MemberHost,
+): Promise<void> {
+  if (config.memoryLimitBytes === Infinity) return
+  const check = memoryCheck(config.memoryLimitBytes, log)
+  await lifecycle.start({
+    name: 'memory check',
+    open: async () => systemTimers.every(MEMORY_CHECK_MS, () => check(host.status())),
+    close: async (timer) => timer.cancel(),
   })
 }
 
@@ -380,6 +396,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     },
     hasStickyAlarms: config.hasStickyAlarms,
     changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
+    memoryLimitBytes: config.memoryLimitBytes,
     get quotaBytes() {
       return now().quotaBackendBytes ?? Number.POSITIVE_INFINITY
     },

@@ -6,6 +6,7 @@ import { endAtOnce } from '../../../lib/end-at-once.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type RunOptions, runProcess } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
 import { collectWhenQuiet, systemHeap } from '../boot/quiet-collection.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import type { MemberConfig } from '../config/config.ts'
@@ -23,6 +24,9 @@ export function serveMember(
     log,
     timers: systemTimers,
     start: async (signal) => {
+      if (globalThis.gc !== undefined && config.memoryLimitBytes < Infinity) {
+        collectUnderPressure(systemTimers, systemMemory(globalThis.gc), config.memoryLimitBytes)
+      }
       const member = await start(signal)
       // What was compiled is kept now: a member that is killed would not write it at its end.
       flushCompileCache()

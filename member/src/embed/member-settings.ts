@@ -6,6 +6,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { SpelledNames } from '../../../lib/setting-names.ts'
 import { nearest } from '../client/options.ts'
 import { loadMemberConfig, type MemberConfig } from '../config/config.ts'
+import { systemMemoryLimitBytes } from '../config/memory-config.ts'
 import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../config/settings.ts'
 import { camelCase, fieldOf, withoutFlags } from './setting-names.ts'
 import { acceptedOf, type EmbeddedSetting, isOfType, SETTING_TYPES } from './setting-types.ts'
@@ -42,6 +43,8 @@ export function configOf(settings: MemberSettings): MemberConfig {
     environment: {},
     readFile: (path) => readFileSync(path, 'utf8'),
     workingDirectory: process.cwd(),
+    // The other half is left to the program.
+    memoryLimitBytes: systemMemoryLimitBytes() / 2,
   })
   if (loaded.kind === 'refused') problems.push(...loaded.problems.map(inProgram))
   if (problems.length === 0 && loaded.kind === 'config') return loaded.config

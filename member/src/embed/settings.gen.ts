@@ -89,7 +89,7 @@ export interface MemberSettings {
   readonly snapshotLogBytes?: number | string | undefined
   /**
    * Bytes of state beyond which writes are refused; negative for no quota. Takes 0 (the default), negative (off),
-   * or 1048576 to 68719476736 (bytes). Default: 2147483648.
+   * or 1048576 to 68719476736 (bytes). Default: 2147483648; less under a memory limit.
    */
   readonly quotaBackendBytes?: number | string | undefined
   /**

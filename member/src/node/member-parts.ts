@@ -49,6 +49,7 @@ type DriverSurroundings =
   | 'timers'
   | 'log'
   | 'batchBytesMax'
+  | 'unappliedBytesMax'
   | 'flushSlowMs'
   | 'flushHungMs'
   | 'restore'
@@ -72,6 +73,7 @@ export function createDriver(
     timers,
     log,
     batchBytesMax,
+    unappliedBytesMax: settings.unappliedBytesMax,
     flushSlowMs,
     flushHungMs,
     restore: (chunks) => restoreState(chunks, new Yielder(clock, timers), settings.knownLevel),

@@ -27,6 +27,10 @@ export interface NodeSettings {
   readonly requestOverheadBytes: number
   readonly snapshotLogBytes: number
   readonly segmentBytes: number
+  /** A follower takes no entries while more bytes than this wait to be applied. */
+  readonly unappliedBytesMax: number
+  /** Exports of different states may pin this many bytes together. */
+  readonly exportedBytesMax: number
   readonly quotaBytes: number
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
@@ -51,6 +55,8 @@ export interface UserSettings {
   readonly quotaBytes: number
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
+  /** The default is no limit. */
+  readonly memoryLimitBytes?: number
   /** Absent: etcd's defaults. */
   readonly changes?: ChangeSettings
   /** Absent: all history is kept. */
@@ -59,7 +65,9 @@ export interface UserSettings {
 
 /** The limits and what is kept are asked of `user` anew each time: they may change while the node runs. */
 export function nodeSettings(user: UserSettings): NodeSettings {
-  const { heartbeatMs, electionMs } = user
+  const { heartbeatMs, electionMs, memoryLimitBytes = Infinity } = user
+  const queueBytes = Math.max(8 * MIB, Math.floor(memoryLimitBytes / 32))
+  const pendingBytes = Math.min(64 * MIB, queueBytes)
   const tickMs = Math.max(1, heartbeatMs / TICKS_PER_HEARTBEAT)
   const electionTicks = Math.round(electionMs / tickMs)
   return {
@@ -71,12 +79,14 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       maxBytesPerMessage: MIB,
       maxInflightMessages: 256,
       maxInflightBytes: 8 * MIB,
-      maxUncommittedBytes: 64 * MIB,
+      maxUncommittedBytes: pendingBytes,
       maxCommittedBytesPerReady: 4 * MIB,
       maxPendingReads: 10_000,
     },
     proposalsMax: 20_000,
-    proposalBytesMax: 64 * MIB,
+    get proposalBytesMax() {
+      return Math.max(pendingBytes, 2 * user.requestBytesMax)
+    },
     readsMax: 50_000,
     readRetryMs: Math.max(2 * heartbeatMs, Math.round(electionMs / 4)),
     batchBytesMax: MIB,
@@ -88,6 +98,8 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.snapshotLogBytes
     },
     segmentBytes: 64 * MIB,
+    unappliedBytesMax: queueBytes,
+    exportedBytesMax: memoryLimitBytes / 8,
     get quotaBytes() {
       return user.quotaBytes
     },

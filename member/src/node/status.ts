@@ -54,8 +54,8 @@ export function whyNotReady(
  * Whether what is there and what is remembered of it fill the quota. Members differ in this with the progress of their
  * compaction: it may decide what one of them proposes, and not what becomes of a request.
  */
-export function isFullOfHistory({ store }: StateMachine, quotaBytes: number): boolean {
-  return store.usedBytes >= quotaBytes
+export function isFullOfHistory({ footprintBytes }: StateMachine, quotaBytes: number): boolean {
+  return footprintBytes >= quotaBytes
 }
 
 /** Every member as this one sees it, sorted by name. */
@@ -114,7 +114,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     keyCount: store.keyCount,
     stateBytes: store.bytes,
     quotaBytes: Number.isFinite(parts.quotaBytes) ? parts.quotaBytes : undefined,
-    quotaUsedBytes: Math.max(stateMachine.quotaUsedBytes, store.usedBytes),
+    quotaUsedBytes: Math.max(stateMachine.quotaUsedBytes, stateMachine.footprintBytes),
     snapshotIndex: parts.snapshotIndex,
     members: membersOf(stateMachine),
     peers: peersOf(parts),

@@ -59,6 +59,7 @@ export class Applier {
   #stateMachine: StateMachine
   #queue: Entry[] = []
   #next = 0
+  #queuedBytes = 0
   #paused = false
   /** What is left to do for the next entry, a costly transaction. */
   #costly: Slices<void> | undefined
@@ -88,7 +89,13 @@ export class Applier {
     return this.#appliedBytes
   }
 
+  /** The memory of the committed entries that wait to be applied. */
+  get queuedBytes(): number {
+    return this.#queuedBytes
+  }
+
   enqueue(entries: readonly Entry[]): void {
+    for (const { data } of entries) this.#queuedBytes += data.length + ENTRY_OVERHEAD_BYTES
     if (this.#next === this.#queue.length) {
       this.#queue = entries as Entry[]
       this.#next = 0
@@ -120,6 +127,7 @@ export class Applier {
       this.#next = 0
     }
     this.#appliedBytes += bytes
+    this.#queuedBytes -= bytes + count * ENTRY_OVERHEAD_BYTES
     this.#options.onApplied?.(count, bytes)
     const applied = this.#stateMachine.appliedIndex
     reads.applied(applied)
@@ -154,6 +162,7 @@ export class Applier {
   /** Entries wait until `install`: a snapshot is being read into a new state. What waited is part of it. */
   pause(): void {
     this.#paused = true
+    this.#queuedBytes = 0
     this.#costly = undefined
     this.#queue = []
     this.#next = 0

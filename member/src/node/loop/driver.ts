@@ -60,6 +60,8 @@ export interface DriverOptions {
   readonly log: Logger
   /** Bytes of requests proposed or carried in one go. */
   readonly batchBytesMax: number
+  /** As in NodeSettings. */
+  readonly unappliedBytesMax: number
   /** A flush that takes longer costs the leadership. */
   readonly flushSlowMs: number
   /** A flush that takes longer costs the life of the process. */
@@ -177,6 +179,9 @@ export class Driver implements TransportHandler {
         this.#options.log.debug({ from: message.from, index }, 'snapshot message without its bytes')
         return
       }
+      // This is backpressure: the leader sends the entries again, as after any lost message.
+      const { applier, unappliedBytesMax } = this.#options
+      if (message.type === 'MsgApp' && applier.queuedBytes > unappliedBytesMax) return
       this.#raft.step(message)
       // A snapshot that was accepted is out of reach of the next arrival before that can come.
       if (message.type === 'MsgSnap') this.#turn()

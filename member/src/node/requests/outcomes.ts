@@ -200,7 +200,7 @@ export function historyFull({
 }: Pick<StateMachine['store'], 'revision' | 'compactRevision'>): RaftbaseError {
   return new RaftbaseError(
     'NO_SPACE',
-    `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), or raise -quota-backend-bytes`,
+    `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), revoke unused leases, or raise -quota-backend-bytes`,
     { details: { reason: 'history', revision, compactRevision } },
   )
 }

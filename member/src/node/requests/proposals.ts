@@ -66,6 +66,10 @@ export class Proposals<Result> {
     return this.#unsent.length > 0
   }
 
+  has(sequence: number): boolean {
+    return this.#pending.get(sequence) !== undefined
+  }
+
   /** The sequence that the next `add` must carry. */
   nextSequence(): number {
     return this.#sequence + 1

@@ -2,13 +2,14 @@
 // for their entry; reads wait until the state here has everything they must see. Front ends that serve many requests bring
 // the object that waits, so that a request needs no promise, closure or timer; the others get a promise.
 
-import type { RaftbaseError } from '../../../../lib/errors.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
 import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
 import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
+import { copiedBytes, PendingCopies } from './copied-values.ts'
 import { historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 import type { Reads, WaitingRead } from './reads.ts'
@@ -36,9 +37,11 @@ export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefi
 export class Requests {
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
+  readonly #copies: PendingCopies
 
   constructor(options: RequestsOptions) {
     this.#options = options
+    this.#copies = new PendingCopies(options.proposals)
   }
 
   /** Not async, nor are its callers: the promise of `Proposals` is the only one of a request. */
@@ -97,9 +100,9 @@ export class Requests {
 
   #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
     const stateMachine = this.#options.stateMachine()
-    const { quotaUsedBytes, store, level } = stateMachine
+    const { quotaUsedBytes, footprintBytes, level } = stateMachine
     const costBytes = requestCost(request)
-    const usedBytes = Math.max(quotaUsedBytes, store.usedBytes)
+    const usedBytes = Math.max(quotaUsedBytes, footprintBytes)
     return (
       level >= ALARM_LEVEL &&
       costBytes > 0 &&
@@ -119,6 +122,15 @@ export class Requests {
     }
     if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
       return historyFull(stateMachine.store)
+    }
+    const copied = copiedBytes(request, stateMachine.store)
+    if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
+      const { footprintBytes, store } = stateMachine
+      const { quotaBytes, proposalBytesMax } = settings
+      if (footprintBytes + copied > quotaBytes + proposalBytesMax) return historyFull(store)
+      if (!this.#copies.maybeAdd(copied, proposalBytesMax)) {
+        return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
+      }
     }
     const data = this.#encoder.encode({
       origin,

@@ -4,7 +4,13 @@
 import { isSameJson } from '../../api/canonical.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { CONFIGURATION } from '../../resources/children.ts'
-import { CONFIG_FILE, readConfiguration, settingsOf } from '../../resources/configuration.ts'
+import {
+  CONFIG_FILE,
+  legacyQuotaBytes,
+  memoryLimitBytes,
+  readConfiguration,
+  settingsOf,
+} from '../../resources/configuration.ts'
 import { CONFIG_FILE_RENDERER, type Configuration } from '../../resources/render.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
@@ -15,6 +21,7 @@ export function configurationOf(facts: Facts): Configuration {
   const settings = settingsOf(
     cluster,
     observed.pods.map(({ memoryLimit }) => memoryLimit),
+    currentQuota(facts),
   )
   const recorded = recordedConfiguration(facts)
   const acknowledged = observed.statusCache.map(({ report }) => report?.configFile?.epoch ?? 0)
@@ -22,6 +29,17 @@ export function configurationOf(facts: Facts): Configuration {
   const isSame = recorded !== undefined && isSameJson(recorded.settings, settings)
   if (isSame && recorded.epoch >= newest) return recorded
   return { epoch: Math.max(recorded?.epoch ?? 0, newest) + 1, settings }
+}
+
+/** The quota in the pods' arguments or in the file; if that was lost, what the members report. */
+function currentQuota(facts: Facts): number {
+  const { renderedBy = CONFIG_FILE_RENDERER, observed, cluster } = facts
+  if (renderedBy < CONFIG_FILE_RENDERER) {
+    return legacyQuotaBytes(memoryLimitBytes(cluster) ?? Infinity)
+  }
+  const recorded = recordedConfiguration(facts)
+  if (recorded !== undefined) return Number(recorded.settings['quota-backend-bytes'] ?? 0)
+  return Math.max(0, ...observed.statusCache.map(({ report }) => report?.storage?.quotaBytes ?? 0))
 }
 
 export function recordedConfiguration({ ours }: Pick<Facts, 'ours'>): Configuration | undefined {

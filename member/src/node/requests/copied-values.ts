@@ -1,0 +1,54 @@
+// Bounds what puts with `ignore_value` add to the history before the quota sees them. Such a
+// request is a few bytes long but stores the whole value again, so the bound on the bytes of
+// pending requests does not cover it.
+
+import type { RequestBody } from '../../apply/request.ts'
+import type { PutRequest, Store, TxnRequest } from '../../mvcc/store.ts'
+
+type Values = Pick<Store, 'get'>
+
+/** The most bytes of stored values that the request copies if it is applied now. */
+export function copiedBytes(request: RequestBody, store: Values): number {
+  if (request.type === 'put') return ofPut(request, store)
+  return request.type === 'txn' ? ofTxn(request, store) : 0
+}
+
+function ofPut(put: PutRequest, store: Values): number {
+  return put.ignoreValue === true ? (store.get(put.key)?.value.length ?? 0) : 0
+}
+
+function ofTxn(txn: TxnRequest, store: Values): number {
+  return Math.max(ofBranch(txn.success, store), ofBranch(txn.failure, store))
+}
+
+function ofBranch(ops: TxnRequest['success'], store: Values): number {
+  let bytes = 0
+  for (const op of ops) {
+    if (op.type === 'put') bytes += ofPut(op.put, store)
+    else if (op.type === 'txn') bytes += ofTxn(op.txn, store)
+  }
+  return bytes
+}
+
+export class PendingCopies {
+  readonly #proposals: { nextSequence(): number; has(sequence: number): boolean }
+  /** The oldest request comes first. */
+  readonly #queue: { readonly sequence: number; readonly bytes: number }[] = []
+  #bytes = 0
+
+  constructor(proposals: { nextSequence(): number; has(sequence: number): boolean }) {
+    this.#proposals = proposals
+  }
+
+  /** Counts the next proposal unless that exceeds `bytesMax`. A single one always fits. */
+  maybeAdd(bytes: number, bytesMax: number): boolean {
+    const queue = this.#queue
+    while (queue.length > 0 && !this.#proposals.has(queue[0]!.sequence)) {
+      this.#bytes -= queue.shift()!.bytes
+    }
+    if (queue.length > 0 && this.#bytes + bytes > bytesMax) return false
+    queue.push({ sequence: this.#proposals.nextSequence(), bytes })
+    this.#bytes += bytes
+    return true
+  }
+}
