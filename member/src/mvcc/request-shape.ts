@@ -2,17 +2,9 @@
 // before they are proposed. Pure functions of the request.
 
 import { unreachable } from '../../../lib/assert.ts'
-import { asBuffer, compareBytes } from '../../../lib/bytes.ts'
+import { hasDuplicateKey } from './duplicate-keys.ts'
 import type { RefusalReason } from './refusal.ts'
-import {
-  type DeleteRequest,
-  type Interval,
-  intervalKind,
-  type PutRequest,
-  type RangeQuery,
-  type TxnOp,
-  type TxnRequest,
-} from './requests.ts'
+import type { DeleteRequest, PutRequest, RangeQuery, TxnOp, TxnRequest } from './requests.ts'
 
 /** Up to so many operations are compared in pairs, by the last bytes of their keys. */
 const PLAIN_OPS_MAX = 32
@@ -43,7 +35,7 @@ export function validateTxn(
   const reason = checkShape(request, limits.opsMax)
   if (reason !== undefined) return reason
   if (isPlain(request.success) && isPlain(request.failure)) return undefined
-  return checkBranches(request).reason
+  return hasDuplicateKey(request) ? 'duplicateKey' : undefined
 }
 
 /** Whether a quick look shows that the branch writes no key twice. It does for most, and spares them the sets of keys. */
@@ -96,83 +88,4 @@ function checkOp(op: TxnOp, opsMax: number): RefusalReason | undefined {
     default:
       return unreachable(op)
   }
-}
-
-interface Writes {
-  reason: RefusalReason | undefined
-  /** Keys put, in byte order without duplicates, and intervals deleted. */
-  readonly puts: KeySet
-  readonly deletes: Interval[]
-}
-
-/** Puts and deletes of both branches together: one branch may repeat what the other one does. */
-function checkBranches(request: TxnRequest): Writes {
-  const success = checkBranch(request.success)
-  if (success.reason !== undefined) return success
-  const failure = checkBranch(request.failure)
-  if (failure.reason !== undefined) return failure
-  success.puts.addAll(failure.puts)
-  return { ...success, deletes: [...success.deletes, ...failure.deletes] }
-}
-
-function checkBranch(ops: readonly TxnOp[]): Writes {
-  const writes: Writes = { reason: undefined, puts: new KeySet(), deletes: [] }
-  for (const op of ops) if (op.type === 'delete') writes.deletes.push(op.delete)
-  for (const op of ops) {
-    if (op.type !== 'txn') continue
-    const nested = checkBranches(op.txn)
-    if (nested.reason !== undefined) return nested
-    // Against deletes of this level and of earlier nested transactions, not of later ones.
-    for (const key of nested.puts.keys()) {
-      if (writes.puts.has(key) || isCovered(key, writes.deletes)) {
-        return { ...writes, reason: 'duplicateKey' }
-      }
-    }
-    writes.puts.addAll(nested.puts)
-    writes.deletes.push(...nested.deletes)
-  }
-  for (const op of ops) {
-    if (op.type !== 'put') continue
-    if (writes.puts.has(op.put.key) || isCovered(op.put.key, writes.deletes)) {
-      return { ...writes, reason: 'duplicateKey' }
-    }
-    writes.puts.add(op.put.key)
-  }
-  return writes
-}
-
-/** Whether a delete names this key. One "to the end" is not recognised, as in etcd. */
-function isCovered(key: Uint8Array, deletes: readonly Interval[]): boolean {
-  for (const interval of deletes) {
-    const order = compareBytes(interval.key, key)
-    const kind = intervalKind(interval)
-    if (kind === 'point' && order === 0) return true
-    if (kind === 'span' && order <= 0 && compareBytes(key, interval.rangeEnd!) < 0) return true
-  }
-  return false
-}
-
-/** A set of byte strings. Transactions are small, so their keys may be held as text. */
-class KeySet {
-  readonly #keys = new Map<string, Uint8Array>()
-
-  has(key: Uint8Array): boolean {
-    return this.#keys.has(textOf(key))
-  }
-
-  add(key: Uint8Array): void {
-    this.#keys.set(textOf(key), key)
-  }
-
-  addAll(other: KeySet): void {
-    for (const key of other.keys()) this.add(key)
-  }
-
-  keys(): Iterable<Uint8Array> {
-    return this.#keys.values()
-  }
-}
-
-function textOf(key: Uint8Array): string {
-  return asBuffer(key).toString('latin1')
 }
