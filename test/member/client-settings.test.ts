@@ -21,6 +21,7 @@ function problemsOf(flags: string): string[] {
 
 test.each([
   ['-max-txn-ops', ['0', '-1', '65537', 'many']],
+  ['-max-txn-keys', ['999', '1000000000001', 'many']],
   ['-max-concurrent-streams', ['0', '4294967296', '1.5']],
   ['-grpc-keepalive-interval', ['5', '99ms', '25h']],
   ['-grpc-keepalive-timeout', ['5', '-1s']],

@@ -59,7 +59,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     hasStickyAlarms: false,
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'own',
-    grpc: { txnOpsMax: 128, callsMax: 10_000, pings },
+    grpc: { txnOpsMax: 128, txnKeysMax: 1_000_000, callsMax: 10_000, pings },
     auth: { jwt: undefined, tokenTtlSeconds: 300, bcryptCost: 10 },
     corsOrigins: [],
     hostWhitelist: ['*'],

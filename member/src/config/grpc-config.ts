@@ -8,6 +8,9 @@ import {
   PING_TIMEOUT_MS_DEFAULT,
   STREAMS_DEFAULT,
   STREAMS_MAX,
+  TXN_KEYS_DEFAULT,
+  TXN_KEYS_MAX,
+  TXN_KEYS_MIN,
   TXN_OPS_DEFAULT,
   TXN_OPS_MAX,
 } from './limits.ts'
@@ -25,6 +28,7 @@ export interface PingTimes {
 
 export interface GrpcConfig {
   readonly txnOpsMax: number
+  readonly txnKeysMax: number
   readonly callsMax: number
   readonly pings: PingTimes
 }
@@ -32,6 +36,11 @@ export interface GrpcConfig {
 export function readGrpc(reader: SettingsReader): GrpcConfig {
   return {
     txnOpsMax: reader.read('max-txn-ops', TXN_OPS_DEFAULT, integerIn(1, TXN_OPS_MAX)),
+    txnKeysMax: reader.read(
+      'max-txn-keys',
+      TXN_KEYS_DEFAULT,
+      integerIn(TXN_KEYS_MIN, TXN_KEYS_MAX),
+    ),
     callsMax: reader.read('max-concurrent-streams', STREAMS_DEFAULT, integerIn(1, STREAMS_MAX)),
     pings: {
       intervalMs: reader.read('grpc-keepalive-interval', PING_INTERVAL_MS_DEFAULT, parsePingTime),

@@ -32,6 +32,11 @@ export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 export const TXN_OPS_DEFAULT = 128
 export const TXN_OPS_MAX = 65_536
 
+/** How many keys a writing transaction may examine, as mvcc/txn-work.ts counts them. */
+export const TXN_KEYS_DEFAULT = 1_000_000
+export const TXN_KEYS_MIN = 1000
+export const TXN_KEYS_MAX = 1_000_000_000_000
+
 /** Calls at a time on one connection. The most is what HTTP/2 can say, and etcd's default. */
 export const STREAMS_DEFAULT = 10_000
 export const STREAMS_MAX = 2 ** 32 - 1

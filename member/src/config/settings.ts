@@ -24,6 +24,9 @@ import {
   STREAMS_DEFAULT,
   STREAMS_MAX,
   TOKEN_LENGTH_MAX,
+  TXN_KEYS_DEFAULT,
+  TXN_KEYS_MAX,
+  TXN_KEYS_MIN,
   TXN_OPS_DEFAULT,
   TXN_OPS_MAX,
 } from './limits.ts'
@@ -284,6 +287,13 @@ export const MEMBER_SETTINGS = [
     help: 'most operations in a transaction',
     fallback: String(TXN_OPS_DEFAULT),
     accepted: `1 to ${TXN_OPS_MAX}`,
+  },
+  {
+    name: 'max-txn-keys',
+    aliases: [],
+    help: 'most keys that a writing transaction may examine',
+    fallback: String(TXN_KEYS_DEFAULT),
+    accepted: `${TXN_KEYS_MIN} to ${TXN_KEYS_MAX}`,
   },
   {
     name: 'max-concurrent-streams',

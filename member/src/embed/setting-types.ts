@@ -49,6 +49,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'max-request-bytes': 'amount',
   'watch-progress-notify-interval': 'text',
   'max-txn-ops': 'amount',
+  'max-txn-keys': 'amount',
   'max-concurrent-streams': 'amount',
   'grpc-keepalive-interval': 'text',
   'grpc-keepalive-timeout': 'text',

@@ -109,6 +109,8 @@ export interface MemberSettings {
   readonly watchProgressNotifyInterval?: string | undefined
   /** Most operations in a transaction. Takes 1 to 65536. Default: 128. */
   readonly maxTxnOps?: number | string | undefined
+  /** Most keys that a writing transaction may examine. Takes 1000 to 1000000000000. Default: 1000000. */
+  readonly maxTxnKeys?: number | string | undefined
   /** Most calls at once on a connection. Takes 1 to 4294967295. Default: 10000. */
   readonly maxConcurrentStreams?: number | string | undefined
   /** Silence before a client is pinged. Takes 0 (off), or 100ms to 24h. Default: 2h. */

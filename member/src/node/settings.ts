@@ -2,6 +2,7 @@
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
+import { TXN_KEYS_DEFAULT } from '../config/limits.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
 import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
@@ -25,6 +26,8 @@ export interface NodeSettings {
   readonly requestBytesMax: number
   /** What the encoding of a request may add. */
   readonly requestOverheadBytes: number
+  /** How many keys a transaction that goes through the log may examine. */
+  readonly txnKeysMax: number
   readonly snapshotLogBytes: number
   readonly segmentBytes: number
   readonly quotaBytes: number
@@ -47,6 +50,7 @@ export interface UserSettings {
   readonly heartbeatMs: number
   readonly electionMs: number
   readonly requestBytesMax: number
+  readonly txnKeysMax?: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
@@ -84,6 +88,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.requestBytesMax
     },
     requestOverheadBytes: 1024,
+    txnKeysMax: user.txnKeysMax ?? TXN_KEYS_DEFAULT,
     get snapshotLogBytes() {
       return user.snapshotLogBytes
     },
