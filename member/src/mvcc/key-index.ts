@@ -82,14 +82,25 @@ export class KeyIndex {
     return isLast ? (position + 1) * LEAF_ENTRIES_MAX : place + 1
   }
 
+  /**
+   * Returns the first place from `from` on whose key exists at the latest revision, or a place of
+   * at least `to` if there is none before it. A leaf of deleted keys is skipped in one step.
+   */
+  firstLive(from: Place, to: Place): Place {
+    let slot = from % LEAF_ENTRIES_MAX
+    for (let start = from - slot; start + slot < to; start += LEAF_ENTRIES_MAX, slot = 0) {
+      const leaf = this.#directory.leafAt(start / LEAF_ENTRIES_MAX)
+      if (this.#liveCounts[leaf] === 0) continue
+      const { heads } = this.#pool.block(leaf)
+      const base = this.#pool.base(leaf)
+      for (; slot < this.#counts[leaf]!; slot++) if (heads[base + slot]! > 0) return start + slot
+    }
+    return to
+  }
+
   /** Sequence number of the newest record of the key at `place`. */
   sequenceAt(place: Place): number {
     return Math.abs(this.#headAt(place)) - 1
-  }
-
-  /** Whether the key at `place` exists at the latest revision. */
-  isLiveAt(place: Place): boolean {
-    return this.#headAt(place) > 0
   }
 
   /** Makes another record the newest of the key at `place`. */

@@ -93,18 +93,6 @@ export class RecordLog {
     return NONE
   }
 
-  /** As `locateAt`, but of revision `main` only the changes before `sub` count. */
-  locateBefore(location: Location, main: number, sub: number): Location {
-    let at = this.locateAt(location, main)
-    while (at >= 0) {
-      const slab = this.slabOf(at)
-      const word = this.wordOf(at)
-      if (slab.main(word) < main || slab.sub(word) < sub) return at
-      at = this.#locateChained(slab.previous(word))
-    }
-    return NONE
-  }
-
   /** The jump and depth of a record whose version before is at `previous` with the given sequence number. */
   chainAfter(previous: Location, sequence: number): { jump: number; depth: number } {
     const slab = this.slabOf(previous)
