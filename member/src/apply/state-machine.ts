@@ -188,7 +188,7 @@ export class StateMachine {
   }
 
   /**
-   * Applies the next entry; undefined for one without data, a new leader's first. Throws PROTOCOL_MISMATCH for a request
+   * Applies the next entry; undefined if its data is empty or malformed. Throws PROTOCOL_MISMATCH for a request
    * that the others may have applied and this version does not know: this member must not go on (it was downgraded).
    * `ahead` is what the caller has worked out already: the decoded `data`, and the guards of a costly transaction.
    */
@@ -202,7 +202,7 @@ export class StateMachine {
     if (data.length === 0) return undefined
     const decoded = ahead?.decoded ?? requestIn(data)
     if (decoded === undefined) {
-      // Malformed bytes are the same on all members: all skip them. Nobody can be told, as nobody is known to have asked.
+      // All members skip the same malformed bytes. The caller logs that (apply-entry.ts).
       this.#checkKnown(this.#level)
       return undefined
     }

@@ -62,22 +62,29 @@ export function planOf(query: RangeQuery): RangePlan {
 
 /** Evaluates `query`, whose revision has been checked; `revision` goes into the result. */
 export function evaluateRange(state: State, query: RangeQuery, revision: number): RangeResult {
-  const { limit, target, isFiltered, needsSort, collectMax } = planOf(query)
-  const { kvs: found, count } = collect(state, query, collectMax)
+  const plan = planOf(query)
+  const { limit, target, isFiltered, needsSort } = plan
+  const { kvs: found, count } = collect(state, query, plan)
   if (query.countOnly === true) return { ok: true, revision, kvs: found, count, more: false }
   if (!isFiltered && !needsSort) {
     return { ok: true, revision, kvs: found, count, more: count > found.length }
   }
   const rows: number[] = []
-  for (let row = 0; row < found.length; row++) if (passes(found, row, query)) rows.push(row)
+  for (let row = 0; row < found.length; row++) rows.push(row)
   if (needsSort) sortRows(found, rows, { target, isDescending: query.sortOrder === 'descend' })
   // Without filters in default order only the first rows have been looked at.
   const total = isFiltered ? rows.length : count
   return { ok: true, revision, kvs: found.picked(rows, limit), count, more: total > limit }
 }
 
-/** The first `max` live keys of the interval in key order, and the number of all of them. */
-function collect(state: State, query: RangeQuery, max: number): { kvs: Records; count: number } {
+/** The rows that a result is chosen from, filtered and in key order, and the number of all keys. */
+export interface Collected {
+  readonly kvs: Records
+  readonly count: number
+}
+
+export function collect(state: State, query: RangeQuery, plan = planOf(query)): Collected {
+  const { collectMax, isFiltered } = plan
   const kvs = new Records({ keysOnly: query.keysOnly === true })
   const { from, to } = placesOf(state, query)
   const { log, index } = state
@@ -85,13 +92,18 @@ function collect(state: State, query: RangeQuery, max: number): { kvs: Records; 
   const countMax = query.countMax ?? Infinity
   let count = 0
   for (let place = from; place < to && count < countMax; place = index.next(place)) {
-    if (main === undefined && kvs.length >= max) return { kvs, count: index.liveCount(from, to) }
-    if (main === undefined && !index.isLiveAt(place)) continue
+    if (main === undefined) {
+      if (kvs.length >= collectMax) return { kvs, count: index.liveCount(from, to) }
+      place = index.firstLive(place, to)
+      if (place >= to) break
+    }
     const newest = log.mustLocate(index.sequenceAt(place))
     const at = main === undefined ? newest : state.liveAt(newest, main)
     if (at < 0) continue
     count++
-    if (kvs.length < max) pushAt(state, kvs, at)
+    if (kvs.length >= collectMax) continue
+    pushAt(state, kvs, at)
+    if (isFiltered && !passes(kvs, kvs.length - 1, query)) kvs.pop()
   }
   return { kvs, count }
 }

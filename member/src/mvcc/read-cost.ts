@@ -3,6 +3,7 @@
 
 import { placesOf, planOf } from './range.ts'
 import { type Interval, intervalKind, type RangeQuery, type TxnRequest } from './requests.ts'
+import { PLACES_PER_KEY } from './sliced-read.ts'
 import type { State } from './state.ts'
 
 /** In keys that are looked at: about a millisecond. */
@@ -10,8 +11,7 @@ export const CHEAP_COST_MAX = 4096
 const SORT_COST = 8
 /** Values may be long, and alike up to their ends. */
 const VALUE_COST = 64
-/** The index counts the present keys of a whole leaf at once, and passes a deleted key without its record. */
-const COUNTED_PER_KEY = 1024
+/** The index passes a deleted key without reading its record. */
 const PASSED_PER_KEY = 8
 
 export function rangeCost(state: State, query: RangeQuery): number {
@@ -22,7 +22,7 @@ export function rangeCost(state: State, query: RangeQuery): number {
   const sorting = needsSort ? rows * (target === 'value' ? VALUE_COST : SORT_COST) : 0
   if ((query.revision ?? 0) > 0) return span + sorting
   const deleted = rows === 0 ? 0 : Math.min(span, state.index.entryCount - state.keyCount)
-  return rows + sorting + deleted / PASSED_PER_KEY + span / COUNTED_PER_KEY
+  return rows + sorting + deleted / PASSED_PER_KEY + span / PLACES_PER_KEY
 }
 
 /** Of the guards and the ranges in both branches of a transaction. */

@@ -4,6 +4,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import {
+  type Collected,
   comparison,
   passes,
   placesOf,
@@ -26,29 +27,20 @@ export type Slices<Result> = Generator<void, Result, void>
 /** Keys that a slice looks at, compares or copies. */
 export const SLICE_KEYS = 512
 /** Comparing so many bytes of values counts as one key more. */
-const BYTES_PER_KEY = 1024
+export const BYTES_PER_KEY = 1024
+/** Counting or skipping this many places of the index, a leaf at a time, counts as one key. */
+export const PLACES_PER_KEY = 1024
 
 export class SlicedRead {
   readonly #state: State
   /** Where the store stood at the beginning. */
   readonly #at: { readonly revision: number; readonly compactRevision: number }
   readonly #sliceKeys: number
-  /** How many changes of that revision are seen; 0: all. */
-  readonly #changeCount: number
   #spent = 0
 
-  /** With `moment`, it reads what a transaction saw at that revision, after so many changes of its own. */
-  constructor(
-    state: State,
-    sliceKeys: number,
-    moment?: { readonly revision: number; readonly changeCount: number },
-  ) {
-    this.#changeCount = moment?.changeCount ?? 0
+  constructor(state: State, sliceKeys: number) {
     this.#state = state
-    this.#at = {
-      revision: moment?.revision ?? state.revision,
-      compactRevision: state.compactRevision,
-    }
+    this.#at = { revision: state.revision, compactRevision: state.compactRevision }
     this.#sliceKeys = sliceKeys
   }
 
@@ -107,11 +99,11 @@ export class SlicedRead {
     return holds ?? holdsAt(this.#state, compare, -1)
   }
 
-  /** Of a query that is known not to be refused. */
-  *evaluate(query: RangeQuery): Slices<RangeResult> {
+  /** The query must be known not to be refused. Its rows may have been `collected` earlier. */
+  *evaluate(query: RangeQuery, collected?: Collected): Slices<RangeResult> {
     const { revision } = this.#at
     const { limit, needsSort, isFiltered } = planOf(query)
-    const { found, count } = yield* this.#collect(query)
+    const { kvs: found, count } = collected ?? (yield* this.#collect(query))
     const more = query.countOnly !== true && (isFiltered ? found.length : count) > limit
     if (!needsSort && found.length <= limit) return { ok: true, revision, kvs: found, count, more }
     const rows = needsSort ? yield* this.#sort(found, query) : undefined
@@ -123,14 +115,13 @@ export class SlicedRead {
     return { ok: true, revision, kvs, count, more }
   }
 
-  /** The rows to choose from, filtered and in key order, and the number of all keys. */
-  *#collect(query: RangeQuery): Slices<{ found: Records; count: number }> {
+  *#collect(query: RangeQuery): Slices<Collected> {
     const state = this.#state
     const main = this.#mainOf(query)
     const { collectMax, isFiltered } = planOf(query)
     const found = new Records({ keysOnly: query.keysOnly === true })
     const { from, to } = placesOf(state, query)
-    const isLatest = main === state.revision && this.#changeCount === 0
+    const isLatest = main === state.revision
     const known = isLatest ? state.index.liveCount(from, to) : undefined
     const countMax = known === undefined ? (query.countMax ?? Infinity) : collectMax
     let count = 0
@@ -141,7 +132,7 @@ export class SlicedRead {
       }
       return ++count < countMax
     })
-    return { found, count: known ?? count }
+    return { kvs: found, count: known ?? count }
   }
 
   /** Visits the keys that exist at `main` in order, for as long as `visit` says so. */
@@ -150,7 +141,13 @@ export class SlicedRead {
     const { index, log } = state
     let { from: place, to } = placesOf(state, interval)
     while (place < to) {
-      const at = this.#liveAt(log.mustLocate(index.sequenceAt(place)), main)
+      if (main === state.revision) {
+        const live = index.firstLive(place, to)
+        this.#spent += (live - place) / PLACES_PER_KEY
+        if (live >= to) return
+        place = live
+      }
+      const at = state.liveAt(log.mustLocate(index.sequenceAt(place)), main)
       if (at >= 0 && !visit(at)) return
       place = index.next(place)
       if (place >= to || !this.#spend()) continue
@@ -160,15 +157,6 @@ export class SlicedRead {
       yield
       ;({ from: place, to } = placesOf(state, { key, rangeEnd: interval.rangeEnd }))
     }
-  }
-
-  #liveAt(newest: Location, main: number): Location {
-    const state = this.#state
-    const seen =
-      this.#changeCount === 0
-        ? newest
-        : state.log.locateBefore(newest, this.#at.revision, this.#changeCount)
-    return state.liveAt(seen, main)
   }
 
   /** A merge sort, because that of arrays cannot pause. Ties stay in key order, also when descending. */

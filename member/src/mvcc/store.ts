@@ -21,6 +21,7 @@ import { SlicedTxn } from './sliced-txn.ts'
 import { StoreSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
+import { TxnWork } from './txn-work.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
 
 export { isReadOnlyTxn } from './txn.ts'
@@ -191,6 +192,11 @@ export class Store {
   /** Whether `txn` or `readTxn` may hold up other work. */
   isCostlyTxn(request: TxnRequest): boolean {
     return txnCost(this.#state, request) > CHEAP_COST_MAX
+  }
+
+  /** Whether `txn` would examine at most `keysMax` keys now, as txn-work.ts counts them. */
+  isTxnWithin(request: TxnRequest, keysMax: number): boolean {
+    return new TxnWork(this.#state, request, keysMax).fits()
   }
 
   /** What `readTxn` gives at the first slice, whatever is changed or compacted before the last. */

@@ -39,6 +39,7 @@ export interface TxnResult {
 /** See sliced-txn.ts. */
 interface SlicedParts {
   nextVerdict(): boolean
+  beforeWrite(): void
   putOff(query: RangeQuery, txn: WriteTxn): TxnOpResult
 }
 
@@ -140,8 +141,10 @@ function execute(txn: WriteTxn, path: Path, sliced: SlicedParts | undefined): Tx
         if (sliced !== undefined) return sliced.putOff(op.range, txn)
         return { type: 'range', range: mustSucceed(txn.range(op.range)) }
       case 'put':
+        sliced?.beforeWrite()
         return { type: 'put', put: executePut(txn, op.put) }
       case 'delete':
+        sliced?.beforeWrite()
         return { type: 'delete', delete: mustSucceed(txn.delete(op.delete)) }
       case 'txn': {
         const nested = path.nested[nestedCount++]!
@@ -175,8 +178,7 @@ function holds(state: State, compare: Compare): boolean {
   const { index, log } = state
   const { from, to } = placesOf(state, compare)
   let isEmpty = true
-  for (let place = from; place < to; place = index.next(place)) {
-    if (!index.isLiveAt(place)) continue
+  for (let place = index.firstLive(from, to); place < to; place = index.firstLive(place + 1, to)) {
     isEmpty = false
     const location = log.mustLocate(index.sequenceAt(place))
     if (!holdsAt(state, compare, location)) return false

@@ -46,10 +46,6 @@ export class WriteTxn {
     return this.#changeCount === 0 ? this.#state.revision : this.#main
   }
 
-  get changeCount(): number {
-    return this.#changeCount
-  }
-
   /** Refuses an empty key, and to keep a value or lease that is not there; then nothing has been changed. Copies key and value. */
   put(request: PutRequest): PutResult | Refusal {
     this.#checkOpen()
@@ -66,13 +62,15 @@ export class WriteTxn {
     if (reason !== undefined) return refuse(reason, state)
     const prevKvs = new Records()
     const { from, to } = placesOf(state, request)
-    // Counting is quick, and spares a walk over keys that are deleted already.
-    const liveCount = to - from > 1 ? state.index.liveCount(from, to) : 1
+    const { index } = state
     let deleted = 0
-    for (let place = from; deleted < liveCount && place < to; place = state.index.next(place)) {
-      if (!state.index.isLiveAt(place)) continue
+    for (
+      let place = index.firstLive(from, to);
+      place < to;
+      place = index.firstLive(place + 1, to)
+    ) {
       if (request.prevKv === true) {
-        pushAt(state, prevKvs, state.log.mustLocate(state.index.sequenceAt(place)))
+        pushAt(state, prevKvs, state.log.mustLocate(index.sequenceAt(place)))
       }
       state.delete(place, this.#main, this.#changeCount)
       this.#changeCount++

@@ -5,7 +5,10 @@
 import { Buffer } from 'node:buffer'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
 
-/** Messages (and unknown groups) inside messages go no deeper than this. */
+/**
+ * Messages (and unknown groups) inside messages go no deeper than this. The number is part of the
+ * log format: existing logs may hold deeper entries, which every version must skip alike.
+ */
 export const NESTING_MAX = 64
 
 /** The identifier that protobuf leaves out. */

@@ -42,7 +42,15 @@ export class Keys implements KeyNode {
     member.access.mustHave(options.caller, needOf(prefix))
     const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
     const at = revision === undefined ? {} : { revision, countMax: limit + 1 }
-    const result = rangeResult(store.range({ key, rangeEnd: prefixEnd(prefix), limit, ...at }))
+    const query = { key, rangeEnd: prefixEnd(prefix), limit, ...at }
+    // A page of the past may have to pass any number of keys that did not exist then.
+    const isCostly = revision !== undefined && store.isCostlyRange(query)
+    const found = isCostly
+      ? await member.requests.inSlices(store.rangeInSlices(query), options)
+      : store.range(query)
+    // The permissions may have changed while the read waited.
+    if (isCostly) member.access.mustHave(options.caller, needOf(prefix))
+    const result = rangeResult(found)
     const kvs: KeyValue[] = []
     let bytes = 0
     for (let row = 0; row < result.kvs.length; row++) {

@@ -2,21 +2,30 @@
 // for their entry; reads wait until the state here has everything they must see. Front ends that serve many requests bring
 // the object that waits, so that a request needs no promise, closure or timer; the others get a promise.
 
+import type { Clock, Timers } from '../../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
 import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
+import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
+import { CostlyReads } from './costly-reads.ts'
 import { historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 import type { Reads, WaitingRead } from './reads.ts'
 import { whyTooLarge } from './request-size.ts'
+import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
 import { isFullOfHistory } from '../status.ts'
 
+/** How long a costly read may wait for its turn, however patient its client is. */
+const QUEUED_READ_MS_MAX = 5000
+
 interface RequestsOptions {
+  readonly clock: Clock
+  readonly timers: Timers
   readonly proposals: Proposals<ApplyResult>
   readonly reads: Reads
   readonly stateMachine: () => StateMachine
@@ -36,9 +45,12 @@ export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefi
 export class Requests {
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
+  readonly #costlyReads: CostlyReads
 
   constructor(options: RequestsOptions) {
     this.#options = options
+    const { clock, timers } = options
+    this.#costlyReads = new CostlyReads({ clock, timers, requestTimeoutMs: QUEUED_READ_MS_MAX })
   }
 
   /** Not async, nor are its callers: the promise of `Proposals` is the only one of a request. */
@@ -90,6 +102,17 @@ export class Requests {
     wake()
   }
 
+  /** Runs a costly read between other work. Rejects with OVERLOADED or TIMEOUT. */
+  inSlices<Result>(work: Slices<Result>, { timeoutMs, signal }: CallOptions): Promise<Result> {
+    const { clock } = this.#options
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    return this.#costlyReads.resultOf(work, {
+      get aborted() {
+        return signal?.aborted === true || clock.monotonicMs() >= deadlineMs
+      },
+    })
+  }
+
   /** The client has gone: what was not sent yet is dropped. */
   abandon(waiting: PendingProposal<ApplyResult>): void {
     this.#options.proposals.abandon(waiting)
@@ -119,6 +142,10 @@ export class Requests {
     }
     if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
       return historyFull(stateMachine.store)
+    }
+    if (request.type === 'txn') {
+      const refusal = whyTxnRefused(request, stateMachine, { caller, keysMax: settings.txnKeysMax })
+      if (refusal !== undefined) return refusal
     }
     const data = this.#encoder.encode({
       origin,

@@ -1,9 +1,9 @@
 // Runs the reads that are too costly for one go (X12). A few take turns, slice by slice, and together hold the event loop for a
 // bounded time before other work goes on. The rest wait in line, and hold nothing of the key space until they begin.
 
-import type { Clock, Timers } from '../../../lib/clock.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Slices } from '../mvcc/store.ts'
+import type { Clock, Timers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Slices } from '../../mvcc/store.ts'
 
 /** Each holds a list of its rows, and versions that a compaction would remove. */
 export const RUNNING_MAX = 4
@@ -53,7 +53,7 @@ export class CostlyReads {
   }
 
   /** As `add`, for a caller that awaits. */
-  resultOf<Result>(work: Slices<Result>, signal: AbortSignal): Promise<Result> {
+  resultOf<Result>(work: Slices<Result>, signal: Pick<AbortSignal, 'aborted'>): Promise<Result> {
     return new Promise((resolve, failed) => {
       function* whole(): Slices<void> {
         resolve(yield* work)
