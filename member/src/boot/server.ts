@@ -254,7 +254,13 @@ function createStarter(
     timers: systemTimers,
     log,
     membership,
-    survivor: new Survivor({ fs, clock: systemClock, timers: systemTimers, prng: systemPrng() }),
+    survivor: new Survivor({
+      fs,
+      log,
+      clock: systemClock,
+      timers: systemTimers,
+      prng: systemPrng(),
+    }),
     askPeers: (identity, members) => askPeers(network, identity, members),
     askForCluster: (members) => askForCluster(network, members),
     openMember: (opening) => openMember({ ...options, ...opening, network }),
@@ -378,6 +384,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     get snapshotLogBytes() {
       return now().snapshotLogBytes
     },
+    txnKeysMax: config.grpc.txnKeysMax,
     hasStickyAlarms: config.hasStickyAlarms,
     changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
     get quotaBytes() {

@@ -171,6 +171,11 @@ export function failureStatus(error: unknown): Status | undefined {
   if (error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED') {
     return AUTH_REFUSALS[error.details['reason'] as AuthRefusal]
   }
+  const { reason } = error.details
+  if (reason === 'txnDepth' || reason === 'txnKeys') {
+    // etcd has no such limits, so no client expects one of its sentences.
+    return withDetails(status('invalidArgument', error.message), error.details)
+  }
   const known = FAILURES[error.code]
   if (known === undefined) return undefined
   const detailed = withDetails(known, error.details)

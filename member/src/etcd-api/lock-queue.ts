@@ -22,6 +22,11 @@ import { status } from '../grpc/status.ts'
 const SLASH = 0x2f
 /** Of the lease of a client that brings none: nobody renews it. */
 const TTL_SECONDS = 60
+/**
+ * A name with more keys below it is read in slices. Real queues are shorter, so handing over a lock
+ * does not wait behind costly reads.
+ */
+const KEYS_AT_ONCE_MAX = 20_000
 const EXPIRED = status('unknown', 'mutex: session is expired')
 
 /** Where somebody stands. */
@@ -126,7 +131,14 @@ export class LockQueue {
     await member.requests.confirm('linearizable', { timeoutMs })
     if (signal.aborted) throw new Ended(CANCELED)
     this.#mustRead()
-    const result = member.stateMachine.store.range({ ...this.#interval, ...query })
+    const { store } = member.stateMachine
+    const whole = { ...this.#interval, ...query }
+    const counted = store.range({ ...this.#interval, countOnly: true })
+    const isLong = counted.ok && counted.count > KEYS_AT_ONCE_MAX
+    const result = isLong
+      ? await member.requests.inSlices(store.rangeInSlices(whole), { timeoutMs, signal })
+      : store.range(whole)
+    if (isLong) this.#mustRead()
     if (!result.ok) throw refused(result.reason)
     return result
   }

@@ -75,7 +75,10 @@ export interface ServingMember {
   status(): NodeStatus
   readonly clusterChanges: Pick<ClusterChanges, 'change' | 'members'>
   readonly exporter: Pick<Exporter, 'hash' | 'open'>
-  readonly requests: Pick<Requests, 'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm'>
+  readonly requests: Pick<
+    Requests,
+    'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices'
+  >
   readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin'>
   readonly firstLevel: Pick<FirstLevel, 'wait'>
   readonly watching: Pick<Watching, 'watch' | 'cancel' | 'resume' | 'isInStep' | 'before'>

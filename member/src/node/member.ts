@@ -125,6 +125,7 @@ export class Member implements MemberView, ServingMember {
         ...this.#queues,
         clock,
         origin,
+        log: options.log,
         tailBytesMax: settings.tailBytesMax,
         onApplied: (entries) => this.#onApplied(entries),
         onOutcome: (outcome) => this.#onOutcome(outcome),

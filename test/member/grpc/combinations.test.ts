@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { CostlyReads, RUNNING_MAX } from '../../../member/src/etcd-api/costly-reads.ts'
+import { CostlyReads, RUNNING_MAX } from '../../../member/src/node/requests/costly-reads.ts'
 import { Pings } from '../../../member/src/grpc/pings.ts'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'

@@ -6,7 +6,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
 import { LockQueue } from '../../../member/src/etcd-api/lock-queue.ts'
 import type { LongRequest } from '../../../member/src/etcd-api/long-call.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { type Slices, Store } from '../../../member/src/mvcc/store.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { loneMember } from './lone-member.ts'
 
@@ -63,4 +63,23 @@ test('waits for everybody in front, also when the one right before it gives up',
   await leave(0)
   expect(isFirst).toBe(true)
   await waiting
+})
+
+test('a name with very many keys below it is read in slices', async () => {
+  const store = new Store()
+  for (let i = 0; i <= 20_000; i++) store.put({ key: Buffer.from(`lock/${i}`), value: Buffer.of() })
+  let pauses = 0
+  const inSlices = <Result>(work: Slices<Result>): Promise<Result> => {
+    for (; ; pauses++) {
+      const next = work.next()
+      if (next.done === true) return Promise.resolve(next.value)
+    }
+  }
+  const { signal } = new AbortController()
+  const { member } = loneMember(store)
+  Object.assign(member.requests, { inSlices })
+  const call = { member, signal, timeoutMs: 1000, caller: undefined }
+  const queue = new LockQueue({ ...call, mustHave() {} }, Buffer.from('lock'))
+  const { kvs } = await queue.read({ sortTarget: 'create', sortOrder: 'ascend', limit: 1 })
+  expect([kvs.createRevision(0), pauses > 0]).toEqual([2, true])
 })

@@ -72,6 +72,7 @@ function scene({
       proposals,
       reads,
       clock: timers,
+      log: { error: () => undefined },
       origin: OWN,
       tailBytesMax: () => tailBytesMax,
       onInstalled,

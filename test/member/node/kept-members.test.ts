@@ -67,6 +67,7 @@ test.each([false, true])(
     const { cluster, host, before } = await used(hasSnapshot)
     const { time } = cluster
     const survivor = new Survivor({
+      log: { error: () => undefined },
       fs: host.fs,
       clock: time,
       timers: time,

@@ -48,7 +48,12 @@ test.each(Array.from({ length: 8 }, (_, seed) => seed))(
     const before = seed % 2 === 0 ? [] : [put(1, 1, 9), put(2, 1, 9), put(3, 1, 9)]
     const stateMachine = stateOf(before)
     const after = before.length === 0 ? undefined : snapshotAt(before.length, 1)
-    const tail = new ReplayedTail({ stateMachine, after, tailBytesMax: () => TAIL_BYTES })
+    const tail = new ReplayedTail({
+      stateMachine,
+      after,
+      tailBytesMax: () => TAIL_BYTES,
+      log: { error: () => undefined },
+    })
     const model = new LogModel(after)
     let term = 1
     let commit = before.length

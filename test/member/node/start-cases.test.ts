@@ -295,7 +295,12 @@ test.each([
   const stateMachine = new StateMachine(foundersOf(TOKEN, FOUNDERS))
   stateMachine.applyNormal(1, 3, new Uint8Array(0))
   const after = { index: 1, term: 3, confState: stateMachine.confState }
-  const tail = new ReplayedTail({ stateMachine, after, tailBytesMax: () => 0 })
+  const tail = new ReplayedTail({
+    stateMachine,
+    after,
+    tailBytesMax: () => 0,
+    log: { error: () => undefined },
+  })
   expect(tail.initialState({ term, vote: OWN.memberId, commit: 0 }).hardState).toEqual({
     ...expected,
     commit: 1,

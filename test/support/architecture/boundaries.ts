@@ -146,6 +146,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'key-node.ts',
       'auth-node.ts',
       'requests/admission.ts',
+      'requests/costly-reads.ts',
       'snapshots/restore.ts',
       'facade.ts',
       'requests/leases.ts',

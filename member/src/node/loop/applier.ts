@@ -12,10 +12,10 @@ import {
   type WorkedAhead,
 } from '../../apply/state-machine.ts'
 import type { Slices } from '../../mvcc/store.ts'
-import { applyConfChange } from '../../raft/raw-node.ts'
 import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
 import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
+import { applyEntry, type EntryLog } from './apply-entry.ts'
 
 /** How long one slice of applying may hold the event loop. */
 const SLICE_MS = 5
@@ -35,6 +35,7 @@ interface ApplierOptions {
   readonly proposals: Proposals<ApplyResult>
   readonly reads: Reads
   readonly clock: Clock
+  readonly log: EntryLog
   /** This process: entries that carry it answer requests of ours. */
   readonly origin: string
   /** How many bytes of applied entries stay in memory for followers that lag, given the size of the state. */
@@ -183,7 +184,7 @@ export class Applier {
         this.#answer(this.#apply(entry, { decoded, sliced: undefined }))
         return true
       }
-      this.#costly = this.#applyInSlices(entry, decoded.request)
+      this.#costly = this.#applyInSlices(entry, decoded.request, decoded)
     }
     if (this.#costly.next().done !== true) return false
     this.#costly = undefined
@@ -196,11 +197,12 @@ export class Applier {
     return state.store.isCostlyTxn(txn) && refusalOfRequest(state, caller, txn) === undefined
   }
 
-  *#applyInSlices(entry: Entry, txn: TxnBody): Slices<void> {
+  *#applyInSlices(entry: Entry, txn: TxnBody, decoded: DecodedRequest): Slices<void> {
     const sliced = this.#stateMachine.store.slicedTxn()
+    if (decoded.origin !== this.#options.origin) sliced.skipRanges()
     yield* sliced.judgeGuards(txn)
-    const result = this.#apply(entry, { decoded: undefined, sliced })
-    if (result?.origin === this.#options.origin) yield* sliced.readRanges()
+    const result = this.#apply(entry, { decoded, sliced })
+    yield* sliced.readRanges()
     this.#answer(result)
   }
 
@@ -215,15 +217,7 @@ export class Applier {
     // failpoint: beforeApply if entry.data.length > 0
     // failpoint: beforeMembership if entry.change !== undefined
     if (entry.term > stateMachine.appliedTerm) proposals.termApplied(entry.term)
-    const result =
-      entry.change === undefined
-        ? stateMachine.applyNormal(entry.index, entry.term, entry.data, ahead)
-        : stateMachine.applyConfChange(
-            entry.index,
-            entry.term,
-            entry.change.context,
-            applyConfChange(stateMachine.confState, entry.change),
-          )
+    const result = applyEntry(stateMachine, entry, this.#options.log, ahead)
     // failpoint: afterApply if entry.data.length > 0
     // failpoint: afterMembership if entry.change !== undefined
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)

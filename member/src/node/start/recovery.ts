@@ -71,7 +71,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
       ? freshState(options)
       : await restoreState(snapshots.read(snapshot.path), yielder, settings.knownLevel)
   const { tailBytesMax } = settings
-  const tail = new ReplayedTail({ stateMachine, after: snapshot?.meta, tailBytesMax })
+  const tail = new ReplayedTail({ stateMachine, after: snapshot?.meta, tailBytesMax, log })
   const opened = await Wal.open({
     fs,
     directory: directory.logPath,

@@ -4,10 +4,11 @@
 // the process would hold on to.
 
 import type { StateMachine } from '../../apply/state-machine.ts'
-import { applyConfChange, type InitialState } from '../../raft/raw-node.ts'
+import type { InitialState } from '../../raft/raw-node.ts'
 import type { HardState, SnapshotMeta } from '../../raft/types.ts'
 import type { LogRecord } from '../../wal/wal.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../loop/applier.ts'
+import { applyEntry, type EntryLog } from '../loop/apply-entry.ts'
 import { PackedEntries } from './packed-entries.ts'
 
 /** So much more than what is kept may wait before it is forgotten, as a share: forgetting takes time. */
@@ -15,6 +16,7 @@ const EXCESS = 0.25
 
 interface ReplayedTailOptions {
   readonly stateMachine: StateMachine
+  readonly log: EntryLog
   /** The snapshot that the state was built from. */
   readonly after: SnapshotMeta | undefined
   /** Bytes of applied entries to keep, given the size of the state. */
@@ -24,12 +26,14 @@ interface ReplayedTailOptions {
 export class ReplayedTail {
   readonly #stateMachine: StateMachine
   readonly #tailBytesMax: (stateBytes: number) => number
+  readonly #log: EntryLog
   readonly #entries: PackedEntries
   #appliedBytes = 0
   #commit: number
 
-  constructor({ stateMachine, after, tailBytesMax }: ReplayedTailOptions) {
+  constructor({ stateMachine, after, tailBytesMax, log }: ReplayedTailOptions) {
     this.#stateMachine = stateMachine
+    this.#log = log
     this.#tailBytesMax = tailBytesMax
     const { index, term } = after ?? { index: 0, term: 0 }
     this.#entries = new PackedEntries({ index, term })
@@ -79,11 +83,7 @@ export class ReplayedTail {
     while (machine.appliedIndex < upTo) {
       const entry = this.#entries.at(machine.appliedIndex + 1)
       this.#appliedBytes += entry.data.length
-      if (entry.change === undefined) machine.applyNormal(entry.index, entry.term, entry.data)
-      else {
-        const confState = applyConfChange(machine.confState, entry.change)
-        machine.applyConfChange(entry.index, entry.term, entry.change.context, confState)
-      }
+      applyEntry(machine, entry, this.#log)
     }
   }
 

@@ -20,6 +20,7 @@ import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../types.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { restoreState } from './recovery.ts'
+import type { EntryLog } from '../loop/apply-entry.ts'
 import { ReplayedTail } from './replayed-tail.ts'
 
 /** More than the lost members can have written beyond the survivor: a year at 30,000 writes a second. */
@@ -37,6 +38,7 @@ interface SurvivorOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly prng: Prng
+  readonly log: EntryLog
   /** Of the log that it begins; tests take small ones. */
   readonly segmentBytes?: number
 }
@@ -140,7 +142,8 @@ export class Survivor {
       snapshot === undefined
         ? founders
         : await restoreState(snapshots.read(snapshot.path), yielder, FEATURE_LEVEL)
-    const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0 })
+    const { log } = this.#options
+    const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0, log })
     const { hardState, lastIndex } = await this.#readLog(directory, after, (batch) => {
       tail.add(batch)
       return yielder.pause()
