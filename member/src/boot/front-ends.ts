@@ -6,6 +6,8 @@ import { descriptorsMax } from '../metrics/descriptors.ts'
 import type { Lifecycle } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
+import { ByteBudget } from '../budget/byte-budget.ts'
+import { registerBudgetMetrics } from '../budget/metrics.ts'
 import { processVariables } from '../metrics/process-variables.ts'
 import { areTwins, type ListenAddress, withoutPlainTwins } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
@@ -34,6 +36,27 @@ interface ClientOptions {
   readonly security: MemberSecurity
   readonly probeMetrics: ProbeMetrics
   readonly view: ClusterView
+  readonly budget: ByteBudget
+}
+
+/** Returns the memory budget that all front ends of a member share. */
+export function createBudget({
+  config,
+  log,
+  registry,
+}: Pick<ClientOptions, 'config' | 'log' | 'registry'>): ByteBudget {
+  const limitBytes = config.clientMemoryBytes
+  let loggedAtMs = Number.NEGATIVE_INFINITY
+  const budget: ByteBudget = new ByteBudget(limitBytes, {
+    onDisconnect(disconnection) {
+      if (systemClock.monotonicMs() - loggedAtMs < DISCONNECTION_LOG_MS) return
+      loggedAtMs = systemClock.monotonicMs()
+      const fields = { ...disconnection, limitBytes, total: budget.disconnectedCount }
+      log.warn(fields, 'slow client disconnected because -client-memory-bytes is used up')
+    },
+  })
+  registerBudgetMetrics(registry, budget)
+  return budget
 }
 
 export async function openClients(
@@ -65,7 +88,7 @@ export async function openProbes(
   address: ListenAddress,
 ): Promise<Listener> {
   const { config, host, log, registry, security, probeMetrics } = options
-  const shared = { node: host, metrics: registry, log }
+  const shared = { node: host, metrics: registry, log, budget: options.budget }
   const healthTimeoutMs = HEALTH_ELECTIONS * config.electionMs
   const http = config.isEtcd
     ? createMetricsServer({ ...shared, probeMetrics, variables: processVariables, healthTimeoutMs })
@@ -88,7 +111,15 @@ export async function openRest(
     connectionsMax: Math.min(REST_LIMITS.connectionsMax, connectionsMax(config)),
   }
   const { admission } = host
-  const app = createRestApp({ node: host, admission, log, metrics: registry, limits, view })
+  const app = createRestApp({
+    node: host,
+    admission,
+    log,
+    metrics: registry,
+    limits,
+    view,
+    budget: options.budget,
+  })
   try {
     await app.ready()
     const service = { http: app.server, tls: security.secureFront() }
@@ -112,6 +143,9 @@ const REQUEST_MS = 5000
 /** How many election timeouts the read behind a probe may take. */
 const HEALTH_ELECTIONS = 5
 
+/** Slow clients are logged at most this often. */
+const DISCONNECTION_LOG_MS = 1000
+
 /** For calls under way when the member stops. */
 const GRPC_GRACE_MS = 1000
 
@@ -124,6 +158,7 @@ function createGrpc(options: ClientOptions): GrpcServer {
       options.view.traffic.of(path),
     ),
     admission: host.admission,
+    budget: options.budget,
     clock: systemClock,
     timers: systemTimers,
     log,

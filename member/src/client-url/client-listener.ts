@@ -8,6 +8,8 @@ import { answeringServer, type Question, type ShortAnswer } from '../../../lib/a
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/request-target.ts'
+import type { Account } from '../budget/account.ts'
+import { chargeResponse } from '../budget/responses.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type { AnswerPlainly, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
@@ -54,12 +56,14 @@ const ONLY_GRPC = problem(
 )
 
 /** Returns the servers of one client URL, for a `Listener`. */
-export function createClientServer(options: ClientServerOptions): Service {
+export function createClientServer(given: ClientServerOptions): Service {
+  const options = { ...given, lines: new WeakMap<Uint8Array, Buffer>() }
   const { log, healthTimeoutMs, connectionsMax, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const http = answeringServer({
     answer: (question) => answer(question, options),
     takeOver: (request, response) => serveHttp1(request, response, options),
+    onAnswered: (response) => chargeResponse(grpc.budget, response),
     failure: FAILURE,
     log,
     connectionsMax: Math.min(CONNECTIONS_MAX, connectionsMax),
@@ -78,9 +82,10 @@ export function createClientServer(options: ClientServerOptions): Service {
       // HTTP/2 forbids it (RFC 9113 §9.2.1), and each handshake is dear.
       if (isSecure(socket)) socket.disableRenegotiation()
       const commonName = verifiedCommonName(socket)
+      const account = grpc.budget.accountOf(socket)
       const answerPlainly: AnswerPlainly = (stream, headers) => {
         cutIfLate(stream, requestTimeoutMs)
-        if (isSecure(socket)) void answerHttp2(stream, { headers, commonName }, options)
+        if (isSecure(socket)) void answerHttp2(stream, { headers, account, commonName }, options)
         else refuseHttp2(stream, headers)
       }
       grpc.serve(socket, answerPlainly)
@@ -119,7 +124,11 @@ function refuseHttp2(stream: PlainRequest, headers: PlainHeaders): void {
 /** What `serveHttp1` and `answer` do, over HTTP/2: clients choose it by themselves where there is TLS. Never rejects. */
 async function answerHttp2(
   stream: PlainRequest,
-  { headers, commonName }: { headers: PlainHeaders; commonName: string | undefined },
+  {
+    headers,
+    account,
+    commonName,
+  }: { headers: PlainHeaders; account: Account; commonName: string | undefined },
   options: ClientServerOptions,
 ): Promise<void> {
   const method = headers[':method'] ?? ''
@@ -127,6 +136,7 @@ async function answerHttp2(
     if (stream.destroyed || stream.closed) return
     stream.respond({ ':status': status, ...common, ...fields, 'cache-control': 'no-store' })
     stream.end(method === 'HEAD' ? undefined : body)
+    account.wrote(body.length, stream)
   }
   try {
     const target = parseTarget(headers[':path'] ?? '/')
@@ -137,7 +147,7 @@ async function answerHttp2(
       if (stream.destroyed || stream.closed) return
       stream.respond({ ':status': status, ...common, ...fields })
     }
-    const exchange = { headers, commonName, body: stream, answer: stream, begin }
+    const exchange = { headers, account, commonName, body: stream, answer: stream, begin }
     if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
     send(await answer({ method, ...target }, options), common)
@@ -179,7 +189,8 @@ function serveHttp1(
     response.writeHead(status, fields)
   }
   const commonName = verifiedCommonName(socket)
-  const exchange = { headers, commonName, body: request, answer: response, begin }
+  const account = options.grpc.budget.accountOf(socket)
+  const exchange = { headers, account, commonName, body: request, answer: response, begin }
   if (!serveAsJson(target, exchange, options)) return false
   // A watch may have nothing to say for hours, and a lock be held as long.
   if (!isWhole) socket.setTimeout(0)

@@ -4,7 +4,8 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
-import type { ByteBudget } from '../grpc/byte-budget.ts'
+import type { Account } from '../budget/account.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import {
@@ -28,6 +29,7 @@ export interface Exchange {
   readonly headers: IncomingHttpHeaders
   /** Of the client's certificate. It names no user here. */
   readonly commonName?: string | undefined
+  readonly account?: Account
   readonly body: Readable
   readonly answer: Writable
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
@@ -38,6 +40,8 @@ interface JsonCallOptions {
   /** The largest message taken from a client. */
   readonly messageBytesMax: number
   readonly budget: ByteBudget
+  /** Watchers that are sent the same message share its line of JSON through this. */
+  readonly lines?: WeakMap<Uint8Array, Buffer> | undefined
   readonly log: Pick<Logger, 'error'>
 }
 
@@ -69,7 +73,7 @@ const PIECE_BYTES = 32 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Answers a request that nothing serves. */
-export function answerError({ body, answer, begin }: Exchange, ending: Status): void {
+export function answerError({ body, answer, begin, account }: Exchange, ending: Status): void {
   body.resume()
   const text = errorJson(ending)
   begin(HTTP_STATUS[ending.code], {
@@ -77,6 +81,7 @@ export function answerError({ body, answer, begin }: Exchange, ending: Status): 
     'content-length': String(Buffer.byteLength(text)),
   })
   answer.end(text)
+  account?.wrote(text.length, answer)
 }
 
 function errorJson({ code, message, hint }: Status): string {
@@ -124,6 +129,10 @@ class JsonCall implements Call {
     this.#handler = options.accept(this)
   }
 
+  get account(): Account | undefined {
+    return this.#exchange.account
+  }
+
   header(name: string): string | undefined {
     const { headers } = this.#exchange
     const value = headers[METADATA + name] ?? headers[name]
@@ -132,10 +141,16 @@ class JsonCall implements Call {
 
   send(message: Uint8Array): boolean {
     if (this.#hasEnded) return true
-    const text = this.#jsonOf(message)
-    if (text === undefined) return true
+    const { lines } = this.#options
+    let line = lines?.get(message)
+    if (line === undefined) {
+      const text = this.#jsonOf(message)
+      if (text === undefined) return true
+      line = Buffer.from(`{"result":${text}}\n`)
+      lines?.set(message, line)
+    }
     this.#begin(200)
-    return this.#exchange.answer.write(`{"result":${text}}\n`)
+    return this.#write(line)
   }
 
   sendPiece(bytes: Uint8Array): boolean {
@@ -143,7 +158,7 @@ class JsonCall implements Call {
     const piece = this.#pieces === undefined ? bytes.subarray(PREFIX_BYTES) : bytes
     this.#pieces ??= new JsonPieces(this.#route.response)
     this.#begin(200)
-    return this.#exchange.answer.write(this.#pieces.push(piece))
+    return this.#write(Buffer.from(this.#pieces.push(piece)))
   }
 
   end(ending: Status, message?: Uint8Array): void {
@@ -161,6 +176,7 @@ class JsonCall implements Call {
     this.#letGo()
     this.#begin(HTTP_STATUS[ending.code], last)
     this.#exchange.answer.end(last)
+    this.account?.wrote(last?.length ?? 0, this.#exchange.answer)
   }
 
   received(chunk: Buffer): void {
@@ -200,6 +216,13 @@ class JsonCall implements Call {
     } catch (error) {
       this.#fail(error)
     }
+  }
+
+  #write(bytes: Buffer): boolean {
+    const { answer } = this.#exchange
+    const keepsUp = answer.write(bytes)
+    this.account?.wrote(bytes.length, answer)
+    return keepsUp
   }
 
   /** Returns whether there is budget for what is not whole yet. */

@@ -12,6 +12,8 @@ export interface JsonGatewayOptions {
   readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'budget' | 'isAuthEnabled'>
   readonly log: Pick<Logger, 'error'>
   readonly pages: Pages
+  /** This caches the JSON of messages that several calls are sent. */
+  readonly lines?: WeakMap<Uint8Array, Buffer>
 }
 
 const COMMON_NAME_IGNORED =
@@ -21,7 +23,7 @@ const COMMON_NAME_IGNORED =
 export function serveAsJson(
   target: JsonTarget,
   exchange: Exchange,
-  { grpc, log, pages }: JsonGatewayOptions,
+  { grpc, log, pages, lines }: JsonGatewayOptions,
 ): boolean {
   if (!isJsonPath(target.path)) return false
   if (exchange.commonName !== undefined && grpc.isAuthEnabled) {
@@ -44,6 +46,12 @@ export function serveAsJson(
     return true
   }
   const { messageBytesMax, budget } = grpc
-  serveJson(exchange, route, { accept: (call) => grpc.accept(call), messageBytesMax, budget, log })
+  serveJson(exchange, route, {
+    accept: (call) => grpc.accept(call),
+    messageBytesMax,
+    budget,
+    lines,
+    log,
+  })
   return true
 }

@@ -4,6 +4,8 @@
 import type { Server } from 'node:http'
 import { answeringServer, type ShortAnswer } from '../../../lib/answering-server.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
+import { chargeResponse } from '../budget/responses.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -17,12 +19,13 @@ const NOT_FOUND: ShortAnswer = { status: 404, headers, body: '404 page not found
 
 /** Not yet listening: the caller listens and closes. */
 export function createMetricsServer(
-  options: EndpointOptions & { readonly log: Pick<Logger, 'error'> },
+  options: EndpointOptions & { readonly budget: ByteBudget; readonly log: Pick<Logger, 'error'> },
 ): Server {
   return answeringServer({
     answer: async (question) =>
       (SERVED.test(question.path) ? await answerEndpoint(question, options) : undefined) ??
       NOT_FOUND,
+    onAnswered: (response) => chargeResponse(options.budget, response),
     failure: { status: 500, headers, body: 'the member met a failure of its own; see its log\n' },
     log: options.log,
     connectionsMax: CONNECTIONS_MAX,

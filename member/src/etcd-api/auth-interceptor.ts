@@ -8,7 +8,7 @@ import type { ServingMember } from '../node/facade.ts'
 import { CallPermissions, credentialsOf } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { failureStatus, refusalAt } from './error-map.ts'
-import type { ByteBudget } from '../grpc/byte-budget.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import { FAILURE, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 
 /** What keeping a message costs beside its bytes. */

@@ -1,36 +1,45 @@
-// Many watchers are told of the same change, one right after the other, and most of them with the same bytes. This keeps the
-// last such answer, so that it is encoded once. Connections only read a message, so they can share it.
+// Many watchers are told of the same changes, one right after the other. This keeps the last
+// answer, so that its events are encoded once. Connections only read a message, so they share it.
 
 import type { Records, Told } from '../mvcc/store.ts'
 
-/** Everything beside the change that an answer depends on, while one list of records is told. */
-export interface Audience {
-  readonly id: bigint
-  readonly wantsPrevious: boolean
+/** The options of a watcher that change how its events are encoded. */
+export interface EventFormat {
+  readonly prevKv: boolean
+  readonly fragment: boolean
 }
 
-interface LastAnswer extends Audience {
-  readonly row: number
+/** An answer as it was encoded for the first watcher. Others may need another head before it. */
+export interface EncodedEvents {
+  readonly rows: readonly number[]
+  readonly id: bigint
   readonly revision: number
-  readonly message: Uint8Array
+  /** In each message the events begin at this offset. */
+  readonly headBytes: number
+  /** There are several only if the answer is fragmented. */
+  readonly messages: readonly Uint8Array[]
 }
 
 export class LastEvents {
   /** Weak: records keep the memory of the state that they come from. */
-  readonly #last = new WeakMap<Records, LastAnswer>()
+  readonly #last = new WeakMap<Records, (EncodedEvents | undefined)[]>()
 
-  /** `revision` is that of the answer's header. */
-  find({ records, rows }: Told, revision: number, audience: Audience): Uint8Array | undefined {
-    const last = rows.length === 1 ? this.#last.get(records) : undefined
-    if (last === undefined || last.row !== rows[0] || last.revision !== revision) return undefined
-    const isSame = last.id === audience.id && last.wantsPrevious === audience.wantsPrevious
-    return isSame ? last.message : undefined
+  find({ records, rows }: Told, format: EventFormat): EncodedEvents | undefined {
+    const last = this.#last.get(records)?.[slotOf(format)]
+    return last !== undefined && areSame(last.rows, rows) ? last : undefined
   }
 
-  /** Keeps only answers with one event: those are never cut into fragments. */
-  keep({ records, rows }: Told, revision: number, audience: Audience, message: Uint8Array): void {
-    if (rows.length !== 1) return
-    const { id, wantsPrevious } = audience
-    this.#last.set(records, { id, wantsPrevious, row: rows[0]!, revision, message })
+  keep({ records }: Told, format: EventFormat, encoded: EncodedEvents): void {
+    const slots = this.#last.get(records) ?? []
+    slots[slotOf(format)] = encoded
+    this.#last.set(records, slots)
   }
+}
+
+function slotOf({ prevKv, fragment }: EventFormat): number {
+  return (prevKv ? 1 : 0) + (fragment ? 2 : 0)
+}
+
+function areSame(a: readonly number[], b: readonly number[]): boolean {
+  return a === b || (a.length === b.length && a.every((row, i) => row === b[i]))
 }

@@ -10,12 +10,15 @@ export const PIECE_BYTES = 256 * 1024
 /** For the row that fills a piece; a larger one makes it grow. */
 const SPARE_BYTES = 8192
 const MEASURED_AT_ONCE = 512
+/** A row in a list of records takes this much memory. */
+const ROW_BYTES = 24
 
 /** A repeated field that is not encoded yet, and its length once it is. */
 interface Rows {
   readonly tag: number
   readonly records: Records
   readonly length: number
+  readonly largestBytes: number
 }
 
 export type Part = Uint8Array | Rows
@@ -23,11 +26,16 @@ export type Part = Uint8Array | Rows
 /** In slices: every row has to be looked at for its length. */
 export function* rowsPart(tag: number, records: Records): Slices<Part> {
   let length = 0
+  let largestBytes = 0
   for (let from = 0; from < records.length; from += MEASURED_AT_ONCE) {
-    length += rowsBytes(records, { from, to: Math.min(from + MEASURED_AT_ONCE, records.length) })
+    const to = Math.min(from + MEASURED_AT_ONCE, records.length)
+    length += rowsBytes(records, { from, to })
+    for (let row = from; row < to; row++) {
+      largestBytes = Math.max(largestBytes, records.keyLength(row) + records.valueLength(row))
+    }
     yield
   }
-  return { tag, records, length }
+  return { tag, records, length, largestBytes }
 }
 
 /** Without a pause. */
@@ -55,6 +63,24 @@ export function nested(tag: number, parts: readonly Part[]): Part[] {
 
 export function lengthOf(parts: readonly Part[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0)
+}
+
+/** Returns the memory that the lists of rows take. */
+export function listBytes(parts: readonly Part[]): number {
+  let rows = 0
+  for (const part of parts) if (!(part instanceof Uint8Array)) rows += part.records.length
+  return ROW_BYTES * rows
+}
+
+/** Returns the most memory that an answer holds while it is sent: its parts and one piece. */
+export function sendingBytes(parts: readonly Part[]): number {
+  let writtenBytes = 0
+  let largestBytes = 0
+  for (const part of parts) {
+    if (part instanceof Uint8Array) writtenBytes += part.length
+    else largestBytes = Math.max(largestBytes, part.largestBytes)
+  }
+  return listBytes(parts) + writtenBytes + PIECE_BYTES + largestBytes
 }
 
 /** No row and no written part is cut in two. */

@@ -22,7 +22,7 @@ import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
 import { type ByteCounts, Pings } from '../grpc/pings.ts'
-import { ByteBudget } from '../grpc/byte-budget.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import { type Method, Services, type ServicesOptions } from './service-context.ts'
 import { status, type Status } from '../grpc/status.ts'
 
@@ -81,7 +81,7 @@ export class GrpcServer {
     this.#limits = {
       ...LIMITS,
       callsMax: options.callsMax ?? STREAMS_DEFAULT,
-      budget: new ByteBudget(),
+      budget: this.#services.budget,
       get messageBytesMax() {
         return messageBytesMax()
       },
@@ -93,7 +93,7 @@ export class GrpcServer {
     return this.#limits.messageBytesMax
   }
 
-  /** For what has not arrived in full, over gRPC or as JSON. */
+  /** The gateway charges the same budget as gRPC. */
   get budget(): ByteBudget {
     return this.#limits.budget
   }

@@ -2,6 +2,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { ByteBudget } from '../budget/byte-budget.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'
@@ -14,6 +15,8 @@ import type { Status } from '../grpc/status.ts'
 export interface ServicesOptions {
   readonly node: Pick<MemberNode, 'serving'>
   readonly admission: Admission
+  /** A member passes the budget that all its front ends share. */
+  readonly budget?: ByteBudget
   readonly clock: Clock
   readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
@@ -38,6 +41,7 @@ export interface LastingCall {
 export type Method = (call: Call, services: Services) => CallHandler
 
 export class Services {
+  readonly budget: ByteBudget
   readonly admission: Admission
   readonly clock: Clock
   readonly timers: Timers
@@ -55,6 +59,7 @@ export class Services {
 
   constructor(options: ServicesOptions) {
     this.admission = options.admission
+    this.budget = options.budget ?? new ByteBudget()
     this.clock = options.clock
     this.timers = options.timers
     this.log = options.log

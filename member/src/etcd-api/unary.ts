@@ -22,7 +22,14 @@ import {
   refusalAt,
   type StoreRevisions,
 } from './error-map.ts'
-import { lengthOf, type Part, PIECE_BYTES, piecesOf } from './long-answer.ts'
+import {
+  lengthOf,
+  listBytes,
+  type Part,
+  PIECE_BYTES,
+  piecesOf,
+  sendingBytes,
+} from './long-answer.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
 import type { Method, Services } from './service-context.ts'
@@ -34,7 +41,10 @@ export interface UnaryMethod<Request> {
   /** Throws WIRE_MALFORMED. */
   decode(bytes: Uint8Array): Request
   begin(call: UnaryCall<Request>, member: ServingMember): void
-  /** After `write`: the entry was applied, and not refused. */
+  /**
+   * After `write`: the entry was applied, and not refused. This and `confirmed` are called again
+   * if the memory budget had no room for their answer.
+   */
   applied?(call: UnaryCall<Request>, member: ServingMember, outcome: ApplyOutcome): void
   /** After `read`: the state here has everything that was acknowledged before the call. */
   confirmed?(call: UnaryCall<Request>, member: ServingMember): void
@@ -44,6 +54,8 @@ export interface UnaryMethod<Request> {
 const ANSWER_BYTES_MAX = 2 ** 31 - 1
 /** A costly read may well have a short answer, which leaves in one go. */
 const SHORT_BYTES = 16 * 1024
+/** An answer of this size takes less memory than a call that waits to send it. */
+const TINY_BYTES = 1024
 const NO_DATA = new Uint8Array(0)
 const PREFIX = new Uint8Array(PREFIX_BYTES)
 
@@ -74,6 +86,12 @@ export class UnaryCall<Request>
   /** What is left of a long answer. */
   #pieces: Iterator<Uint8Array, void> | undefined
   #isPieceDue = false
+  /** The budget is charged these for the request and for a long answer. */
+  #heldBytes = 0
+  #reservedBytes = 0
+  /** A costly read asks for room before it begins, so that its work is never thrown away. */
+  #isAdmitted = false
+  #outcome: ApplyOutcome | undefined
 
   /** Its client wants no answer later than it says. */
   readonly #hasOwnDeadline: boolean
@@ -122,7 +140,7 @@ export class UnaryCall<Request>
 
   /** `work` ends the call. Costly reads have a line of their own, so that they keep no other request from its place. */
   inSlices(work: Slices<void>): void {
-    this.#services.costlyReads.add(work, this)
+    this.#services.costlyReads.add(this.#withRoom(work), this)
     this.#givePlaceBack()
   }
 
@@ -152,6 +170,7 @@ export class UnaryCall<Request>
   }
 
   answer(message: Writer): void {
+    if (message.length > TINY_BYTES && this.#maybePostpone(message.length)) return
     this.#finish(OK, message.finish())
   }
 
@@ -166,7 +185,11 @@ export class UnaryCall<Request>
       const w = this.begun(revision, length)
       for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) w.raw(piece)
       this.answer(w)
-    } else if (this.#leave()) {
+    } else {
+      const bytes = sendingBytes(parts)
+      if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave()) return
+      this.#reservedBytes = bytes
+      this.#call.account?.reserve(bytes)
       this.#pieces = piecesOf([prefixed(head, length), ...parts], this.#call.pieceBytes)
       this.#sendPiece()
     }
@@ -194,6 +217,10 @@ export class UnaryCall<Request>
     }
     const { admission } = this.#services
     if (this.#isOver || admission.maybeRefuse(this)) return
+    if (!this.#hold(bytes.length)) {
+      this.#finish(TOO_MANY_REQUESTS)
+      return
+    }
     try {
       this.#request = this.#method.decode(bytes)
     } catch (error) {
@@ -219,7 +246,9 @@ export class UnaryCall<Request>
 
   closed(): void {
     this.isAborted = true
-    this.#pieces = undefined
+    this.#hold(0)
+    this.#call.account?.cancel(this)
+    this.#dropPieces()
     // What was sent to the log runs its course and gives its place back then.
     if (this.#hasPlace && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
   }
@@ -255,11 +284,12 @@ export class UnaryCall<Request>
     }
   }
 
-  applied({ outcome }: ApplyResult): void {
+  applied({ outcome }: Pick<ApplyResult, 'outcome'>): void {
     if (outcome.type === 'refused') {
       this.turnDown(outcome.reason, outcome)
       return
     }
+    this.#outcome = outcome
     try {
       this.#method.applied!(this, this.#member!, outcome)
     } catch (error) {
@@ -297,17 +327,54 @@ export class UnaryCall<Request>
     return refusal === undefined
   }
 
+  #hold(bytes: number): boolean {
+    const before = this.#heldBytes
+    this.#heldBytes = bytes
+    return this.#services.budget.hold(before, bytes)
+  }
+
+  *#withRoom(work: Slices<void>): Slices<void> {
+    const { account } = this.#call
+    this.#isAdmitted = account?.admit(PIECE_BYTES) ?? true
+    if (this.#isAdmitted) yield* work
+    else account!.wait(this, PIECE_BYTES, () => this.inSlices(work))
+  }
+
+  /** Returns true if the answer has no room. The caller drops it, and it is built again later. */
+  #maybePostpone(bytes: number, outcomeBytes = 0): boolean {
+    const { account } = this.#call
+    const outcome = this.#outcome
+    if (account === undefined || this.#isAdmitted || this.#isOver || this.isAborted) return false
+    const isRepeatable = outcome !== undefined || this.#method.confirmed !== undefined
+    if (!isRepeatable || account.admit(bytes)) return false
+    this.#givePlaceBack()
+    if (outcome === undefined) account.wait(this, bytes, () => this.confirmed())
+    else if (outcomeBytes <= this.#heldBytes || this.#hold(outcomeBytes)) {
+      account.wait(this, bytes, () => this.applied({ outcome }))
+    } else {
+      // The write has happened, so a refusal would be untrue (promise 4).
+      account.disconnect('overdrawn')
+    }
+    return true
+  }
+
+  #dropPieces(): void {
+    if (this.#pieces === undefined) return
+    this.#pieces = undefined
+    this.#call.account?.release(this.#reservedBytes)
+  }
+
   #sendPiece(): void {
     this.#isPieceDue = false
     if (this.#pieces === undefined) return
     try {
       const next = this.#pieces.next()
       if (next.done === true) {
-        this.#pieces = undefined
+        this.#dropPieces()
         this.#call.end(OK)
       } else if (this.#call.sendPiece!(next.value)) this.ready()
     } catch (err) {
-      this.#pieces = undefined
+      this.#dropPieces()
       this.#services.log.error({ err, method: this.#call.path }, 'call failed')
       this.#call.end(FAILURE)
     }
@@ -327,6 +394,8 @@ export class UnaryCall<Request>
   #leave(): boolean {
     if (this.#isOver) return false
     this.#isOver = true
+    this.#outcome = undefined
+    this.#hold(0)
     this.#givePlaceBack()
     return !this.isAborted
   }

@@ -4,8 +4,9 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { Account } from '../budget/account.ts'
 import type { VerifiedToken } from '../node/auth-node.ts'
-import type { ByteBudget } from './byte-budget.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Code, Status } from './status.ts'
 
 /** One call of a client. */
@@ -16,6 +17,8 @@ export interface Call {
   header(name: string): string | undefined
   /** Of the client's certificate, if that was verified. */
   readonly commonName?: string | undefined
+  /** Its connection's part of the memory budget. Calls within the process have none. */
+  readonly account?: Account | undefined
   /** The auth interceptor sets this once it has verified the call's JWT. */
   verifiedToken?: VerifiedToken | undefined
   /**

@@ -11,10 +11,11 @@ export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): Cal
     if (!hasEnded) meter.ended(code, startedMs)
     hasEnded = true
   }
-  const { path, commonName, pieceBytes } = call
+  const { path, commonName, pieceBytes, account } = call
   const handler = accept({
     path,
     commonName,
+    account,
     ...(pieceBytes === undefined ? {} : { pieceBytes }),
     ...(call.sendPiece === undefined ? {} : { sendPiece: (bytes) => call.sendPiece!(bytes) }),
     header: (name) => call.header(name),

@@ -2,7 +2,7 @@
 // four with its length, and then itself. A length is judged before anything is kept for it.
 
 import { Buffer } from 'node:buffer'
-import type { ByteBudget } from './byte-budget.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 
 /** In front of every message, here and in what we send. */
 export const PREFIX_BYTES = 5

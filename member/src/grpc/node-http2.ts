@@ -11,6 +11,7 @@ import {
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import type { Account } from '../budget/account.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
@@ -38,6 +39,7 @@ interface Http2Options {
 
 type CallOptions = Http2Options & {
   readonly calls: Set<Http2Call>
+  readonly account: Account
   readonly commonName: string | undefined
 }
 
@@ -81,7 +83,12 @@ export class NodeConnection {
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
     this.#socket = socket
-    this.#options = { ...options, calls: this.#calls, commonName: verifiedCommonName(socket) }
+    this.#options = {
+      ...options,
+      account: limits.budget.accountOf(socket),
+      calls: this.#calls,
+      commonName: verifiedCommonName(socket),
+    }
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
       settings: {
@@ -249,6 +256,10 @@ class Http2Call implements Call {
     return this.#headers[':path'] ?? ''
   }
 
+  get account(): Account {
+    return this.#options.account
+  }
+
   get commonName(): string | undefined {
     return this.#options.commonName
   }
@@ -266,7 +277,9 @@ class Http2Call implements Call {
     if (this.#hasEnded || this.#stream.destroyed || this.#stream.closed) return true
     if (!this.#stream.headersSent) this.#stream.respond(HEADERS, WITH_TRAILERS)
     this.#meter?.sent(bytes.length)
-    return this.#stream.write(bytes)
+    const keepsUp = this.#stream.write(bytes)
+    this.account.wrote(bytes.length, this.#stream)
+    return keepsUp
   }
 
   end(ending: Status, message?: Uint8Array): void {
@@ -287,6 +300,7 @@ class Http2Call implements Call {
       stream.respond(HEADERS, WITH_TRAILERS)
       stream.end(prefixed(message))
     }
+    if (message !== undefined) this.account.wrote(message.length, stream)
     // What the client still sends is of no use to anybody.
     stream.resume()
   }

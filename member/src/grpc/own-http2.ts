@@ -3,6 +3,7 @@
 
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
+import type { Account } from '../budget/account.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'
 import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
@@ -34,9 +35,6 @@ interface OwnOptions {
 
 const STREAM_WINDOW_BYTES = 256 * 1024
 const WINDOW_BYTES = 4 * 1024 * 1024
-/** Of answers that a client has not taken: when further calls are refused, and when it is cut off. */
-const BUSY_BYTES = 64 * 1024 * 1024
-const UNSENT_BYTES_MAX = 4 * BUSY_BYTES
 /** Pings between two messages of any kind: a client that sends more has nothing else to say. */
 const IDLE_PINGS_MAX = 100
 const GRPC_TYPE = 'application/grpc'
@@ -57,6 +55,7 @@ export class OwnConnection {
   readonly #connection: ServerConnection
   readonly limits: ConnectionLimits
   readonly #accept: Accept
+  readonly account: Account
   readonly log: OwnOptions['log']
   readonly meters: OwnOptions['meters']
   readonly #answerPlainly: AnswerPlainly
@@ -76,14 +75,14 @@ export class OwnConnection {
     this.meters = meters
     this.log = log
     this.limits = limits
+    this.account = limits.budget.accountOf(socket)
+    this.account.bufferedBytes = () => this.#bufferedBytes()
     this.#connection = new ServerConnection(socket, {
       limits: {
         streamsMax: limits.callsMax,
         headerBytesMax: limits.headerBytesMax,
         streamWindowBytes: STREAM_WINDOW_BYTES,
         windowBytes: WINDOW_BYTES,
-        busyBytes: BUSY_BYTES,
-        unsentBytesMax: UNSENT_BYTES_MAX,
       },
       accept: (stream, fields) => this.#begin(stream, fields),
       onPing: () => {
@@ -132,6 +131,14 @@ export class OwnConnection {
       this.#bare = { ending, headers, block: Buffer.concat([headers, packedTrailers(ending)]) }
     }
     return this.#bare.block
+  }
+
+  /** Plain requests are Node.js streams, which the account measures itself. */
+  #bufferedBytes(): number {
+    let bytes = this.#connection.waitingBytes
+    for (const user of this.#connection.users())
+      if (user instanceof OwnCall) bytes += user.heldBytes
+    return bytes
   }
 
   #begin(stream: Http2Stream, fields: readonly Field[]): StreamUser {
@@ -193,7 +200,15 @@ class OwnCall implements Call, StreamUser {
     }
   }
 
+  get heldBytes(): number {
+    return this.#stream.heldBytes
+  }
+
   // Call
+
+  get account(): Account {
+    return this.#connection.account
+  }
 
   get commonName(): string | undefined {
     return this.#connection.commonName
@@ -212,7 +227,9 @@ class OwnCall implements Call, StreamUser {
     if (this.#hasEnded || stream.isClosed) return true
     if (!stream.hasHeaders) stream.headers(this.#connection.nextHeaders(), false)
     this.#meter?.sent(bytes.length)
-    return stream.send(bytes)
+    const keepsUp = stream.send(bytes)
+    this.account.wrote(bytes.length)
+    return keepsUp
   }
 
   end(ending: Status, message?: Uint8Array): void {
@@ -225,7 +242,11 @@ class OwnCall implements Call, StreamUser {
     // Headers that are not sent are none that the client could remember.
     if (stream.isClosed) return
     if (stream.hasHeaders) stream.end(packedTrailers(ending))
-    else stream.headers(this.#connection.nextHeadersWith(ending), true)
+    else {
+      const block = this.#connection.nextHeadersWith(ending)
+      stream.headers(block, true)
+      this.account.wrote(block.length)
+    }
   }
 
   // StreamUser

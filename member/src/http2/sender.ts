@@ -24,7 +24,6 @@ export class Sender implements StreamCarrier {
   #gone: Http2Stream[] = []
   sendWindow = INITIAL_WINDOW_BYTES
   payloadBytes = PAYLOAD_BYTES
-  unsentBytes = 0
   /** Headers begin with the size of the table once that has shrunk. */
   owesTableSize = false
 
@@ -74,7 +73,7 @@ export class Sender implements StreamCarrier {
 
   wait(stream: Http2Stream): void {
     if (stream.sendWindow > 0) this.#waiting.add(stream)
-    // The connection looks at what is unsent after each flush.
+    // Waiting streams get their turn after each flush.
     this.writer.wake()
   }
 

@@ -2,6 +2,9 @@
 
 import { ANY_LENGTH } from './request-fields.ts'
 
+/** This estimates the objects behind one queued chunk. */
+const CHUNK_BYTES = 128
+
 /** What a connection calls of the user of a stream. None may throw. */
 export interface StreamUser {
   data(bytes: Uint8Array): void
@@ -23,8 +26,6 @@ export interface StreamCarrier {
   readonly isFlowing: boolean
   /** Whether it may be given more now. */
   readonly mayWrite: boolean
-  /** Of all streams. */
-  unsentBytes: number
   writeHeaders(stream: number, block: Uint8Array, isLast: boolean): void
   writeData(stream: number, bytes: Uint8Array): void
   writeEnd(stream: number): void
@@ -54,6 +55,8 @@ export class Http2Stream implements StreamUser {
   /** What does not fit into the windows, or the socket. */
   #unsent: Uint8Array[] | undefined
   unsentBytes = 0
+  /** This much of the first chunk has left, but stays in memory with the rest of it. */
+  #partBytes = 0
   #isEnding = false
   #trailers: Uint8Array | undefined
 
@@ -62,6 +65,11 @@ export class Http2Stream implements StreamUser {
     this.id = id
     this.sendWindow = sendWindow
     this.receiveWindow = receiveWindow
+  }
+
+  /** The memory that the unsent chunks keep alive. */
+  get heldBytes(): number {
+    return this.unsentBytes + this.#partBytes + CHUNK_BYTES * (this.#unsent?.length ?? 0)
   }
 
   // Nobody uses it yet.
@@ -104,7 +112,6 @@ export class Http2Stream implements StreamUser {
     this.#unsent ??= []
     this.#unsent.push(bytes)
     this.unsentBytes += bytes.length
-    connection.unsentBytes += bytes.length
     this.flush()
     return this.unsentBytes === 0 && connection.isFlowing
   }
@@ -134,7 +141,7 @@ export class Http2Stream implements StreamUser {
       connection.writeData(this.id, length === first.length ? first : first.subarray(0, length))
       this.sendWindow -= length
       this.unsentBytes -= length
-      connection.unsentBytes -= length
+      this.#partBytes = length < first.length ? this.#partBytes + length : 0
       if (length < first.length) unsent[0] = first.subarray(length)
       else unsent.shift()
     }
@@ -143,7 +150,7 @@ export class Http2Stream implements StreamUser {
   }
 
   dropped(): void {
-    this.#connection.unsentBytes -= this.unsentBytes
+    this.#partBytes = 0
     this.unsentBytes = 0
     this.#unsent = undefined
   }

@@ -23,6 +23,8 @@ export interface Told {
 export interface WatchOwner {
   /** Whether it can be told something now; if not it calls `resume` once it can. */
   readonly isReady: boolean
+  /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
+  admit?(bytes: number): boolean
   tell(told: Told): void
   /** What it should hear next has been compacted away. It is watched no more. */
   compacted(compactRevision: number): void
@@ -53,6 +55,14 @@ export interface HistorySlice {
 
 /** Of what those in step are told in one go. */
 const NEWS_RECORDS_MAX = 1000
+/** This estimates what an encoded change takes beside its key and value. */
+const CHANGE_BYTES = 64
+
+function bytesOf(records: Records, rows: readonly number[]): number {
+  let bytes = 0
+  for (const row of rows) bytes += CHANGE_BYTES + records.keyLength(row) + records.valueLength(row)
+  return bytes
+}
 
 /** What is asked of the store (store.ts). */
 interface ReadStore {
@@ -216,7 +226,7 @@ export class Watchers {
     const { rows, owner } = watcher
     if (rows === undefined) return true
     watcher.rows = undefined
-    if (!owner.isReady) return false
+    if (!owner.isReady || owner.admit?.(bytesOf(records, rows)) === false) return false
     owner.tell({ revision, records, rows })
     return true
   }

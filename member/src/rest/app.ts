@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net'
 import { type FastifyInstance, fastify } from 'fastify'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { ByteBudget } from '../budget/byte-budget.ts'
 import { addAuthHooks } from './auth-hooks.ts'
 import { clientErrorText } from './client-error.ts'
 import { clusterRoutes } from './routes/cluster.ts'
@@ -49,7 +50,7 @@ const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412
  */
 export function createRestApp(options: RestAppOptions): RestApp {
   const { limits = REST_LIMITS, clock = systemClock, timers = systemTimers } = options
-  const { admission, log, view } = options
+  const { admission, log, view, budget = new ByteBudget() } = options
   checkRestLimits(limits)
   const sockets = new Set<Socket>()
   const meters = registerRestMetrics(options.metrics, {
@@ -58,7 +59,7 @@ export function createRestApp(options: RestAppOptions): RestApp {
     openConnections: () => sockets.size,
   })
   const ledger: RequestLedger = new RequestLedger({
-    bodyBytesMax: limits.bodyBytesInFlightMax,
+    budget,
     pipelinedMax: limits.pipelinedMax,
     // Unlike the onResponse hook, this also runs for a request whose client has gone.
     onLeave(scope, status) {
@@ -77,7 +78,7 @@ export function createRestApp(options: RestAppOptions): RestApp {
     },
   })
   const gate = new Gate({ admission, ledger, limits, timers })
-  const services = { ...options, limits, clock, timers, ledger, gate }
+  const services = { ...options, budget, limits, clock, timers, ledger, gate }
 
   const app = createServer(services, meters)
   drainOnClose(app, sockets, services)

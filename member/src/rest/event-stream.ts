@@ -2,6 +2,8 @@
 // reader that takes nothing is cut off.
 
 import type { ServerResponse } from 'node:http'
+import type { Account } from '../budget/account.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 
 /** Between two comments: `beat` is called so often. */
 export const HEARTBEAT_MS = 5_000
@@ -15,15 +17,23 @@ export function formatEvent(name: string, data: string, id?: number): string {
   return `event: ${name}\n${id === undefined ? '' : `id: ${id}\n`}data: ${data}\n\n`
 }
 
+interface EventStreamOptions {
+  readonly budget?: ByteBudget | undefined
+  /** The stream takes more again, after `isBlocked` or a refusal of `admit`. */
+  readonly onDrain: () => void
+  readonly onClose: () => void
+}
+
 export class EventStream {
   readonly #response: ServerResponse
+  readonly #account: Account | undefined
+  readonly #onDrain: () => void
   #blockedHeartbeats = 0
 
-  constructor(
-    response: ServerResponse,
-    { onDrain, onClose }: { readonly onDrain: () => void; readonly onClose: () => void },
-  ) {
+  constructor(response: ServerResponse, { budget, onDrain, onClose }: EventStreamOptions) {
     this.#response = response
+    this.#account = budget?.accountOf(response.req.socket)
+    this.#onDrain = onDrain
     // A client that has gone already closes nothing any more.
     if (response.destroyed) queueMicrotask(onClose)
     response.on('close', onClose)
@@ -46,8 +56,16 @@ export class EventStream {
     return this.#response.writableNeedDrain
   }
 
-  write(events: string): void {
+  /** Returns whether the memory budget has room for events of about this size. */
+  admit(bytes: number): boolean {
+    if (this.#account === undefined || this.#account.admit(bytes)) return true
+    this.#account.wait(this, bytes, this.#onDrain)
+    return false
+  }
+
+  write(events: string | Uint8Array): void {
     this.#response.write(events)
+    this.#account?.wrote(events.length, this.#response)
   }
 
   beat(): void {

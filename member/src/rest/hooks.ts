@@ -3,12 +3,13 @@
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { chargeResponse } from '../budget/responses.ts'
 import { refuseForeignPage } from '../listener/foreign-page.ts'
 import { requestedTimeoutMs } from './gate.ts'
 import type { Services } from './plugin.ts'
 
 export function addRequestHooks(app: FastifyInstance, services: Services): void {
-  const { ledger, gate, clock, limits } = services
+  const { ledger, gate, clock, limits, budget } = services
   let isClosing = false
   app.addHook('preClose', async () => {
     isClosing = true
@@ -57,6 +58,9 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     }
     if (isClosing) reply.header('connection', 'close')
     done()
+    // No later hook is asynchronous, so Fastify has written the response by now.
+    ledger.reserve(request.scope, 0)
+    chargeResponse(budget, reply.raw)
   })
 }
 

@@ -5,6 +5,14 @@ import { asBuffer } from '../../../lib/bytes.ts'
 import type { KeyValue } from '../node/types.ts'
 import type { KeyEntry } from './contract.ts'
 
+/** JSON writes a control character as six bytes. */
+const ESCAPE_BYTES = 6
+const FIELDS_BYTES = 128
+
+export function entryBytesMax({ key, value }: KeyValue): number {
+  return FIELDS_BYTES + ESCAPE_BYTES * (key.length + value.length)
+}
+
 export function keyJson(key: Uint8Array): Pick<KeyEntry, 'key' | 'keyBase64'> {
   return isUtf8(key) ? { key: textOf(key) } : { keyBase64: base64Of(key) }
 }

@@ -3,16 +3,24 @@
 // reader that comes back with it misses none, and may see again what it had of a revision that was cut off.
 
 import type { ServerResponse } from 'node:http'
+import { equalBytes } from '../../../lib/bytes.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Caller } from '../node/auth-node.ts'
 import type { KeyChange, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
 import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 import { entryJson, keyJson } from './key-json.ts'
 
+/** This estimates the memory of a watcher and its open request. */
+const STREAM_BYTES = 4096
+
+type Encode = (changes: readonly KeyChange[]) => Buffer
+
 interface KeyStreamsOptions {
   readonly keys: KeyNode
   readonly timers: Timers
+  readonly budget?: ByteBudget
   /** Streams at the same time. */
   readonly streamsMax: number
 }
@@ -28,6 +36,8 @@ export class KeyStreams {
   readonly #options: KeyStreamsOptions
   readonly #streams = new Set<KeyStream>()
   #heartbeat: TimerHandle | undefined
+  /** Streams that hear of the same changes within one turn share their bytes. */
+  #last: { readonly changes: readonly KeyChange[]; readonly events: Buffer } | undefined
 
   constructor(options: KeyStreamsOptions) {
     this.#options = options
@@ -35,27 +45,45 @@ export class KeyStreams {
 
   /** Throws OVERLOADED when there are too many, and as `watch` of a KeyNode. The response belongs to the stream from now on. */
   open(request: KeyStreamRequest): (response: ServerResponse) => void {
-    const { keys, timers, streamsMax } = this.#options
+    const { keys, timers, streamsMax, budget } = this.#options
     if (this.#streams.size >= streamsMax) {
       throw new RaftbaseError('OVERLOADED', 'too many watches', {
         details: { reason: `${streamsMax} watches` },
       })
     }
-    const stream = new KeyStream((closed) => this.#leave(closed))
-    stream.watch(keys, request)
+    const bytes = STREAM_BYTES + 4 * request.prefix.length
+    const stream: KeyStream = new KeyStream(
+      (changes) => this.#encode(changes),
+      () => this.#leave(stream, bytes),
+    )
+    const watch = stream.watch(keys, request)
+    if (budget?.maybeAddWatcher(bytes, undefined) === false) {
+      watch.close()
+      throw new RaftbaseError('OVERLOADED', 'too many watches', {
+        details: { reason: 'watchers have used up their half of -client-memory-bytes' },
+      })
+    }
     this.#streams.add(stream)
     this.#heartbeat ??= timers.every(HEARTBEAT_MS, () => {
       for (const each of this.#streams) each.beat()
     })
-    return (response) => stream.begin(response)
+    return (response) => stream.begin(response, budget)
   }
 
   close(): void {
     for (const stream of this.#streams) stream.ended()
   }
 
-  #leave(stream: KeyStream): void {
-    this.#streams.delete(stream)
+  #encode(changes: readonly KeyChange[]): Buffer {
+    if (this.#last === undefined) this.#options.timers.endOfTurn(() => (this.#last = undefined))
+    else if (areSame(this.#last.changes, changes)) return this.#last.events
+    const events = Buffer.from(changes.map((change, i) => eventOf(change, changes[i + 1])).join(''))
+    this.#last = { changes, events }
+    return events
+  }
+
+  #leave(stream: KeyStream, bytes: number): void {
+    if (this.#streams.delete(stream)) this.#options.budget?.removeWatcher(bytes, undefined)
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()
     this.#heartbeat = undefined
@@ -63,26 +91,30 @@ export class KeyStreams {
 }
 
 class KeyStream implements KeyListener {
-  readonly #onClose: (stream: KeyStream) => void
+  readonly #encode: Encode
+  readonly #onClose: () => void
   #watch: KeyWatch | undefined
   #events: EventStream | undefined
   /** What came before the answer began. */
   #early = ''
 
-  constructor(onClose: (stream: KeyStream) => void) {
+  constructor(encode: Encode, onClose: () => void) {
+    this.#encode = encode
     this.#onClose = onClose
   }
 
-  watch(keys: KeyNode, request: KeyStreamRequest): void {
+  watch(keys: KeyNode, request: KeyStreamRequest): KeyWatch {
     this.#watch = keys.watch(request, this)
+    return this.#watch
   }
 
-  begin(response: ServerResponse): void {
+  begin(response: ServerResponse, budget: ByteBudget | undefined): void {
     this.#events = new EventStream(response, {
+      budget,
       onDrain: () => this.#watch?.resume(),
       onClose: () => {
         this.#watch?.close()
-        this.#onClose(this)
+        this.#onClose()
       },
     })
     // For a reader that is cut off before the first change.
@@ -91,13 +123,17 @@ class KeyStream implements KeyListener {
     this.#watch!.resume()
   }
 
+  admit(bytes: number): boolean {
+    return this.#events?.admit(bytes) ?? true
+  }
+
   changed(changes: readonly KeyChange[]): boolean {
-    const text = changes.map((change, i) => eventOf(change, changes[i + 1])).join('')
+    const events = this.#encode(changes)
     if (this.#events === undefined) {
-      this.#early += text
+      this.#early += events.toString()
       return false
     }
-    this.#events.write(text)
+    this.#events.write(events)
     return !this.#events.isBlocked
   }
 
@@ -114,6 +150,20 @@ class KeyStream implements KeyListener {
   beat(): void {
     this.#events?.beat()
   }
+}
+
+function areSame(a: readonly KeyChange[], b: readonly KeyChange[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every(({ key, modRevision, kv }, i) => {
+      const other = b[i]!
+      return (
+        modRevision === other.modRevision &&
+        kv?.version === other.kv?.version &&
+        equalBytes(key, other.key)
+      )
+    })
+  )
 }
 
 function eventOf({ key, modRevision, kv }: KeyChange, next: KeyChange | undefined): string {

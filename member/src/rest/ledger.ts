@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { CallOptions } from '../node/types.ts'
 
 /** Undefined status: the client had gone before it was answered. */
@@ -28,6 +29,8 @@ export class RequestScope {
   readonly startedAtMs: number
   /** Of its body, as charged to the ledger. */
   heldBytes = 0
+  /** The budget keeps this much room for its answer. */
+  reservedBytes = 0
   /** Among those that are carried out; to be given back, see gate.ts. */
   hasPlace = false
   /** How long it waited before it began. */
@@ -73,7 +76,7 @@ export class RequestScope {
 }
 
 export class RequestLedger {
-  readonly #bodyBytesMax: number
+  readonly #budget: ByteBudget
   readonly #pipelinedMax: number
   readonly #onLeave: OnLeave
   readonly #connections = new WeakMap<Socket, Connection>()
@@ -81,11 +84,11 @@ export class RequestLedger {
   #heldBytes = 0
 
   constructor(options: {
-    readonly bodyBytesMax: number
+    readonly budget: ByteBudget
     readonly pipelinedMax: number
     readonly onLeave: OnLeave
   }) {
-    this.#bodyBytesMax = options.bodyBytesMax
+    this.#budget = options.budget
     this.#pipelinedMax = options.pipelinedMax
     this.#onLeave = options.onLeave
   }
@@ -116,14 +119,30 @@ export class RequestLedger {
 
   /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */
   maybeHold(scope: RequestScope, byteCount: number): boolean {
-    if (this.#heldBytes + byteCount > this.#bodyBytesMax) return false
+    // A request that has left would never give the bytes back.
+    if (scope.isAborted) return false
+    const bytes = scope.heldBytes + byteCount
+    if (!this.#budget.hold(scope.heldBytes, bytes)) {
+      this.#budget.hold(bytes, scope.heldBytes)
+      return false
+    }
     this.#heldBytes += byteCount
     scope.heldBytes += byteCount
     return true
   }
 
+  /** Sets how much room the budget keeps for the answer. */
+  reserve(scope: RequestScope, bytes: number): void {
+    if (bytes === scope.reservedBytes) return
+    const account = this.#budget.accountOf(scope.request.socket)
+    account.release(scope.reservedBytes)
+    account.reserve(bytes)
+    scope.reservedBytes = bytes
+  }
+
   /** Gives back what was charged to the request so far. */
   release(scope: RequestScope): void {
+    this.#budget.hold(scope.heldBytes, 0)
     this.#heldBytes -= scope.heldBytes
     scope.heldBytes = 0
   }
@@ -159,6 +178,7 @@ export class RequestLedger {
     connection!.active.splice(at, 1)
     this.#inFlightCount--
     this.release(scope)
+    this.reserve(scope, 0)
     if (status === undefined) scope.abort()
     this.#onLeave(scope, status)
   }

@@ -14,8 +14,6 @@ export interface RestLimits {
   readonly jsonBytesMax: number
   /** Request line and headers together. */
   readonly headerBytesMax: number
-  /** Bodies that are being received or carried out, all requests together. */
-  readonly bodyBytesInFlightMax: number
   /** Requests being received, waiting or carried out; beyond, what is admitted (node/requests/admission.ts) is refused at once. */
   readonly requestsInFlightMax: number
   /** Requests of one connection that are not answered yet; one that pipelines more is answered no further, and closed. */
@@ -51,7 +49,6 @@ export const REST_LIMITS: RestLimits = {
   keyBytesMax: 8_192,
   jsonBytesMax: 16_384,
   headerBytesMax: 32_768,
-  bodyBytesInFlightMax: 67_108_864,
   requestsInFlightMax: 10_000,
   pipelinedMax: 64,
   connectionsMax: 10_000,
@@ -72,13 +69,10 @@ export const REST_LIMITS: RestLimits = {
 
 /** Throws unless the bounds fit each other. */
 export function checkRestLimits(limits: RestLimits): void {
-  const { keyBytesMax, headerBytesMax, requestBytesMax } = limits
+  const { keyBytesMax, headerBytesMax } = limits
   invariant(keyBytesMax * 3 < headerBytesMax, 'longest key does not fit the headers', {
     keyBytesMax,
     headerBytesMax,
-  })
-  invariant(limits.bodyBytesInFlightMax >= requestBytesMax, 'no room for one body', {
-    requestBytesMax,
   })
   const { deadlineMsMin, deadlineMsDefault, deadlineMsMax, idleTimeoutMs } = limits
   invariant(

@@ -13,6 +13,7 @@ import type { Static, TSchema } from 'typebox'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { AccessRule } from '../auth/permission-table.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import type { CallOptions } from '../node/types.ts'
@@ -26,6 +27,8 @@ import type { RestLimits } from './limits.ts'
 export interface RestAppOptions {
   readonly node: MemberNode
   readonly admission: Admission
+  /** A member passes the budget that all its front ends share. */
+  readonly budget?: ByteBudget
   readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
   readonly metrics: Registry
   /** The console is served only if this is given. */
@@ -37,6 +40,7 @@ export interface RestAppOptions {
 
 /** Every plugin gets these as its options. */
 export interface Services extends RestAppOptions {
+  readonly budget: ByteBudget
   readonly limits: RestLimits
   readonly clock: Clock
   readonly timers: Timers

@@ -7,6 +7,8 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
+import { chargeResponse } from '../budget/responses.ts'
 import type { MemberNode } from '../node/facade.ts'
 import { type Answer, problemAnswer } from './errors.ts'
 import {
@@ -39,12 +41,14 @@ const PROBES: ReadonlyMap<string, Probe> = new Map(
 export function createProbeServer(options: {
   readonly node: MemberNode
   readonly metrics: Registry
+  readonly budget: ByteBudget
   readonly log: Pick<Logger, 'error'>
 }): Server {
   const { node, metrics, log } = options
   const services = { node, metrics, timers: systemTimers }
   return answeringServer({
     answer: (question) => answerTo(question, services),
+    onAnswered: (response) => chargeResponse(options.budget, response),
     failure: problemAnswer(undefined),
     log,
     connectionsMax: CONNECTIONS_MAX,

@@ -5,6 +5,7 @@ import type { ServerResponse } from 'node:http'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { MemberNode } from '../node/facade.ts'
 import type { StatusEvent } from './contract.ts'
 import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
@@ -20,6 +21,7 @@ interface Watcher {
 export interface StatusStreamsOptions {
   readonly node: MemberNode
   readonly timers: Timers
+  readonly budget?: ByteBudget
   /** Streams at the same time. */
   readonly streamsMax: number
 }
@@ -60,6 +62,7 @@ export class StatusStreams {
 
   #open(response: ServerResponse, isAllowed: () => boolean): void {
     const stream = new EventStream(response, {
+      budget: this.#options.budget,
       onDrain: () => this.#drain(watcher),
       onClose: () => this.#leave(watcher),
     })

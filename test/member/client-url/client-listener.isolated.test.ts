@@ -17,7 +17,7 @@ import type {
 } from '../../../member/src/grpc/connection.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'

@@ -7,7 +7,7 @@ import { createClientServer } from '../../../member/src/client-url/client-listen
 import { fromJson } from '../../../member/src/client-url/json-messages.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
 import type { Call, CallHandler } from '../../../member/src/grpc/connection.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'

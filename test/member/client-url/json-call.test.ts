@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 
 test('a reader that falls behind again and again is told each time that it may go on', () => {
   const [body, answer] = [new PassThrough(), new PassThrough()]

@@ -7,7 +7,7 @@ import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 function begin(path: string) {

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { answerError, type Exchange, serveJson } from '../../../member/src/client-url/json-call.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { status } from '../../../member/src/grpc/status.ts'
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { AuthStore } from '../../../member/src/auth/auth-store.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { interceptAuth } from '../../../member/src/etcd-api/auth-interceptor.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { Jwt } from '../../../member/src/login/jwt.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { LoginOptions } from '../../../member/src/node/auth-node.ts'
@@ -99,7 +99,7 @@ test('what waits has a bound, and gives its budget back', () => {
   greedy.message(new Uint8Array(5000))
   gone.closed()
   expect(heard).toEqual(['etcdserver: too many requests'])
-  expect(budget.hold(0, BUDGET_BYTES)).toBe(true)
+  expect(budget.requestBytes).toBe(0)
 })
 
 test('calls wait in order for a new JWT, later ones do not wait, and the cached token expires', async () => {

@@ -8,7 +8,7 @@ import type { Accept, CallHandler } from '../../../member/src/grpc/connection.ts
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { prefixed, trailersOf } from '../../../member/src/grpc/on-the-wire.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { OK, status } from '../../../member/src/grpc/status.ts'
 import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
 import { GrpcClient } from '../../etcd-api/support/grpc-client.ts'

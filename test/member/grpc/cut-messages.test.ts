@@ -5,7 +5,7 @@ import type { Accept } from '../../../member/src/grpc/connection.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { packPlain } from '../../../member/src/http2/hpack.ts'
 import {
   DATA,

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Accept, CallHandler } from '../../../member/src/grpc/connection.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { ByteBudget } from '../../../member/src/grpc/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { GrpcClient } from '../../etcd-api/support/grpc-client.ts'
 
 const PATH = '/test/Call'

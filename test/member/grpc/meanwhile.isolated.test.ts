@@ -197,7 +197,7 @@ describe('a call that waits until this member has caught up', () => {
     client.handler.ready()
     await setImmediate()
     expect([client.messages.length, member.watching.count]).toEqual([4, 2])
-    expect(member.server.budget.hold(0, 128 * 1024 * 1024)).toBe(true)
+    expect(member.server.budget.requestBytes).toBe(0)
     client.handler.closed()
     expect(member.watching.count).toBe(0)
   })

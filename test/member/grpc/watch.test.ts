@@ -134,6 +134,32 @@ test('a call has only so many watchers, and each that is cancelled makes room fo
   handler.closed()
 })
 
+test('watchers with different ids share the bytes of a large event', () => {
+  const { store, services, tellWatchers } = loneMember(new Store())
+  const sent: Uint8Array[] = []
+  const send = (bytes: Uint8Array) => sent.push(bytes) > 0
+  const path = '/etcdserverpb.Watch/Watch'
+  const handler = watch(
+    { path, header: () => undefined, send, sendPiece: send, end() {} },
+    services,
+  )
+  const value = newWatchCreateRequest({ key: KEY })
+  const create = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
+  for (let i = 0; i < 2; i++) handler.message(create)
+  store.put({ key: KEY, value: Buffer.alloc(100_000) })
+  tellWatchers()
+  const [first, head, events] = sent.slice(2)
+  expect(events?.buffer === first!.buffer).toBe(true)
+  const second = Buffer.concat([head!, events!])
+  expect(second.readUInt32BE(1)).toBe(second.length - PREFIX_BYTES)
+  expect(decodeWatchResponse(second.subarray(PREFIX_BYTES))).toMatchObject({
+    watchId: 1n,
+    events: [{ kv: { modRevision: 2 } }],
+  })
+  handler.closed()
+  expect(services.budget.watcherBytes).toBe(0)
+})
+
 test('watchers of one change share its bytes only where they are to hear the same', () => {
   const store = new Store()
   const other = Buffer.from('b')

@@ -7,6 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { FastifyReply } from 'fastify'
 import { expect, test } from 'vitest'
 import type { Registry } from '../../../lib/metrics.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { admissionLimits } from '../../../member/src/config/limits.ts'
 import type { AuthNode, Caller } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
@@ -276,7 +277,11 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
 function fullGate() {
   const timers = new ManualTimers()
   const admission = new Admission({ limits: ONE, clock: timers, timers, read: async () => {} })
-  const ledger = new RequestLedger({ bodyBytesMax: 10_000, pipelinedMax: 9, onLeave() {} })
+  const ledger = new RequestLedger({
+    budget: new ByteBudget(10_000),
+    pipelinedMax: 9,
+    onLeave() {},
+  })
   const gate = new Gate({ admission, ledger, timers, limits: REST_LIMITS })
   expect(admission.maybeEnter()).toBe(true)
   const request = new IncomingMessage(new Socket())

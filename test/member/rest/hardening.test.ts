@@ -223,7 +223,7 @@ describe('bounds', () => {
   test('bodies held: one more than fits is OVERLOADED, and there is room again afterwards', async () => {
     const { app, node, metrics } = testApp({
       requestBytesMax: 40_000,
-      bodyBytesInFlightMax: 40_000,
+      budgetBytes: 40_000,
     })
     const port = await listen(app)
     node.mode = 'stuck'
@@ -239,7 +239,7 @@ describe('bounds', () => {
   })
 
   test('a body that comes in parts is held once', async () => {
-    const { app, metrics } = testApp({ requestBytesMax: 40_000, bodyBytesInFlightMax: 40_000 })
+    const { app, metrics } = testApp({ requestBytesMax: 40_000, budgetBytes: 40_000 })
     const part = 'a'.repeat(19_000)
     const client = new RawClient(await listen(app)).send(putText(part, { length: 38_000 }))
     await eventually(async () => (await metric(metrics, held)) === 19_000)

@@ -28,7 +28,7 @@ test('each limit in the table of the REST API is kept to', () => {
       `${seconds(running.waitMsMax)}, ${seconds(running.waitMsStanding)} once`,
     'Requests that wait': count(running.waitingMax),
     'Requests of one connection without an answer': count(LIMITS.pipelinedMax),
-    'Memory of bodies in flight': `${LIMITS.bodyBytesInFlightMax / 2 ** 20} MiB`,
+    'Memory of bodies, answers and watches': '[one budget]',
     Watches: count(LIMITS.keyStreamsMax),
     Connections: count(LIMITS.connectionsMax),
     'Status streams; snapshots': `${LIMITS.statusStreamsMax}; ${SNAPSHOT_EXPORTS_MAX}`,

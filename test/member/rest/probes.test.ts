@@ -3,6 +3,7 @@
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Registry } from '../../../lib/metrics.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { createProbeServer } from '../../../member/src/rest/probe-listener.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -11,6 +12,7 @@ import { send, testApp } from './support.ts'
 async function probeListener(): Promise<{ port: number; node: MemoryMemberNode }> {
   const node = new MemoryMemberNode()
   const server = createProbeServer({
+    budget: new ByteBudget(),
     node,
     metrics: new Registry(),
     log: { error: () => undefined },

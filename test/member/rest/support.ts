@@ -6,6 +6,7 @@ import { connect, type Socket } from 'node:net'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/metrics.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { type AdmissionLimits, admissionLimits } from '../../../member/src/config/limits.ts'
 import type { AuthNode } from '../../../member/src/node/auth-node.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
@@ -31,7 +32,7 @@ export interface TestApp {
 
 /** An app that closes when the test ends. */
 export function testApp(
-  limits: Partial<RestLimits> = {},
+  { budgetBytes, ...limits }: Partial<RestLimits> & { readonly budgetBytes?: number } = {},
   admissions: AdmissionLimits = admissionLimits(1000),
   timers: Timers = systemTimers,
   access?: AuthNode,
@@ -56,6 +57,7 @@ export function testApp(
   })
   const app = createRestApp({
     node: Object.assign(node, { access }),
+    budget: new ByteBudget(budgetBytes),
     admission,
     log,
     metrics,

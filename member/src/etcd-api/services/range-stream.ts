@@ -2,7 +2,7 @@
 // many keys there are.
 
 import { toRange } from '../../apply/request.ts'
-import { checkRange, type RangeQuery, type RangeResult } from '../../mvcc/store.ts'
+import { checkRange, type RangeQuery, type RangeResult, type Records } from '../../mvcc/store.ts'
 import { decodeRangeRequest, type RangeRequest } from '../../wire/kv.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { refusalStatus } from '../error-map.ts'
@@ -36,11 +36,12 @@ export const rangeStream = long<RangeRequest>({
     let { key } = query
     while (left > 0) {
       const wanted = { limit: Math.min(rows, left), countMax: rows + 1 }
-      const { kvs } = await read(call, { ...query, key, revision, ...wanted })
+      const kvs = firstRows(await read(call, { ...query, key, revision, ...wanted }))
       left -= kvs.length
       const bytes = kvs.bytes + RECORD_OVERHEAD_BYTES * kvs.length
-      const w = messageOf(bytes, (message) => writeRange(message, { kvs, more: false, count: 0 }))
-      await call.send(w)
+      await call.sendWithRoom(bytes, () =>
+        messageOf(bytes, (message) => writeRange(message, { kvs, more: false, count: 0 })),
+      )
       key = after(kvs.key(kvs.length - 1))
       rows = Math.min(ROWS_MAX, Math.max(1, Math.round((PIECE_BYTES / bytes) * kvs.length)))
     }
@@ -50,6 +51,16 @@ export const rangeStream = long<RangeRequest>({
     })
   },
 })
+
+/** Cuts a piece short whose rows are much larger than expected. */
+function firstRows({ kvs }: RangeResult): Records {
+  const rows: number[] = []
+  for (let row = 0, bytes = 0; row < kvs.length && bytes < 2 * PIECE_BYTES; row++) {
+    bytes += kvs.keyLength(row) + kvs.valueLength(row)
+    rows.push(row)
+  }
+  return rows.length === kvs.length ? kvs : kvs.picked(rows, rows.length)
+}
 
 function refusalOf(query: RangeQuery): Status | undefined {
   const reason = checkRange(query)

@@ -2,7 +2,7 @@
 // in the order in which they came about. A client that reads slowly is sent nothing more until it has read: its watchers go
 // on from history then. A watcher whose user may no longer read its range is canceled before it hears of another write.
 
-import { equalBytes } from '../../../../lib/bytes.ts'
+import { EMPTY_BYTES, equalBytes } from '../../../../lib/bytes.ts'
 import { toSafe } from '../../apply/request.ts'
 import type { Told, Watcher, WatchOwner, WatchRequest as WatchedRange } from '../../mvcc/store.ts'
 import type { ServingMember } from '../../node/facade.ts'
@@ -15,19 +15,14 @@ import type { Writer } from '../../wire/writer.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
-import type { Audience, LastEvents } from '../last-events.ts'
-import { RECORD_OVERHEAD_BYTES, writeEvent } from '../records.ts'
 import type { LastingCall, Services } from '../service-context.ts'
 import { CODES, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
-import { newMessage } from '../unary.ts'
+import { WatchAnswers, writeFlag } from '../watch-answers.ts'
 
-const WATCH_ID = 2 << 3
 const CREATED = 3 << 3
 const CANCELED = 4 << 3
 const COMPACT_REVISION = 5 << 3
 const CANCEL_REASON = (6 << 3) | 2
-const FRAGMENT = 7 << 3
-const EVENTS = (11 << 3) | 2
 
 const NO_PUTS = 0
 const NO_DELETES = 1
@@ -44,6 +39,9 @@ const TOO_MANY = 'etcdserver: too many requests'
 const WATCHERS_MAX = 100_000
 /** Requests of a client that does not read what it is answered. */
 const UNREAD_MAX = 100_000
+/** These estimate the memory of a call, and of a watcher without its keys. */
+const CALL_BYTES = 1024
+const WATCHER_BYTES = 1024
 
 export function watch(call: Call, services: Services): CallHandler {
   return new WatchCall(call, services)
@@ -57,6 +55,7 @@ class WatchCall implements CallHandler, LastingCall {
   readonly needsLeader: boolean
   readonly needsMessage = false
   readonly #watches = new Map<bigint, OneWatch>()
+  #answers: WatchAnswers | undefined
   #nextId = 0n
   /** Whether the client keeps up. */
   isReady = true
@@ -74,7 +73,8 @@ class WatchCall implements CallHandler, LastingCall {
     const { member } = services
     if (member === undefined) this.#end(NO_LEADER)
     else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
-    else this.#member = member
+    else if (this.#maybeHold(CALL_BYTES)) this.#member = member
+    else this.#end(TOO_MANY_REQUESTS)
     if (!this.#isOver) services.lasting.add(this)
     this.#unsubscribe = this.#member?.access.onChange(() => this.#judgeAgain())
   }
@@ -135,30 +135,33 @@ class WatchCall implements CallHandler, LastingCall {
     for (const one of this.#watches.values()) one.maybeTellProgress()
   }
 
-  get messageBytesMax(): number {
-    return this.#services.messageBytesMax
-  }
-
   send(message: Writer): void {
-    this.sendBytes(message.finish())
+    if (!this.#call.send(message.finish())) this.isReady = false
   }
 
-  sendBytes(message: Uint8Array): void {
-    if (!this.#call.send(message)) this.isReady = false
+  /** Without room in the memory budget, the watchers pause as they do for a slow client. */
+  admit(bytes: number): boolean {
+    const { account } = this.#call
+    if (account === undefined || account.admit(bytes)) return true
+    this.isReady = false
+    account.wait(this, bytes, () => this.ready())
+    return false
   }
 
-  get lastEvents(): LastEvents {
-    return this.#services.lastEvents
+  get answers(): WatchAnswers {
+    return (this.#answers ??= new WatchAnswers(this.#call, this.#services, this.#member!))
   }
 
-  begun(revision: number, capacity?: number): Writer {
-    const w = newMessage(capacity)
-    this.#services.headerOf(this.#member!).write(w, revision)
-    return w
+  forget({ id, interval }: OneWatch): void {
+    if (this.#watches.delete(id)) this.#release(watcherBytes(interval))
   }
 
-  forget(id: bigint): void {
-    this.#watches.delete(id)
+  #maybeHold(bytes: number): boolean {
+    return this.#services.budget.maybeAddWatcher(bytes, this.#call.account)
+  }
+
+  #release(bytes: number): void {
+    this.#services.budget.removeWatcher(bytes, this.#call.account)
   }
 
   #create(request: WatchCreateRequest): void {
@@ -166,10 +169,12 @@ class WatchCall implements CallHandler, LastingCall {
     const interval = intervalOf(request)
     const startRevision = toSafe(request.startRevision)
     const rights = new CallPermissions(this.#call, member)
-    const refusal = whyNotAllowed(rights, interval) ?? this.#whyNot(request, interval)
+    const refusal =
+      whyNotAllowed(rights, interval) ??
+      this.#whyNot(request, interval) ??
+      (this.#maybeHold(watcherBytes(interval)) ? undefined : TOO_MANY)
     if (refusal !== undefined) {
-      const w = this.begun(this.#revision)
-      writeId(w, NO_WATCH)
+      const w = this.answers.begun(this.#revision, NO_WATCH)
       writeFlag(w, CREATED)
       writeFlag(w, CANCELED)
       w.byte(CANCEL_REASON)
@@ -178,11 +183,10 @@ class WatchCall implements CallHandler, LastingCall {
       return
     }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId
-    const w = this.begun(this.#revision)
-    writeId(w, id)
+    const w = this.answers.begun(this.#revision, id)
     writeFlag(w, CREATED)
     this.send(w)
-    const one = new OneWatch({ call: this, member, id, request, rights })
+    const one = new OneWatch({ call: this, member, id, request, interval, rights })
     this.#watches.set(id, one)
     one.begin({
       ...interval,
@@ -217,8 +221,7 @@ class WatchCall implements CallHandler, LastingCall {
     const one = this.#watches.get(id)
     if (one === undefined) return
     one.end()
-    const w = this.begun(this.#revision)
-    writeId(w, id)
+    const w = this.answers.begun(this.#revision, id)
     writeFlag(w, CANCELED)
     if (reason !== undefined) {
       w.byte(CANCEL_REASON)
@@ -235,8 +238,7 @@ class WatchCall implements CallHandler, LastingCall {
     }
     if (this.#watches.size === 0) return
     for (const one of this.#watches.values()) if (!one.isInStep) return
-    const w = this.begun(this.#revision)
-    writeId(w, NO_WATCH)
+    const w = this.answers.begun(this.#revision, NO_WATCH)
     this.send(w)
   }
 
@@ -252,7 +254,8 @@ class WatchCall implements CallHandler, LastingCall {
 
   #leave(): void {
     this.#isOver = true
-    this.#services.lasting.delete(this)
+    if (this.#services.lasting.delete(this)) this.#release(CALL_BYTES)
+    this.#call.account?.cancel(this)
     this.#unsubscribe?.()
     for (const one of this.#watches.values()) one.end()
   }
@@ -261,10 +264,13 @@ class WatchCall implements CallHandler, LastingCall {
 class OneWatch implements WatchOwner {
   readonly #call: WatchCall
   readonly #member: ServingMember
-  readonly #id: bigint
-  readonly #request: WatchCreateRequest
+  readonly id: bigint
+  readonly interval: WatchedRange
+  readonly prevKv: boolean
+  readonly fragment: boolean
+  readonly #startRevision: bigint
+  readonly #progressNotify: boolean
   readonly #rights: CallPermissions
-  readonly #audience: Audience
   #watcher: Watcher | undefined
   #hasHeard = false
 
@@ -273,14 +279,18 @@ class OneWatch implements WatchOwner {
     member: ServingMember
     id: bigint
     request: WatchCreateRequest
+    interval: WatchedRange
     rights: CallPermissions
   }) {
     this.#call = options.call
     this.#member = options.member
-    this.#id = options.id
-    this.#request = options.request
+    this.id = options.id
+    this.interval = options.interval
+    this.prevKv = options.request.prevKv
+    this.fragment = options.request.fragment
+    this.#startRevision = options.request.startRevision
+    this.#progressNotify = options.request.progressNotify
     this.#rights = options.rights
-    this.#audience = { id: options.id, wantsPrevious: options.request.prevKv }
   }
 
   get watcher(): Watcher {
@@ -290,7 +300,7 @@ class OneWatch implements WatchOwner {
   /** Not before the revision that it waits for is there. */
   get isInStep(): boolean {
     const { watching, stateMachine } = this.#member
-    const hasBegun = this.#request.startRevision <= stateMachine.store.revision
+    const hasBegun = this.#startRevision <= stateMachine.store.revision
     return hasBegun && watching.isInStep(this.watcher)
   }
 
@@ -298,8 +308,12 @@ class OneWatch implements WatchOwner {
     return this.#call.isReady
   }
 
+  admit(bytes: number): boolean {
+    return this.#call.admit(bytes)
+  }
+
   whyNotAllowed(): string | undefined {
-    return whyNotAllowed(this.#rights, intervalOf(this.#request))
+    return whyNotAllowed(this.#rights, this.interval)
   }
 
   begin(range: WatchedRange): void {
@@ -308,7 +322,7 @@ class OneWatch implements WatchOwner {
 
   end(): void {
     this.#member.watching.cancel(this.watcher)
-    this.#call.forget(this.#id)
+    this.#call.forget(this)
   }
 
   tell(told: Told): void {
@@ -316,45 +330,12 @@ class OneWatch implements WatchOwner {
     const { store } = this.#member.stateMachine
     // With the past a client learns how far the store is.
     const revision = this.watcher.standing === 'behind' ? store.revision : told.revision
-    const { lastEvents } = this.#call
-    let message = lastEvents.find(told, revision, this.#audience)
-    if (message === undefined) {
-      message = this.#encode(told, revision)
-      lastEvents.keep(told, revision, this.#audience, message)
-    }
-    this.#call.sendBytes(message)
-  }
-
-  /** Sends the fragments of a long answer, and returns the last. */
-  #encode({ records, rows }: Told, revision: number): Uint8Array {
-    const { watching } = this.#member
-    const { prevKv: wantsPrevious, fragment: isFragmented } = this.#request
-    let hasEvents = false
-    let w = this.#begunEvents(revision, records.keyLength(rows[0]!) + records.valueLength(rows[0]!))
-    for (const row of rows) {
-      const main = records.modRevision(row)
-      const isCreation = !records.isTombstone(row) && records.createRevision(row) === main
-      const before =
-        wantsPrevious && !isCreation ? watching.before(records.key(row), main) : undefined
-      const bytes = records.valueLength(row) + (before?.value.length ?? 0)
-      if (isFragmented && hasEvents && w.length + bytes > this.#call.messageBytesMax) {
-        writeFlag(w, FRAGMENT)
-        this.#call.send(w)
-        w = this.#begunEvents(revision, bytes)
-      }
-      hasEvents = true
-      w.byte(EVENTS)
-      const mark = w.begin()
-      writeEvent(w, { records, row }, before)
-      w.end(mark)
-    }
-    return w.finish()
+    if (!this.#call.answers.sendEvents(told, revision, this)) this.#call.isReady = false
   }
 
   compacted(compactRevision: number): void {
-    this.#call.forget(this.#id)
-    const w = this.#call.begun(0)
-    writeId(w, this.#id)
+    this.#call.forget(this)
+    const w = this.#call.answers.begun(0, this.id)
     writeFlag(w, CANCELED)
     w.byte(COMPACT_REVISION)
     w.safeInt(compactRevision)
@@ -364,17 +345,9 @@ class OneWatch implements WatchOwner {
   maybeTellProgress(): void {
     const hasHeard = this.#hasHeard
     this.#hasHeard = false
-    if (!this.#request.progressNotify || hasHeard || !this.isReady || !this.isInStep) return
-    const w = this.#call.begun(this.#member.stateMachine.store.revision)
-    writeId(w, this.#id)
+    if (!this.#progressNotify || hasHeard || !this.isReady || !this.isInStep) return
+    const w = this.#call.answers.begun(this.#member.stateMachine.store.revision, this.id)
     this.#call.send(w)
-  }
-
-  /** With room for the header and for a first event with so many bytes of key and value. */
-  #begunEvents(revision: number, bytes: number): Writer {
-    const w = this.#call.begun(revision, 2 * RECORD_OVERHEAD_BYTES + bytes)
-    writeId(w, this.#id)
-    return w
   }
 }
 
@@ -390,18 +363,15 @@ function whyNotAllowed(
   return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`
 }
 
-/** No key means from the first one on. */
+/** No key means from the first one on. The keys are copied: a view would keep its whole buffer. */
 function intervalOf({ key, rangeEnd }: WatchCreateRequest): WatchedRange {
-  return { key: key.length === 0 ? FIRST_KEY : key, rangeEnd }
+  return {
+    key: key.length === 0 ? FIRST_KEY : new Uint8Array(key),
+    rangeEnd: rangeEnd.length === 0 ? EMPTY_BYTES : new Uint8Array(rangeEnd),
+  }
 }
 
-function writeId(w: Writer, id: bigint): void {
-  if (id === 0n) return
-  w.byte(WATCH_ID)
-  w.int64(id)
-}
-
-function writeFlag(w: Writer, tag: number): void {
-  w.byte(tag)
-  w.bool(true)
+/** The index of watchers keeps the keys a second time. */
+function watcherBytes({ key, rangeEnd }: WatchedRange): number {
+  return WATCHER_BYTES + 2 * (key.length + (rangeEnd?.length ?? 0))
 }

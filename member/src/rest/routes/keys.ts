@@ -4,9 +4,10 @@ import { Buffer } from 'node:buffer'
 import { Type } from 'typebox'
 import { defined } from '../../../../lib/defined.ts'
 import { type KeyList, positiveInteger } from '../contract.ts'
-import { entryJson } from '../key-json.ts'
+import { entryBytesMax, entryJson } from '../key-json.ts'
 import { KeyStreams } from '../key-streams.ts'
 import type { Services, TypedApp } from '../plugin.ts'
+import { readWithRoom } from '../read-with-room.ts'
 import { events, json, problems, query, READ_PARAMETERS } from './schemas.ts'
 import { parsePositiveInteger } from '../target.ts'
 
@@ -55,11 +56,16 @@ const WATCH_KEYS = {
 }
 
 export async function prefixRoutes(app: TypedApp, services: Services): Promise<void> {
-  const { node, timers, limits } = services
-  const streams = new KeyStreams({ keys: node.keys, timers, streamsMax: limits.keyStreamsMax })
+  const { node, timers, limits, budget } = services
+  const streams = new KeyStreams({
+    keys: node.keys,
+    timers,
+    budget,
+    streamsMax: limits.keyStreamsMax,
+  })
   app.addHook('preClose', async () => streams.close())
 
-  app.get('/v1/kv', { schema: GET_KEYS, config: { isQueued: true } }, async (request) => {
+  app.get('/v1/kv', { schema: GET_KEYS, config: { isQueued: true } }, async (request, reply) => {
     const {
       prefix = '',
       consistency = 'linearizable',
@@ -73,10 +79,16 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
       ...defined({ revision: request.query.revision }),
       ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
     }
-    const { revision, kvs, more } = await node.keys.list(range, request.callOptions())
+    const { revision, kvs, more } = await readWithRoom(request.scope, services, {
+      read: () => node.keys.list(range, request.callOptions()),
+      bytesOf: (list) => list.kvs.reduce((sum, kv) => sum + entryBytesMax(kv), 0),
+    })
     const last = more ? kvs.at(-1) : undefined
     const next = last === undefined ? {} : { next: Buffer.from(last.key).toString('base64url') }
-    return { revision, keys: kvs.map(entryJson), ...next } satisfies KeyList
+    const list: KeyList = { revision, keys: kvs.map(entryJson), ...next }
+    reply.type('application/json')
+    // A socket would keep both a string and its encoded copy until the client has read it.
+    return Buffer.from(JSON.stringify(list))
   })
 
   app.get('/v1/watch', { schema: WATCH_KEYS, exposeHeadRoute: false }, (request, reply) => {

@@ -12,6 +12,7 @@ import { parseBodies, receiveBody } from '../body.ts'
 import type { DeleteResult, PutResult } from '../contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import type { Services, TypedApp } from '../plugin.ts'
+import { readWithRoom } from '../read-with-room.ts'
 import { BINARY, content, json, problems, query, READ_PARAMETERS, timeout } from './schemas.ts'
 import { KV_PREFIX, percentDecode } from '../target.ts'
 
@@ -105,7 +106,10 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
       consistency: request.query.consistency ?? 'linearizable',
       ...defined({ revision: request.query.revision }),
     }
-    const { kv, revision } = await node.mustServe().get(read, request.callOptions())
+    const { kv, revision } = await readWithRoom(request.scope, services, {
+      read: () => node.mustServe().get(read, request.callOptions()),
+      bytesOf: (result) => result.kv?.value.length ?? 0,
+    })
     reply.header('raftbase-revision', String(revision))
     if (kv === undefined) {
       throw new RaftbaseError('NOT_FOUND', 'key does not exist', { details: { revision } })

@@ -6,6 +6,7 @@ import type { ServerResponse } from 'node:http'
 import { Type } from 'typebox'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Account } from '../../budget/account.ts'
 import type { SnapshotExport } from '../../node/types.ts'
 import { parseJsonBodies } from '../body.ts'
 import { CompactionRequestSchema, type CompactionResult } from '../contract.ts'
@@ -58,9 +59,10 @@ export async function maintenanceRoutes(app: TypedApp, services: Services): Prom
   const download = { schema: GET_SNAPSHOT, exposeHeadRoute: false }
   app.get('/v1/snapshot', download, async (request, reply) => {
     const read = { consistency: request.query.consistency ?? 'linearizable' }
+    const account = services.budget.accountOf(request.raw.socket)
     const snapshot = await node.mustServe().exportSnapshot(read, request.callOptions())
     try {
-      await sendSnapshot(reply.hijack().raw, { snapshot, limits, timers })
+      await sendSnapshot(reply.hijack().raw, { account, snapshot, limits, timers })
     } catch (err) {
       log.warn({ err, route: request.routeOptions.url }, 'answer cut off')
     }
@@ -73,6 +75,7 @@ export async function maintenanceRoutes(app: TypedApp, services: Services): Prom
 }
 
 interface Sending {
+  readonly account?: Account
   readonly snapshot: SnapshotExport
   readonly limits: RestLimits
   readonly timers: Timers
@@ -89,7 +92,9 @@ export async function sendSnapshot(response: ServerResponse, sending: Sending): 
     response.writeHead(200, headersOf(snapshot))
     for await (const chunk of snapshot.chunks()) {
       ended.signal.throwIfAborted()
-      if (!response.write(chunk)) await drained(response, ended.signal, sending)
+      const keepsUp = response.write(chunk)
+      sending.account?.wrote(chunk.length, response)
+      if (!keepsUp) await drained(response, ended.signal, sending)
     }
     response.end()
   } catch (error) {

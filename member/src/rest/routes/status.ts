@@ -29,7 +29,12 @@ const WATCH_STATUS = {
 
 export async function statusRoutes(app: TypedApp, services: Services): Promise<void> {
   const { node, timers, limits } = services
-  const streams = new StatusStreams({ node, timers, streamsMax: limits.statusStreamsMax })
+  const streams = new StatusStreams({
+    budget: services.budget,
+    node,
+    timers,
+    streamsMax: limits.statusStreamsMax,
+  })
   app.addHook('preClose', async () => streams.close())
 
   app.get('/v1/status', { schema: GET_STATUS, config: { isProbe: true } }, () => statusOf(services))

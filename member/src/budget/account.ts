@@ -1,0 +1,242 @@
+// What one connection holds of the budget. A producer asks `admit` before it encodes an answer, and
+// the transport reports the encoded bytes with `wrote`. Nothing reports a read: the budget measures
+// the buffers from time to time, so a write costs only a few additions.
+
+import type { Socket } from 'node:net'
+import type { Duplex, Writable } from 'node:stream'
+
+/** Answers up to this size pass a full budget, while their connection has little unread. */
+export const SMALL_ANSWER_BYTES = 16 * 1024
+const SMALL_BACKLOG_BYTES = 64 * 1024
+/** A client counts as reading each time it has taken this much. */
+const PROGRESS_BYTES = 128 * 1024
+/** This estimates the objects that an unread response keeps alive. */
+const STREAM_BYTES = 1024
+
+export interface Disconnection {
+  readonly reason: 'stalled' | 'slow' | 'overdrawn'
+  readonly remoteAddress: string | undefined
+  readonly remotePort: number | undefined
+  readonly unreadBytes: number
+}
+
+/** The totals that all accounts keep up to date, and what they need of the budget. */
+export interface Ledger {
+  /** These accounts hold answers or wait to. */
+  readonly active: Set<Account>
+  /** This includes the room that is reserved for answers. */
+  answerBytes: number
+  unreadBytes: number
+  /** The size of the largest answer that is still unread. */
+  largestBytes: number
+  waitingCount: number
+  readonly pollCount: number
+  readonly hasRoom: boolean
+  /** Whether even small answers have to wait. */
+  readonly isOverdrawn: boolean
+  wrote(bytes: number): void
+  paused(): void
+  disconnected(disconnection: Disconnection): void
+}
+
+interface Waiter {
+  readonly bytes: number
+  readonly sincePoll: number
+  readonly resume: () => void
+}
+
+export class Account {
+  readonly #ledger: Ledger
+  readonly #socket: Duplex
+  readonly #streams = new Set<Writable>()
+  readonly waiters = new Map<object, Waiter>()
+  /** A transport sets this if it buffers answers outside of Node.js streams. */
+  bufferedBytes: (() => number) | undefined
+  watcherBytes = 0
+  answerBytes = 0
+  unreadBytes = 0
+  stalledPolls = 0
+  #reservedBytes = 0
+  /** This room is kept for resumed producers until the next poll. */
+  #grantedBytes = 0
+  #largestBytes = 0
+  #progressMark = 0
+  #resumedPoll = 0
+  #isActive = false
+  #isClosed: boolean
+
+  constructor(ledger: Ledger, socket: Duplex) {
+    this.#ledger = ledger
+    this.#socket = socket
+    this.#isClosed = socket.destroyed
+    socket.once('close', () => this.#close())
+  }
+
+  /** Returns whether an answer of about this size may be encoded now. If not, call `wait`. */
+  admit(bytes: number): boolean {
+    const ledger = this.#ledger
+    if (this.#isClosed || ledger.isOverdrawn) return false
+    if (this.#grantedBytes > 0) {
+      this.#grantedBytes = Math.max(0, this.#grantedBytes - bytes)
+      this.#update()
+      return true
+    }
+    return this.#fits(bytes) && (bytes <= SMALL_ANSWER_BYTES || ledger.waitingCount === 0)
+  }
+
+  /**
+   * Calls `resume`, which must not throw, when `admit` is worth asking again. It is not called
+   * after `cancel` or once the connection has closed. An owner waits for one answer at a time.
+   */
+  wait(owner: object, bytes: number, resume: () => void): void {
+    if (this.#isClosed || this.waiters.has(owner)) return
+    this.waiters.set(owner, { bytes, resume, sincePoll: this.#ledger.pollCount })
+    this.#ledger.waitingCount++
+    this.#update()
+    this.#ledger.paused()
+  }
+
+  cancel(owner: object): void {
+    if (this.waiters.delete(owner)) this.#ledger.waitingCount--
+  }
+
+  /** Keeps room for an admitted answer that is written later or in pieces, until `release`. */
+  reserve(bytes: number): void {
+    this.#reservedBytes += bytes
+    this.#largestBytes = Math.max(this.#largestBytes, bytes)
+    this.#update()
+  }
+
+  release(bytes: number): void {
+    this.#reservedBytes -= bytes
+    this.#update()
+  }
+
+  /** Counts bytes that were just written to `stream`, or else to the transport's own buffers. */
+  wrote(bytes: number, stream?: Writable): void {
+    if (this.#isClosed) return
+    let heldBytes = bytes
+    if (stream !== undefined) {
+      if (stream.destroyed || stream.writableLength === 0) return
+      if (!this.#streams.has(stream)) heldBytes += this.#track(stream)
+    }
+    this.#largestBytes = Math.max(this.#largestBytes, bytes)
+    this.#update(this.unreadBytes + heldBytes)
+    this.#ledger.wrote(heldBytes)
+  }
+
+  disconnect(reason: Disconnection['reason']): void {
+    if (this.#isClosed) return
+    const { remoteAddress, remotePort } = this.#socket as Partial<Socket>
+    this.#ledger.disconnected({ reason, remoteAddress, remotePort, unreadBytes: this.unreadBytes })
+    this.#close()
+    this.#socket.destroy()
+  }
+
+  // Only the budget uses the rest.
+
+  /** The connection that has held the most for the longest time is closed first. */
+  get slowness(): number {
+    return this.answerBytes * (1 + this.stalledPolls)
+  }
+
+  /** The lowest rank resumes first. It falls with time, so that a large answer gets its turn. */
+  get rank(): number {
+    const { bytes, sincePoll } = this.waiters.values().next().value!
+    const waitedPolls = this.#ledger.pollCount - Math.max(sincePoll, this.#resumedPoll)
+    return (this.answerBytes + bytes) / (1 + waitedPolls)
+  }
+
+  measure(): void {
+    let bytes = this.bufferedBytes?.() ?? 0
+    for (const { writableLength } of this.#streams) {
+      if (writableLength > 0) bytes += writableLength + STREAM_BYTES
+    }
+    this.#update(bytes)
+    if (bytes === 0) this.stalledPolls = 0
+    if (this.answerBytes > 0 || this.waiters.size > 0) return
+    this.#largestBytes = 0
+    this.#isActive = false
+    this.#ledger.active.delete(this)
+  }
+
+  poll(): void {
+    this.#grantedBytes = 0
+    this.#update()
+    const taken = takenBytes(this.#socket)
+    if (taken - this.#progressMark < PROGRESS_BYTES) this.stalledPolls++
+    else {
+      this.#progressMark = taken
+      this.stalledPolls = 0
+    }
+  }
+
+  /** Resumes the oldest waiter if it fits, and returns whether it did. */
+  maybeResume(): boolean {
+    const [first] = this.waiters
+    if (first === undefined) return false
+    const [owner, { bytes, sincePoll, resume }] = first
+    const { pollCount, isOverdrawn } = this.#ledger
+    if (sincePoll === pollCount || isOverdrawn || !this.#fits(bytes)) return false
+    this.cancel(owner)
+    this.#resumedPoll = pollCount
+    this.#grantedBytes += bytes
+    this.#update()
+    resume()
+    return true
+  }
+
+  #fits(bytes: number): boolean {
+    if (this.#ledger.hasRoom) return true
+    return bytes <= SMALL_ANSWER_BYTES && this.answerBytes < SMALL_BACKLOG_BYTES
+  }
+
+  #track(stream: Writable): number {
+    this.#streams.add(stream)
+    stream.once('close', () => this.#streams.delete(stream))
+    return STREAM_BYTES
+  }
+
+  #update(unreadBytes = this.unreadBytes): void {
+    if (this.#isClosed) return
+    const ledger = this.#ledger
+    // The unread pieces of an answer lie within its reservation.
+    const answerBytes = Math.max(unreadBytes, this.#reservedBytes) + this.#grantedBytes
+    ledger.unreadBytes += unreadBytes - this.unreadBytes
+    ledger.answerBytes += answerBytes - this.answerBytes
+    ledger.largestBytes = Math.max(ledger.largestBytes, Math.min(this.#largestBytes, answerBytes))
+    this.unreadBytes = unreadBytes
+    this.answerBytes = answerBytes
+    if (!this.#isActive) ledger.active.add(this)
+    this.#isActive = true
+  }
+
+  #close(): void {
+    this.#reservedBytes = 0
+    this.#grantedBytes = 0
+    this.#update(0)
+    this.#isClosed = true
+    this.#ledger.waitingCount -= this.waiters.size
+    this.waiters.clear()
+    this.#streams.clear()
+    this.#ledger.active.delete(this)
+  }
+}
+
+interface Handle {
+  readonly bytesWritten?: number
+  readonly writeQueueSize?: number
+  /** Under TLS this is the handle of the TCP connection. */
+  readonly _parent?: Handle | null
+}
+
+/**
+ * Returns how much the kernel has taken. The public counters move only when a whole write is done,
+ * so the reader of one large answer would look stalled. Node.js' own idle timeout asks the handle too.
+ */
+function takenBytes(socket: Duplex): number {
+  const { _handle: outer } = socket as { readonly _handle?: Handle | null }
+  const { _parent: inner } = outer ?? {}
+  const { bytesWritten = 0, writeQueueSize = 0 } = inner ?? outer ?? {}
+  return bytesWritten - writeQueueSize
+}

@@ -1,0 +1,196 @@
+// The one bound on the memory that a member holds for its clients (`-client-memory-bytes`).
+// Requests and watchers that do not fit are refused. Answers wait before they are encoded, and the
+// connections that keep them waiting are closed. account.ts counts for one connection.
+//
+// The three kinds share three quarters of the budget, of which watchers may take two. Requests and
+// answers can each always use a quarter, so that neither kind can shut the other out.
+
+import type { Duplex } from 'node:stream'
+import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.ts'
+import { CLIENT_MEMORY_BYTES_DEFAULT } from '../config/limits.ts'
+import { Account, type Disconnection, type Ledger } from './account.ts'
+
+/** A request of this size is never refused for the memory that others hold. */
+const SMALL_REQUEST_BYTES = 4096
+/** A connection's watchers may take this multiple of what they leave to other connections. */
+const WATCHER_SHARE = 7
+/** One answer may wait for each this many bytes of the budget. */
+const WAITER_BYTES = 1024
+
+/** Time is counted in polls, so that a pause of the member does not count against its clients. */
+export const POLL_MS = 10
+const STALLED_POLLS = 200
+const STARVED_POLLS = 2000
+
+interface BudgetOptions {
+  readonly timers?: Timers
+  readonly onDisconnect?: (disconnection: Disconnection) => void
+}
+
+export class ByteBudget implements Ledger {
+  readonly limitBytes: number
+  readonly #options: BudgetOptions
+  readonly #accounts = new WeakMap<Duplex, Account>()
+  readonly active = new Set<Account>()
+  requestBytes = 0
+  watcherBytes = 0
+  answerBytes = 0
+  unreadBytes = 0
+  largestBytes = 0
+  waitingCount = 0
+  pollCount = 0
+  /** These three count since the start. */
+  refusedCount = 0
+  pausedCount = 0
+  disconnectedCount = 0
+  #unmeasuredBytes = 0
+  #starvedPolls = 0
+  #timer: TimerHandle | undefined
+
+  constructor(limitBytes = CLIENT_MEMORY_BYTES_DEFAULT, options: BudgetOptions = {}) {
+    this.limitBytes = limitBytes
+    this.#options = options
+  }
+
+  /** Returns the account of a connection, which lasts until the socket closes. */
+  accountOf(socket: Duplex): Account {
+    let account = this.#accounts.get(socket)
+    if (account === undefined) {
+      account = new Account(this, socket)
+      this.#accounts.set(socket, account)
+    }
+    return account
+  }
+
+  /**
+   * Notes that a request which held `before` bytes holds `now`, and returns whether it may go on.
+   * The bytes count either way, until the request holds 0.
+   */
+  hold(before: number, now: number): boolean {
+    this.requestBytes += now - before
+    if (now <= SMALL_REQUEST_BYTES || now <= before) return true
+    if (this.#hasRoomFor(this.requestBytes - now)) return true
+    this.refusedCount++
+    return false
+  }
+
+  /** Returns false, and charges nothing, if the watcher does not fit. */
+  maybeAddWatcher(bytes: number, account: Account | undefined): boolean {
+    const freeBytes = this.limitBytes / 2 - this.watcherBytes - bytes
+    if ((account?.watcherBytes ?? 0) > WATCHER_SHARE * freeBytes) {
+      this.refusedCount++
+      return false
+    }
+    this.watcherBytes += bytes
+    if (account !== undefined) account.watcherBytes += bytes
+    return true
+  }
+
+  removeWatcher(bytes: number, account: Account | undefined): void {
+    this.watcherBytes -= bytes
+    if (account !== undefined) account.watcherBytes -= bytes
+  }
+
+  /** Subtracts what clients have read since the last measurement. */
+  measure(): void {
+    this.#unmeasuredBytes = 0
+    this.largestBytes = 0
+    for (const account of this.active) account.measure()
+  }
+
+  // Ledger
+
+  get hasRoom(): boolean {
+    return this.#hasRoomFor(this.answerBytes)
+  }
+
+  get isOverdrawn(): boolean {
+    return this.#excessBytes > 0
+  }
+
+  wrote(bytes: number): void {
+    this.#unmeasuredBytes += bytes
+    if (this.#unmeasuredBytes < this.limitBytes / 16) return
+    this.measure()
+    // Only answers that cannot wait get this far, and there is no time to see who reads them.
+    if (this.#excessBytes > this.limitBytes) {
+      this.#disconnectWhile(() => this.isOverdrawn, this.#slowestFirst(), 'overdrawn')
+    }
+    this.#schedule()
+  }
+
+  paused(): void {
+    this.pausedCount++
+    if (this.waitingCount > this.limitBytes / WAITER_BYTES) {
+      const [greediest] = [...this.active].toSorted((a, b) => b.waiters.size - a.waiters.size)
+      greediest!.disconnect('overdrawn')
+    }
+    this.#schedule()
+  }
+
+  disconnected(disconnection: Disconnection): void {
+    this.disconnectedCount++
+    this.#options.onDisconnect?.(disconnection)
+  }
+
+  /** The largest answer does not count, because a single one may exceed the whole budget. */
+  get #excessBytes(): number {
+    return this.unreadBytes - this.largestBytes - this.limitBytes
+  }
+
+  get #isContended(): boolean {
+    if (this.hasRoom) return false
+    return this.waitingCount > 0 || this.answerBytes - this.largestBytes >= this.limitBytes / 4
+  }
+
+  #hasRoomFor(kindBytes: number): boolean {
+    const usedBytes = this.requestBytes + this.watcherBytes + this.answerBytes
+    return kindBytes < this.limitBytes / 4 || usedBytes < 0.75 * this.limitBytes
+  }
+
+  #schedule(): void {
+    if (this.#timer !== undefined || (this.waitingCount === 0 && !this.#isContended)) return
+    this.#timer = (this.#options.timers ?? systemTimers).after(POLL_MS, () => this.#poll())
+  }
+
+  #poll(): void {
+    this.#timer = undefined
+    this.pollCount++
+    this.measure()
+    for (const account of this.active) account.poll()
+    const slowest = this.#slowestFirst()
+    const stalled = slowest.filter(({ stalledPolls }) => stalledPolls >= STALLED_POLLS)
+    this.#disconnectWhile(() => this.#isContended, stalled, 'stalled')
+    const isStarved = () => this.waitingCount > 0 && !this.hasRoom
+    this.#starvedPolls = isStarved() ? this.#starvedPolls + 1 : 0
+    if (this.#starvedPolls >= STARVED_POLLS) {
+      // A connection can look busy while some of its calls are never read.
+      const largest = slowest.toSorted((a, b) => b.answerBytes - a.answerBytes)
+      this.#disconnectWhile(isStarved, largest, 'slow')
+      this.#starvedPolls = 0
+    }
+    this.#resume()
+    this.#schedule()
+  }
+
+  /** Connections take turns, one answer each. */
+  #resume(): void {
+    let line = [...this.active].filter(({ waiters }) => waiters.size > 0)
+    line.sort((a, b) => a.rank - b.rank)
+    while (line.length > 0) line = line.filter((account) => account.maybeResume())
+  }
+
+  #slowestFirst(): Account[] {
+    return [...this.active]
+      .filter(({ unreadBytes }) => unreadBytes > 0)
+      .toSorted((a, b) => b.slowness - a.slowness)
+  }
+
+  #disconnectWhile(
+    isNeeded: () => boolean,
+    accounts: readonly Account[],
+    reason: Disconnection['reason'],
+  ): void {
+    for (const account of accounts) if (isNeeded()) account.disconnect(reason)
+  }
+}

@@ -1,0 +1,21 @@
+// The metrics of the client memory budget. They are read at each scrape.
+
+import type { Registry } from '../../../lib/metrics.ts'
+import type { ByteBudget } from './byte-budget.ts'
+
+export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): void {
+  const gauge = (name: string, help: string, read: () => number): void =>
+    registry.gaugeFrom({ name: `raftbase_budget_${name}_bytes`, help }, read)
+  const counter = (name: string, help: string, read: () => number): void =>
+    registry.counterFrom({ name: `raftbase_budget_${name}_total`, help }, read)
+  gauge('limit', 'The value of -client-memory-bytes.', () => budget.limitBytes)
+  gauge('request', 'Memory of unanswered requests.', () => budget.requestBytes)
+  gauge('watcher', 'Memory of watchers.', () => budget.watcherBytes)
+  gauge('answer', 'Memory of unread answers.', () => {
+    budget.measure()
+    return budget.answerBytes
+  })
+  counter('refused_requests', 'Requests and watchers that did not fit.', () => budget.refusedCount)
+  counter('paused_answers', 'Times that an answer waited for memory.', () => budget.pausedCount)
+  counter('closed_connections', 'Slow readers disconnected.', () => budget.disconnectedCount)
+}

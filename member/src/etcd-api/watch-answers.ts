@@ -1,0 +1,119 @@
+// Encodes the answers of the Watch service. Events are encoded for the first watcher that hears of
+// them, and further watchers get the same bytes behind a head of their own.
+
+import type { Call } from '../grpc/connection.ts'
+import { PREFIX_BYTES } from '../grpc/message-reader.ts'
+import { prefixed } from '../grpc/on-the-wire.ts'
+import type { Told } from '../mvcc/store.ts'
+import type { ServingMember } from '../node/facade.ts'
+import type { Writer } from '../wire/writer.ts'
+import type { EncodedEvents, EventFormat } from './last-events.ts'
+import { RECORD_OVERHEAD_BYTES, writeEvent } from './records.ts'
+import type { Services } from './service-context.ts'
+import { newMessage } from './unary.ts'
+
+const WATCH_ID = 2 << 3
+const FRAGMENT = 7 << 3
+const EVENTS = (11 << 3) | 2
+
+/** Copying this much is cheaper than sending it as a piece of its own. */
+const COPIED_BYTES_MAX = 4096
+/** As JSON a message can be this many times as long. */
+const JSON_GROWTH = 4
+
+interface Audience extends EventFormat {
+  readonly id: bigint
+}
+
+export class WatchAnswers {
+  readonly #call: Call
+  readonly #services: Services
+  readonly #member: ServingMember
+
+  constructor(call: Call, services: Services, member: ServingMember) {
+    this.#call = call
+    this.#services = services
+    this.#member = member
+  }
+
+  /** Begins an answer with its header and watch id, and room for `bytes` of keys and values. */
+  begun(revision: number, id: bigint, bytes = 0): Writer {
+    const w = newMessage(2 * RECORD_OVERHEAD_BYTES + bytes)
+    this.#services.headerOf(this.#member).write(w, revision)
+    if (id !== 0n) {
+      w.byte(WATCH_ID)
+      w.int64(id)
+    }
+    return w
+  }
+
+  /** Returns whether the client keeps up. */
+  sendEvents(told: Told, revision: number, audience: Audience): boolean {
+    const encoded =
+      this.#services.lastEvents.find(told, audience) ?? this.#encode(told, revision, audience)
+    const { messages, headBytes } = encoded
+    const hasSameHead = encoded.id === audience.id && encoded.revision === revision
+    // Fragments leave together, so the budget has to take them for one answer.
+    const reservedBytes = messages.length === 1 ? 0 : JSON_GROWTH * messages.reduce(addLength, 0)
+    if (reservedBytes > 0) this.#call.account?.reserve(reservedBytes)
+    let keepsUp = true
+    for (const message of messages) {
+      keepsUp = hasSameHead
+        ? this.#call.send(message)
+        : this.#sendWithHead(message.subarray(headBytes), revision, audience.id)
+    }
+    if (reservedBytes > 0) this.#call.account?.release(reservedBytes)
+    return keepsUp
+  }
+
+  #sendWithHead(events: Uint8Array, revision: number, id: bigint): boolean {
+    const call = this.#call
+    // The gateway, which sets `pieceBytes`, takes pieces only of a call's single answer.
+    const takesPieces = call.sendPiece !== undefined && call.pieceBytes === undefined
+    if (takesPieces && events.length > COPIED_BYTES_MAX) {
+      const head = this.begun(revision, id).finish()
+      call.sendPiece!(prefixed(head, head.length - PREFIX_BYTES + events.length))
+      return call.sendPiece!(events)
+    }
+    const w = this.begun(revision, id, events.length)
+    w.raw(events)
+    return call.send(w.finish())
+  }
+
+  #encode(told: Told, revision: number, audience: Audience): EncodedEvents {
+    const { records, rows } = told
+    const { id, prevKv, fragment } = audience
+    const { watching } = this.#member
+    const messages: Uint8Array[] = []
+    let w = this.begun(revision, id, records.keyLength(rows[0]!) + records.valueLength(rows[0]!))
+    const headBytes = w.length
+    for (const row of rows) {
+      const main = records.modRevision(row)
+      const isCreation = !records.isTombstone(row) && records.createRevision(row) === main
+      const before = prevKv && !isCreation ? watching.before(records.key(row), main) : undefined
+      const bytes = records.valueLength(row) + (before?.value.length ?? 0)
+      if (fragment && w.length > headBytes && w.length + bytes > this.#services.messageBytesMax) {
+        writeFlag(w, FRAGMENT)
+        messages.push(w.finish())
+        w = this.begun(revision, id, bytes)
+      }
+      w.byte(EVENTS)
+      const mark = w.begin()
+      writeEvent(w, { records, row }, before)
+      w.end(mark)
+    }
+    messages.push(w.finish())
+    const encoded = { rows, id, revision, headBytes, messages }
+    this.#services.lastEvents.keep(told, audience, encoded)
+    return encoded
+  }
+}
+
+export function writeFlag(w: Writer, tag: number): void {
+  w.byte(tag)
+  w.bool(true)
+}
+
+function addLength(sum: number, { length }: Uint8Array): number {
+  return sum + length
+}

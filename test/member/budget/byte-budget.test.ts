@@ -1,0 +1,86 @@
+// The rules of the client memory budget, on a clock that the tests move.
+
+import { PassThrough } from 'node:stream'
+import { expect, test } from 'vitest'
+import { ByteBudget, POLL_MS } from '../../../member/src/budget/byte-budget.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
+
+const MIB = 2 ** 20
+
+function scene() {
+  const timers = new ManualTimers()
+  const reasons: string[] = []
+  const budget = new ByteBudget(16 * MIB, {
+    timers,
+    onDisconnect: ({ reason }) => void reasons.push(reason),
+  })
+  const connect = (unreadBytes = 0) => {
+    const handle = { bytesWritten: unreadBytes, writeQueueSize: unreadBytes }
+    const socket = Object.assign(new PassThrough(), { _handle: handle })
+    const account = budget.accountOf(socket)
+    account.bufferedBytes = () => handle.writeQueueSize
+    account.wrote(unreadBytes)
+    return { socket, account, read: (bytes: number) => void (handle.writeQueueSize -= bytes) }
+  }
+  return { timers, budget, reasons, connect }
+}
+
+test('an answer larger than the budget may take its time while nobody waits', () => {
+  const { timers, budget, reasons, connect } = scene()
+  connect(100 * MIB)
+  timers.advance(60_000)
+  expect([reasons, timers.count]).toEqual([[], 0])
+  expect([connect().account.admit(1000), budget.hold(0, MIB)]).toEqual([true, true])
+})
+
+test('a waiting answer gets the room of a stalled client, and a reading client stays', () => {
+  const { timers, reasons, connect } = scene()
+  const [reading, stalled, { account }] = [connect(10 * MIB), connect(6 * MIB), connect()]
+  timers.every(500, () => reading.read(MIB / 4))
+  const admitted = [account.admit(MIB)]
+  account.wait({}, MIB, () => admitted.push(account.admit(MIB)))
+  timers.advance(2000 - POLL_MS)
+  expect([admitted, reasons]).toEqual([[false], []])
+  timers.advance(POLL_MS)
+  expect([admitted, reasons]).toEqual([[false, true], ['stalled']])
+  expect([reading.socket.destroyed, stalled.socket.destroyed]).toEqual([false, true])
+})
+
+test('a client that reads a trickle keeps others waiting for 20 seconds at most', () => {
+  const { timers, budget, reasons, connect } = scene()
+  const slow = connect(100 * MIB)
+  timers.every(500, () => slow.read(MIB / 4))
+  connect().account.wait({}, MIB, () => {})
+  timers.advance(20_000)
+  expect([reasons, budget.waitingCount]).toEqual([['slow'], 0])
+})
+
+test('only as many waiters resume as fit, the smaller answers first', () => {
+  const { timers, connect } = scene()
+  const resumed: number[] = []
+  for (const size of [30, 20, 1]) connect().account.wait({}, size * MIB, () => resumed.push(size))
+  timers.advance(POLL_MS)
+  expect(resumed).toEqual([1, 20])
+})
+
+test('answers that cannot wait are bounded at once, and so is the number of waiters', () => {
+  const { budget, connect } = scene()
+  for (let i = 0; i < 100; i++) connect(MIB)
+  expect(budget.unreadBytes).toBeLessThanOrEqual(33 * MIB)
+  const { account, socket } = connect()
+  for (let i = 0; i < 20_000; i++) account.wait({}, MIB, () => {})
+  expect([socket.destroyed, budget.waitingCount]).toEqual([true, 0])
+})
+
+test('the watchers of one connection leave room for other watchers, requests and answers', () => {
+  const { budget, connect } = scene()
+  const [{ account: greedy }, { account: other }] = [connect(), connect()]
+  for (let i = 0; i < 20_000; i++) budget.maybeAddWatcher(1024, greedy)
+  expect(budget.watcherBytes).toBe(7 * MIB)
+  expect(budget.maybeAddWatcher(1024, other)).toBe(true)
+  expect([budget.hold(0, 8 * MIB), budget.hold(0, MIB), other.admit(MIB)]).toEqual([
+    true,
+    false,
+    true,
+  ])
+})

@@ -1,0 +1,70 @@
+// A member with the smallest budget closes clients that do not read, and serves all that do.
+
+import { connect } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
+import { describe, expect, test } from 'vitest'
+import {
+  budgetMetric,
+  expectBoundedPeak,
+  expectMixWithinBudget,
+  startSmallMember,
+  times,
+  VALUE,
+} from './mixed-clients.ts'
+
+async function lengthOf(url: string, init?: RequestInit): Promise<number> {
+  return (await (await fetch(url, init)).bytes()).length
+}
+
+describe.each(['own', 'node'])('with -client-http2=%s', (http2) => {
+  test.each([2, 3])('clients that never read stay within the budget (seed %i)', async (seed) => {
+    await expectMixWithinBudget({ seed, http2, extraCount: 30 })
+  })
+
+  test('readers that ask for many times the budget at once get everything', async () => {
+    const { member, client } = await startSmallMember(http2)
+    const gateway = `http://127.0.0.1:${member.clientPort}/v3/kv/range`
+    const body = JSON.stringify({ key: btoa('a') })
+    const lengths = await Promise.all([
+      ...times(60, async () => (await client.range({ key: 'a' })).kvs[0]!.value.length),
+      ...times(60, async (i) => {
+        const watch = client.watch()
+        watch.create({ key: 'b', watchId: BigInt(i), startRevision: 1n })
+        await watch.next()
+        const { watchId, events } = await watch.next()
+        expect(watchId).toBe(BigInt(i))
+        return events[0]!.kv!.value.length
+      }),
+      ...times(
+        3,
+        async () =>
+          (await client.put({ key: 'c', value: VALUE, prevKv: true })).prevKv!.value.length,
+      ),
+      ...times(40, () => lengthOf(`${member.api}/v1/kv/a`)),
+      ...times(4, () => lengthOf(`${member.api}/v1/kv`)),
+      ...times(40, () => lengthOf(gateway, { method: 'POST', body })),
+    ])
+    expect(Math.min(...lengths)).toBe(VALUE.length)
+    expect(await budgetMetric(member, 'paused_answers_total')).toBeGreaterThan(0)
+    expect(await budgetMetric(member, 'closed_connections_total')).toBe(0)
+    expectBoundedPeak(member)
+  })
+})
+
+test('a steady reader of pipelined answers above the budget is not taken for stalled', async () => {
+  const { member, client } = await startSmallMember('own')
+  const socket = connect(member.apiPort, '127.0.0.1')
+  const request = 'GET /v1/kv HTTP/1.1\r\nhost: x\r\n'
+  socket.write(`${request}\r\n${request}connection: close\r\n\r\n`)
+  const listBytes = 3 * 6 * VALUE.length
+  let waiting: Promise<unknown> | undefined
+  let bytes = 0
+  for await (const { length } of socket as AsyncIterable<Buffer>) {
+    waiting ??= client.range({ key: 'a' })
+    bytes += length
+    // The first list is read at 4 MB a second.
+    if (bytes < listBytes) await setTimeout(length / 4000)
+  }
+  await waiting
+  expect(bytes).toBeGreaterThan(2 * listBytes)
+})
