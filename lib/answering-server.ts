@@ -26,6 +26,8 @@ interface AnsweringOptions {
   readonly answer: (request: Question) => ShortAnswer | Promise<ShortAnswer>
   /** Whether it serves a request by itself, body and all. May throw as long as it has not begun to. */
   readonly takeOver?: (request: IncomingMessage, response: ServerResponse) => boolean
+  /** This is called once the result of `answer` is written. The client may not have read it. */
+  readonly onAnswered?: (response: ServerResponse) => void
   readonly failure: ShortAnswer
   /** Somebody begins to speak HTTP/2, which is refused. */
   readonly onHttp2?: (remoteAddress: string | undefined) => void
@@ -90,13 +92,14 @@ function refusal(code: string | undefined): string {
 async function respond(
   request: IncomingMessage,
   response: ServerResponse,
-  { answer, takeOver, failure, log }: AnsweringOptions,
+  { answer, takeOver, onAnswered, failure, log }: AnsweringOptions,
 ): Promise<void> {
   const { method = '', url = '/' } = request
   try {
     if (takeOver?.(request, response) === true) return
     request.resume()
     write(response, method, await answer({ method, ...parseTarget(url) }))
+    onAnswered?.(response)
   } catch (err) {
     log.error({ err, method }, 'request failed')
     if (response.headersSent) response.destroy()

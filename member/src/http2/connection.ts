@@ -111,6 +111,11 @@ export class ServerConnection {
     return this.#streams.size > 0
   }
 
+  /** The bytes of frames that the kernel has not taken yet. */
+  get waitingBytes(): number {
+    return this.#writer.waitingBytes
+  }
+
   *users(): Generator<StreamUser, void> {
     for (const { user } of this.#streams.values()) yield user
   }
@@ -288,7 +293,7 @@ export class ServerConnection {
     sender.closed.opened(id, this.#lastStream)
     this.#lastStream = id
     this.#guard.allowReplies()
-    const isFull = sender.openCount >= limits.streamsMax || sender.unsentBytes > limits.busyBytes
+    const isFull = sender.openCount >= limits.streamsMax
     if (isFull || this.#lastServed !== undefined) {
       this.#refuse(id, REFUSED_STREAM)
       return
@@ -412,11 +417,6 @@ export class ServerConnection {
   #flushed(): void {
     this.#maybeEnd()
     if (this.#writer.waitingBytes > BOUNDS.unreadBytes) this.fail(ENHANCE_YOUR_CALM, NOT_READ)
-    const more = this.#sender.unsentBytes - this.#options.limits.unsentBytesMax
-    if (more <= 0) return
-    // One answer may be as large as it likes.
-    for (const { unsentBytes } of this.#streams.values()) if (unsentBytes >= more) return
-    this.fail(ENHANCE_YOUR_CALM, NOT_READ)
   }
 
   #maybeEnd(): void {

@@ -9,10 +9,6 @@ export interface Http2Limits {
   /** Bytes a client may have on the way to us: of one stream, and of all streams. */
   readonly streamWindowBytes: number
   readonly windowBytes: number
-  /** Of answers that a client has not taken: beyond this new streams are refused. */
-  readonly busyBytes: number
-  /** The same, beside the largest answer: beyond this the connection ends. */
-  readonly unsentBytesMax: number
 }
 
 /** The same for every connection. */

@@ -16,8 +16,6 @@ const LIMITS: Http2Limits = {
   headerBytesMax: 8192,
   streamWindowBytes: 100_000,
   windowBytes: 1_000_000,
-  busyBytes: 10_000_000,
-  unsentBytesMax: 10_000_000,
 }
 const HEADERS = packPlain([[':status', '200']])
 const TRAILERS = packPlain([['x-end', 'yes']])
@@ -253,19 +251,6 @@ describe('with a client that', () => {
   ] as const)('%s is told so, and cut off', async (_, bytes, code) => {
     const { port } = await serve()
     expect(await told(port, bytes)).toBe(code)
-  })
-
-  test('asks for much and reads nothing holds a bounded amount of memory', async () => {
-    const { port } = await serve({ unsentBytesMax: 500_000 })
-    const body = frame(0, 0, 1, Buffer.alloc(10_000))
-    const calls = Array.from({ length: 200 }, (_, i) => {
-      const data = Buffer.from(body)
-      data.writeUInt32BE(2 * i + 1, 5)
-      data[4] = 1
-      return Buffer.concat([frame(1, 4, 2 * i + 1, REQUEST), data])
-    })
-    const none = frame(4, 0, 0, Buffer.concat([Buffer.of(0, 4), uint32(0)]))
-    expect(await told(port, [PREFACE, none, ...calls])).toBe(11)
   })
 
   test('keeps no table is sent none', async () => {

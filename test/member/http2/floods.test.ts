@@ -73,17 +73,8 @@ test('a client that never reads answers which are all headers is let go (X4)', a
   expect(client.server.writableLength).toBeLessThan(9_000_000)
 })
 
-test('a client that is far behind with its answers keeps them, and new streams wait for that', async () => {
-  const { client, opened } = await serve({ busyBytes: 100 })
-  await client.say(setting(STREAM_WINDOW, 0), open(1))
-  opened[0]!.stream.send(Buffer.alloc(200))
-  expect(endings(await client.say(open(3)))).toEqual(['3:7'])
-  expect(endings(await client.say(frame(WINDOW_UPDATE, 0, 1, uint32(200)), open(5)))).toEqual([])
-  expect(opened.map(({ stream }) => stream.id)).toEqual([1, 5])
-})
-
 test('a client that takes huge frames may ping while one answer fills its socket', async () => {
-  const { client, opened } = await serve({ unsentBytesMax: 10_000_000 })
+  const { client, opened } = await serve()
   const large = 2 ** 30
   await client.say(
     setting(STREAM_WINDOW, large),
@@ -100,7 +91,7 @@ test('a client that takes huge frames may ping while one answer fills its socket
 })
 
 test('a long answer takes turns with the others for the window of the connection', async () => {
-  const { client, opened } = await serve({ unsentBytesMax: 10_000_000 })
+  const { client, opened } = await serve()
   await client.say(setting(STREAM_WINDOW, 2 ** 30), open(1), open(3))
   opened[0]!.stream.send(Buffer.alloc(1_000_000))
   opened[1]!.stream.send(Buffer.alloc(10))

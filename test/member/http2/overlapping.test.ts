@@ -21,7 +21,7 @@ test.each([1, 2, 3, 4])(
   'answers come whole and within the windows, whatever is cancelled and resized beside them (seed %d)',
   async (seed) => {
     const prng = new SeededPrng(seed)
-    const { client, opened } = await serve({ unsentBytesMax: 10_000_000 })
+    const { client, opened } = await serve()
     await client.say(...IDS.map((id) => open(id, END_STREAM)))
     const windows = new Map([0, ...IDS].map((id) => [id, 65_535]))
     const grow = (id: number, more: number): unknown => windows.set(id, windows.get(id)! + more)

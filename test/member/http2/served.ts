@@ -23,8 +23,6 @@ export const LIMITS: Http2Limits = {
   headerBytesMax: 8192,
   streamWindowBytes: 40_000,
   windowBytes: 100_000,
-  busyBytes: 10_000_000,
-  unsentBytesMax: 1000,
 }
 /** Names of settings. */
 export const [STREAM_WINDOW, FRAME_SIZE] = [4, 5]

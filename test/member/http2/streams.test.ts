@@ -68,7 +68,7 @@ describe('an answer', () => {
   })
 
   test('shares the window of the connection with the others, and goes on when that grows', async () => {
-    const { client, opened } = await serve({ unsentBytesMax: 1_000_000 })
+    const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 1_000_000), open(1), open(3))
     for (const { stream } of opened) {
       stream.headers(STATUS, false)
@@ -81,7 +81,7 @@ describe('an answer', () => {
   })
 
   test('that the socket does not take is waited for, and its user told when it does', async () => {
-    const { client, opened } = await serve({ unsentBytesMax: 2_000_000 })
+    const { client, opened } = await serve()
     const large = uint32(2 ** 30)
     await client.say(setting(STREAM_WINDOW, 2 ** 30), frame(WINDOW_UPDATE, 0, 0, large), open(1))
     const { stream, told } = opened[0]!
@@ -115,7 +115,7 @@ describe('an answer', () => {
   })
 
   test('comes in frames as large as the client takes, its trailers too', async () => {
-    const { client, opened } = await serve({ unsentBytesMax: 1_000_000 })
+    const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 1_000_000), open(1, END_STREAM), open(3))
     for (const { stream } of opened) stream.headers(STATUS, false)
     opened[0]!.stream.send(Buffer.alloc(20_000))
@@ -284,9 +284,9 @@ describe('over a long life', () => {
       expect(await answer(id)).toEqual([])
       await client.say(frame(RESET, 0, id, uint32(8)))
     }
-    // The largest does not count.
-    for (const id of [21, 23]) expect(await answer(id)).toEqual([])
-    expect(await answer(25)).toEqual(['end:11'])
+    await answer(21)
+    const holding = opened.filter(({ stream }) => stream.heldBytes > 0)
+    expect(holding.map(({ stream }) => stream.id)).toEqual([21])
   })
 
   test('pings and settings are answered, answers are not', async () => {
@@ -312,19 +312,10 @@ describe('over a long life', () => {
         socket.write(Buffer.concat(Array.from({ length: 2000 }, () => ping)))
       },
     ],
-    [
-      'asks, with windows as large as there can be',
-      ({ socket }, opened) => {
-        socket.write(open(2 * opened.length + 1))
-        const last = opened.at(-1)
-        last?.stream.headers(STATUS, false)
-        last?.stream.send(Buffer.alloc(100_000))
-      },
-    ],
   ])(
     'a client that only %s and never reads is let go before its answers take much',
     async (_, act) => {
-      const { client, connection, opened, ends } = await serve({ unsentBytesMax: 1_000_000 })
+      const { client, connection, opened, ends } = await serve()
       await client.say(
         setting(STREAM_WINDOW, 2 ** 31 - 1),
         frame(WINDOW_UPDATE, 0, 0, uint32(2 ** 30)),
