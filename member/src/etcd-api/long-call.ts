@@ -50,6 +50,8 @@ export interface LongRequest<Request> {
   writeHeader(w: Writer, revision: number): void
   /** Resolves once the client takes more; rejects once the call is over, so that nothing is worked out for nobody. */
   send(message: Writer): Promise<void>
+  /** As `send`, but `encode` runs only once the memory budget has room for about `bytes`. */
+  sendWithRoom(bytes: number, encode: () => Writer): Promise<void>
 }
 
 interface LongMethod<Request> {
@@ -124,6 +126,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
   async #answer(bytes: Uint8Array): Promise<void> {
     const deadline = this.#endAfter(this.#method.patience?.totalMs)
     try {
+      if (!this.#services.budget.hold(0, bytes.length)) throw new Ended(TOO_MANY_REQUESTS)
       const request = this.#method.decode(bytes)
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
@@ -148,11 +151,13 @@ class LongCall<Request> implements CallHandler, LastingCall {
         },
         writeHeader: (w, revision) => header.write(w, revision),
         send: (message) => this.#send(message),
+        sendWithRoom: (bytes, encode) => this.#sendWithRoom(bytes, encode),
       })
       this.#end(OK, last?.finish())
     } catch (error) {
       if (!this.#isOver) this.#end(this.#endingOf(error))
     } finally {
+      this.#services.budget.hold(bytes.length, 0)
       deadline?.cancel()
     }
   }
@@ -171,6 +176,19 @@ class LongCall<Request> implements CallHandler, LastingCall {
     if (known !== undefined) return known
     this.#services.log.error({ err: error, method: this.#call.path }, 'call failed')
     return FAILURE
+  }
+
+  async #sendWithRoom(bytes: number, encode: () => Writer): Promise<void> {
+    const { account } = this.#call
+    while (!this.#isOver && account?.admit(bytes) === false) {
+      await new Promise<void>((resolve) => {
+        this.#onReady = resolve
+        account.wait(this, bytes, () => this.ready())
+      })
+    }
+    account?.cancel(this)
+    if (this.#isOver) throw new Ended(CANCELED)
+    await this.#send(encode())
   }
 
   async #send(message: Writer): Promise<void> {

@@ -86,7 +86,7 @@ export const observe = long<LeaderRequest>({
         await queue.next(undefined, revision + 1, ({ isDelete }) => !isDelete)
         continue
       }
-      await call.send(told(call, kv, revision))
+      await call.sendWithRoom(kv.value.length, () => told(call, kv, revision))
       // Not from its own revision on: that may be compacted.
       let from = revision + 1
       for (;;) {
@@ -94,7 +94,7 @@ export const observe = long<LeaderRequest>({
         if (change === undefined || change.isDelete) break
         const { record } = change
         from = record.modRevision + 1
-        await call.send(told(call, record, record.modRevision))
+        await call.sendWithRoom(record.value.length, () => told(call, record, record.modRevision))
       }
     }
   },

@@ -18,6 +18,8 @@ const TTL = 3 << 3
 
 /** Renewals of one call without an answer. */
 const RENEWALS_MAX = 100_000
+/** This estimates the memory of one of them. */
+const RENEWAL_BYTES = 256
 
 export function keepAlive(call: Call, services: Services): CallHandler {
   return new KeepAliveCall(call, services)
@@ -33,6 +35,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
   #renewals: Renewal[] = []
   /** So many at the front have left: taking out each by itself would cost as much as there are behind it. */
   #sent = 0
+  #heldBytes = 0
   #isHalfClosed = false
   #isReady = true
   #isOver = false
@@ -57,7 +60,8 @@ class KeepAliveCall implements CallHandler, LastingCall {
       this.#fail(error)
       return
     }
-    if (this.#renewals.length - this.#sent >= RENEWALS_MAX) {
+    const count = this.#renewals.length - this.#sent
+    if (count >= RENEWALS_MAX || !this.#hold(count + 1)) {
       this.#end(TOO_MANY_REQUESTS)
       return
     }
@@ -110,11 +114,19 @@ class KeepAliveCall implements CallHandler, LastingCall {
       writeNumber(w, TTL, BigInt(ttlSeconds!))
       this.#isReady = this.#call.send(w.finish())
     }
+    this.#hold(this.#renewals.length - this.#sent)
     if (2 * this.#sent >= this.#renewals.length) {
       this.#renewals = this.#renewals.slice(this.#sent)
       this.#sent = 0
     }
     if (this.#isHalfClosed && this.#renewals.length === 0) this.#end(OK)
+  }
+
+  /** Returns whether the memory budget has room for this many renewals. */
+  #hold(count: number): boolean {
+    const before = this.#heldBytes
+    this.#heldBytes = count * RENEWAL_BYTES
+    return this.#services.budget.hold(before, this.#heldBytes)
   }
 
   #fail(error: unknown): void {
@@ -131,6 +143,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
     this.#isOver = true
     this.#services.lasting.delete(this)
     for (const renewal of this.#renewals.slice(this.#sent)) this.#member?.leases.abandon(renewal)
+    this.#hold(0)
     this.#renewals = []
     this.#sent = 0
   }
