@@ -7,6 +7,8 @@ import { systemClock } from '../lib/clock.ts'
 import { ERROR_CODES } from '../lib/errors.ts'
 import { Registry } from '../lib/metrics.ts'
 import { registerProcessMetrics } from '../lib/process-metrics.ts'
+import { ByteBudget } from '../member/src/budget/byte-budget.ts'
+import { registerBudgetMetrics } from '../member/src/budget/metrics.ts'
 import { registerProbeMetrics } from '../member/src/client-url/probe-metrics.ts'
 import { registerCallMetrics } from '../member/src/etcd-api/server.ts'
 import { NodeMetrics } from '../member/src/metrics/member-metrics.ts'
@@ -36,6 +38,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   },
   (registry) => void registerCallMetrics(registry, systemClock),
   (registry) => void registerProbeMetrics(registry),
+  (registry) => registerBudgetMetrics(registry, new ByteBudget()),
   (registry) => registerExpiry(registry, () => []),
   (registry) => {
     registerRestMetrics(registry, { inFlight: none, heldBodyBytes: none, openConnections: none })

@@ -19,7 +19,7 @@ import type { MemberConfig } from '../config/config.ts'
 import { ClusterView } from '../console/cluster-view.ts'
 import { DiskSpace } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
-import { openClients, openProbes, openRest } from './front-ends.ts'
+import { createBudget, openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../grpc/connection.ts'
 import { LastContact } from './last-contact.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
@@ -142,7 +142,8 @@ async function openAll(
   const logins = await startLogins(config, lifecycle)
   const starter = createStarter({ ...options, host, metrics, security, logins, view })
   const probeMetrics = registerProbeMetrics(registry)
-  const opening = { config, live, host, log, registry, security, probeMetrics, view }
+  const budget = createBudget({ config, log, registry })
+  const opening = { config, live, host, log, registry, security, probeMetrics, view, budget }
   for (const address of config.listenMetrics) {
     await lifecycle.start({
       name: 'probes',

@@ -41,6 +41,8 @@ export interface KeyChange {
 
 /** None of these may throw. */
 export interface KeyListener {
+  /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
+  admit?(bytes: number): boolean
   /**
    * Changes in the order of their revisions, of which none is split. Their bytes must be copied at once. Returns whether more
    * can be taken; if not, `resume` of the watch says when.

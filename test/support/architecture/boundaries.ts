@@ -34,7 +34,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ['client', 'rest-client'],
   ['rest', 'console', 'client-url', 'metrics'],
   ['etcd-api', 'login'],
-  ['grpc', 'http2'],
+  ['grpc', 'http2', 'budget'],
   ['node'],
   ['apply', 'wal', 'transport', 'listener', 'tls', 'wire'],
   ['raft', 'mvcc', 'lease', 'auth', 'config'],
@@ -58,6 +58,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
 ]
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const TLS: AllowedImport = { path: 'member/src/tls/' }
+const BUDGET: AllowedImport = { path: 'member/src/budget/' }
 const LISTENER: AllowedImport = { path: 'member/src/listener/' }
 const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
@@ -179,6 +180,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       TLS,
       { path: 'member/src/auth/permission-table.ts' },
       LISTENER,
+      BUDGET,
       { path: 'member/src/console/' },
     ],
   },
@@ -206,6 +208,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       TLS,
+      BUDGET,
       { path: 'member/src/http2/' },
       types('member/src/config/'),
       types('member/src/node/auth-node.ts'),
@@ -227,6 +230,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       ETCD_VERSION,
       types('member/src/lease/'),
       types('member/src/config/'),
+      BUDGET,
       { path: 'member/src/grpc/' },
     ],
   },
@@ -242,6 +246,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/node/' },
       ETCD_VERSION,
       { path: 'member/src/etcd-api/' },
+      BUDGET,
       { path: 'member/src/grpc/' },
     ],
   },
@@ -261,6 +266,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     facade: ['migration.ts'],
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
+  { root: 'member/src/budget/', imports: [LIB, LIMITS] },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
   { root: 'member/src/rest-client/', imports: [LIB, types('member/src/rest/contract.ts')] },
   { root: 'member/src/', imports: [LIB] },

@@ -164,6 +164,10 @@ class OneWatch implements WatchOwner, KeyWatch {
     this.#watcher = this.#member.watching.watch(range, this)
   }
 
+  admit(bytes: number): boolean {
+    return this.#listener.admit?.(bytes) ?? true
+  }
+
   tell({ records, rows }: Told): void {
     const changes = rows.map((row) => ({
       key: records.key(row),
