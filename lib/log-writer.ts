@@ -5,6 +5,7 @@
 import { constants, openSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import { systemClock, systemTimers, type Timers } from './clock.ts'
+import { terminalText } from './terminal.ts'
 
 const STDERR_FD = 2
 /** Of lines that wait; a pipe holds as much again. */
@@ -20,6 +21,7 @@ type WriteSome = (bytes: Uint8Array) => number
 export class LogWriter {
   readonly #writeSome: WriteSome
   readonly #timers: Timers
+  readonly #isTerminal: boolean
   /** Whole lines, but for the first, of which a part may be written. Never empty while a gap is still to be reported. */
   readonly #waiting: Uint8Array[] = []
   #waitingBytes = 0
@@ -28,14 +30,15 @@ export class LogWriter {
   /** Whether the last attempt found a reader that may go on. */
   #isSlow = false
 
-  constructor(writeSome: WriteSome, timers: Timers) {
+  constructor(writeSome: WriteSome, timers: Timers, { isTerminal = false } = {}) {
+    this.#isTerminal = isTerminal
     this.#writeSome = writeSome
     this.#timers = timers
   }
 
   /** One line with its end. Written before this returns whenever it can be. */
   write(line: string): void {
-    const bytes = Buffer.from(line)
+    const bytes = Buffer.from(this.#isTerminal ? terminalText(line) : line)
     const isFull = this.#waiting.length > 0 && this.#waitingBytes + bytes.length > WAITING_BYTES_MAX
     // Behind a gap nothing is taken until the gap has been reported: lines keep their order.
     if (isFull || this.#droppedCount > 0) {
@@ -107,7 +110,7 @@ function gapLine(droppedCount: number): string {
 export function standardErrorWriter(): LogWriter {
   const fd = unblockedStandardError()
   let flushesAtExit = false
-  const writer = new LogWriter((bytes) => {
+  const writeSome: WriteSome = (bytes) => {
     try {
       return writeSync(fd, bytes)
     } catch (error) {
@@ -115,7 +118,8 @@ export function standardErrorWriter(): LogWriter {
       flushesAtExit = true
       throw error
     }
-  }, systemTimers)
+  }
+  const writer = new LogWriter(writeSome, systemTimers, { isTerminal: isatty(fd) })
   return writer
 }
 

@@ -5,6 +5,7 @@ import { reachFarHosts } from '../../lib/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/hang-up.ts'
 import { plainArguments } from '../../lib/typed-text.ts'
 import { collectBeforeExit } from '../../lib/exit-collection.ts'
+import { printError } from '../../lib/terminal.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {
@@ -14,7 +15,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   reachFarHosts()
   if (!hasDirectory()) {
     const cure = 'change to one that exists'
-    process.stderr.write(`raftbase: the directory in which it is started was removed: ${cure}\n`)
+    printError(`raftbase: the directory in which it is started was removed: ${cure}\n`)
     return EXIT_FAILED
   }
   const [word] = plainArguments(argv)

@@ -1,10 +1,11 @@
 // What the plugin prints: results on standard output, remarks on standard error, colour only for a terminal that wants it.
-// Text of others goes through `plainText`, so that it cannot steer the terminal. The only importer of yaml.
+// A terminal gets control characters as escapes. This file also renders YAML.
 
 import { once } from 'node:events'
 import { styleText } from 'node:util'
 import { stringify } from 'yaml'
 import { escapeControls } from '../../lib/config.ts'
+import { printError, printOut } from '../../lib/terminal.ts'
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'magenta' | 'blue'
 
@@ -17,11 +18,17 @@ export class Output {
 
   /** Resolves once the reader has room for more. */
   async write(data: string | Uint8Array): Promise<void> {
-    if (!process.stdout.write(data)) await once(process.stdout, 'drain')
+    if (!printOut(data)) await once(process.stdout, 'drain')
   }
 
   lines(lines: readonly string[]): Promise<void> {
     return this.write(lines.map((line) => `${line}\n`).join(''))
+  }
+
+  /** Keeps the colours of `paint`. The caller must pass all foreign text through `plainText`. */
+  async paintedLines(lines: readonly string[]): Promise<void> {
+    if (!this.#hasColor) await this.lines(lines)
+    else if (!process.stdout.write(`${lines.join('\n')}\n`)) await once(process.stdout, 'drain')
   }
 
   data(value: unknown, format: string): Promise<void> {
@@ -29,7 +36,7 @@ export class Output {
   }
 
   remark(text: string): void {
-    process.stderr.write(`${text.split('\n').map(plainText).join('\n')}\n`)
+    printError(`${text.split('\n').map(plainText).join('\n')}\n`)
   }
 
   paint(style: Style, text: string): string {

@@ -5,6 +5,7 @@ import { type BackupMessage, EXIT_REFUSED } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { writeTerminationMessage } from '../../../lib/termination-message.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { type HostPort, parseListenAddress } from '../config/address.ts'
 import { deleteBackup } from '../backup/delete.ts'
 import { BackupFailure, describeFailure, failureOf } from '../backup/failure.ts'
@@ -139,7 +140,7 @@ async function perform(work: Work, address: HostPort | undefined): Promise<Backu
 
 /** Whether the termination message is written, where one is wanted. */
 function report(message: BackupMessage, terminationLog: string | undefined): boolean {
-  process.stdout.write(`${JSON.stringify(message)}\n`)
+  printOut(`${JSON.stringify(message)}\n`)
   const unwritten = writeTerminationMessage(message, terminationLog)
   if (unwritten !== undefined) warn(`${unwritten.file} ${unwritten.reason}`)
   return unwritten === undefined
@@ -150,5 +151,5 @@ function warn(warning: string): void {
 }
 
 function note(line: object): void {
-  process.stderr.write(`${JSON.stringify(line)}\n`)
+  printError(`${JSON.stringify(line)}\n`)
 }

@@ -5,6 +5,7 @@ import { escapeControls } from '../../../lib/config.ts'
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { type ClientFlags, readClientFlags } from './client-settings.ts'
 import { ClusterClient, GaveUpError } from '../rest-client/cluster-client.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
@@ -67,10 +68,10 @@ interface Outlet {
 export async function printOutcome(to: Outlet, run: () => Promise<Printed>): Promise<number> {
   try {
     const { json, text } = await run()
-    process.stdout.write(to.output === 'json' ? `${JSON.stringify(json, null, 2)}\n` : text)
+    printOut(to.output === 'json' ? `${JSON.stringify(json, null, 2)}\n` : text)
     return EXIT_CLEAN
   } catch (error) {
-    process.stderr.write(describeFailure(error, to))
+    printError(describeFailure(error, to))
     return EXIT_FAILED
   }
 }

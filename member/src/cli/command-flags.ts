@@ -10,6 +10,7 @@ import {
 } from '../../../lib/config.ts'
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { parseAsMeant, type Parsed, unwrap } from '../../../lib/typed-text.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { parsePath } from '../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import type { Command } from './command.ts'
@@ -39,7 +40,7 @@ export function readCommandFlags(
     takesArguments: true,
   })
   if (switches.has('help')) {
-    process.stdout.write(commandHelp(command))
+    printOut(commandHelp(command))
     return { exitCode: EXIT_CLEAN }
   }
   return { flags: new CommandFlags({ command, values, switches, words, problems }) }
@@ -117,7 +118,7 @@ export class CommandFlags {
   refusal(): number | undefined {
     const { name } = this.#command
     for (const problem of this.#problems) {
-      process.stderr.write(`raftbase ${name}: ${describeProblem(problem)}\n`)
+      printError(`raftbase ${name}: ${describeProblem(problem)}\n`)
     }
     return this.#problems.length === 0 ? undefined : EXIT_USAGE
   }

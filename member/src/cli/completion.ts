@@ -1,6 +1,7 @@
 // `raftbase completion`: scripts for shells, made from the table of commands.
 
 import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { printOut } from '../../../lib/terminal.ts'
 import { HELP_SWITCH, MEMBER_SETTINGS, MEMBER_SWITCHES, type Setting } from '../config/settings.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command, CommandSetting, CommandTable } from './command.ts'
@@ -16,7 +17,7 @@ export async function runCompletion(
   if ('exitCode' in read) return read.exitCode
   const refusal = read.flags.refusal()
   if (refusal !== undefined) return refusal
-  process.stdout.write(completionScript(read.flags.words[0] as Shell, table))
+  printOut(completionScript(read.flags.words[0] as Shell, table))
   return EXIT_CLEAN
 }
 

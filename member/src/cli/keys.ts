@@ -106,8 +106,9 @@ async function get(cluster: ClusterClient, key: string): Promise<Printed> {
     modRevision: count('mod-revision'),
     version: count('version'),
   }
-  const needsLineEnd = process.stdout.isTTY && bytes.at(-1) !== 0x0a
-  return { json, text: needsLineEnd ? Buffer.concat([bytes, Buffer.from('\n')]) : bytes }
+  if (!process.stdout.isTTY) return { json, text: bytes }
+  const text = shown(json)
+  return { json, text: text.endsWith('\n') ? text : `${text}\n` }
 }
 
 async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {

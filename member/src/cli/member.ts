@@ -8,6 +8,7 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import { readTextFile } from '../../../lib/text-file.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { loadMemberConfig, type MemberConfig } from '../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
 import { LiveConfig } from '../boot/live-config.ts'
@@ -22,12 +23,12 @@ export async function runMember(argv: readonly string[]): Promise<number> {
   if (loaded.kind === 'help') {
     const { memberHelp } = await import('./overview.ts')
     const { COMMAND_TABLE } = await import('./commands.ts')
-    process.stdout.write(memberHelp(COMMAND_TABLE))
+    printOut(memberHelp(COMMAND_TABLE))
     return EXIT_CLEAN
   }
   if (loaded.kind === 'version') {
     const { versionText } = await import('./version.ts')
-    process.stdout.write(versionText(process.env))
+    printOut(versionText(process.env))
     return EXIT_CLEAN
   }
   if (loaded.kind === 'refused') {
@@ -94,7 +95,7 @@ function refuse(problems: readonly ConfigProblem[], terminationLog: string | und
   }
   const isUsage = problems.some((problem) => problem.kind === 'usage')
   if (isUsage || process.stderr.isTTY) {
-    for (const problem of problems) process.stderr.write(`raftbase: ${describeProblem(problem)}\n`)
+    for (const problem of problems) printError(`raftbase: ${describeProblem(problem)}\n`)
   } else {
     const log = createLogger({ level: 'info' })
     for (const { field, given, reason, accepted } of problems) {

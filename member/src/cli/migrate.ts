@@ -2,6 +2,7 @@
 
 import { systemClock } from '../../../lib/clock.ts'
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
+import { printError } from '../../../lib/terminal.ts'
 import { parseAdvertiseUrl } from '../config/address.ts'
 import {
   type MigrationOptions,
@@ -82,7 +83,7 @@ async function run(given: Given): Promise<Printed> {
   const stop = new AbortController()
   const onSignal = (): void => stop.abort()
   for (const name of SIGNALS) process.once(name, onSignal)
-  const report = progressPrinter(systemClock, (line) => process.stderr.write(line))
+  const report = progressPrinter(systemClock, (line) => printError(line))
   try {
     return describeSwitch(await migrate({ ...given, signal: stop.signal, report }))
   } catch (error) {

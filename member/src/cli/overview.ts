@@ -1,6 +1,7 @@
 // What `--help` says of the program, and of a group of commands: made from the table of commands and that of settings.
 
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { MEMBER_SETTINGS, MEMBER_SWITCHES } from '../config/settings.ts'
 import type { CommandTable } from './command.ts'
 import { commandsOf, findCommand, topLevelNames } from './find-command.ts'
@@ -32,7 +33,7 @@ export async function runHelp(argv: readonly string[], table: CommandTable): Pro
   const found = findCommand(words, table)
   if (found.kind === 'command') return show(commandHelp(found.command))
   if (found.kind === 'group') return show(groupHelp(found.group, table))
-  process.stderr.write(found.problem)
+  printError(found.problem)
   return EXIT_USAGE
 }
 
@@ -72,6 +73,6 @@ function usageLines(lines: readonly (readonly [string, string])[]): string {
 }
 
 function show(text: string): number {
-  process.stdout.write(text)
+  printOut(text)
   return EXIT_CLEAN
 }

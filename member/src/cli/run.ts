@@ -1,6 +1,7 @@
 // Finds a command by its words and runs it.
 
 import { EXIT_USAGE } from '../../../lib/exit-codes.ts'
+import { printError } from '../../../lib/terminal.ts'
 import { COMMAND_TABLE } from './commands.ts'
 import { commandsOf, findCommand } from './find-command.ts'
 
@@ -27,6 +28,6 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
 }
 
 function refuse(problem: string): number {
-  process.stderr.write(problem)
+  printError(problem)
   return EXIT_USAGE
 }

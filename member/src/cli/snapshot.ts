@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import { reasonOf } from '../../../lib/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
+import { printError } from '../../../lib/terminal.ts'
 import { loadSnapshot, type SnapshotDescription } from '../node/snapshots/restore.ts'
 import { oneOf } from '../config/setting-values.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
@@ -139,7 +140,7 @@ async function attempt(
   try {
     const { chunks, headers } = download
     const onLeftover = (err: unknown): void => {
-      process.stderr.write(`raftbase: ${temporary} is left behind: ${reasonOf(err)}\n`)
+      printError(`raftbase: ${temporary} is left behind: ${reasonOf(err)}\n`)
     }
     const saving = { fs, path, temporary, chunks, replaces, onLeftover }
     const file = await savePortableSnapshot(saving)

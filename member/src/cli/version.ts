@@ -1,6 +1,7 @@
 // `raftbase --version`: four lines as etcd prints them; tools parse the first.
 
 import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { printOut } from '../../../lib/terminal.ts'
 import { VERSION } from '../version.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
@@ -11,7 +12,7 @@ export async function runVersion(command: Command, argv: readonly string[]): Pro
   if ('exitCode' in read) return read.exitCode
   const refusal = read.flags.refusal()
   if (refusal !== undefined) return refusal
-  process.stdout.write(versionText(process.env))
+  printOut(versionText(process.env))
   return EXIT_CLEAN
 }
 

@@ -3,6 +3,7 @@
 import { systemClock } from '../../../lib/clock.ts'
 import { escapeControls } from '../../../lib/config.ts'
 import { reasonOf } from '../../../lib/connection-reason.ts'
+import { printOut } from '../../../lib/terminal.ts'
 import type { KeyEntry } from '../rest/contract.ts'
 import { CommandError, printOutcome } from './client-command.ts'
 import { readClientFlags } from './client-settings.ts'
@@ -50,13 +51,13 @@ export async function runWatch(command: Command, argv: readonly string[]): Promi
 }
 
 function printJson(type: string, data: string): void {
-  process.stdout.write(`${JSON.stringify({ type, ...(JSON.parse(data) as object) })}\n`)
+  printOut(`${JSON.stringify({ type, ...(JSON.parse(data) as object) })}\n`)
 }
 
 function printText(type: string, data: string): void {
   const entry = JSON.parse(data) as KeyEntry
   const words = [type, shownKey(entry), ...(type === 'put' ? [shown(entry)] : [])]
-  process.stdout.write(`${words.map(escapeControls).join(' ')}\n`)
+  printOut(`${words.map(escapeControls).join(' ')}\n`)
 }
 
 /** Resolves when `signal` aborts; rejects when nobody has answered for `timeoutMs`, or what was missed is compacted. */

@@ -52,7 +52,8 @@ async function run(invocation: Invocation): Promise<number> {
   const first = all.filter(isWanted)
   const print = async (line: LogLine) => {
     const text = render(line, flags, output)
-    if (text !== undefined) await output.write(`${text}\n`)
+    if (text === undefined) return
+    await (flags.text('output') === 'json' ? output.lines([text]) : output.paintedLines([text]))
   }
   const follower = new Follower({
     first,
@@ -122,7 +123,7 @@ function render({ member, time, text }: LogLine, flags: Flags, output: Output): 
   const message = typeof fields['msg'] === 'string' ? fields['msg'] : ''
   return [
     output.paint('dim', `${time.slice(0, 23)}Z`),
-    output.paint(MEMBER_STYLES[ordinal % MEMBER_STYLES.length]!, member),
+    output.paint(MEMBER_STYLES[ordinal % MEMBER_STYLES.length]!, plainText(member)),
     output.paint(levelStyle, plainText(level).toUpperCase().padEnd(5)),
     plainText(message) + output.paint('dim', plainText(details.join(''))),
   ].join(' ')

@@ -35,6 +35,8 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   const isVerbose = flags.isSet('verbose')
   if (format !== undefined) await output.data(picture, format)
   else
-    await output.lines(screenOf(picture, { cluster, nowMs, where: api.where, isVerbose, output }))
+    await output.paintedLines(
+      screenOf(picture, { cluster, nowMs, where: api.where, isVerbose, output }),
+    )
   return ['Well', 'Busy', 'Hibernated'].includes(picture.verdict) ? EXIT_CLEAN : EXIT_NOT_WELL
 }

@@ -41,7 +41,7 @@ export function screenOf(picture: Picture, options: ScreenOptions): string[] {
     plain(one.message),
   ])
   const blocks = [
-    [`${output.paint('bold', output.paint(style, headline))}: ${plainText(summary)}`],
+    [`${output.paint('bold', output.paint(style, plainText(headline)))}: ${plainText(summary)}`],
     ...findingBlocks(findings, style, options),
     nextSteps(picture, options),
     tableOf(factsOf(picture, options)),

@@ -6,6 +6,7 @@ import { relative, resolve } from 'node:path'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../../lib/exit-codes.ts'
 import { stopSignal } from '../../../../lib/lifecycle.ts'
+import { printError, printOut } from '../../../../lib/terminal.ts'
 import { STOP_TIMEOUT_MS } from '../../config/limits.ts'
 import { integerIn, parseDataDir } from '../../config/setting-values.ts'
 import { DEV_MEMBER_COUNTS, DEV_PORT_OFFSET_MAX } from '../../config/settings.ts'
@@ -53,7 +54,7 @@ export async function runDev(command: Command, argv: readonly string[]): Promise
   const plan = planMembers({ count, dataDir, workingDirectory, portOffset, isSecure })
   const obstacle = await findObstacle(plan, dataDir)
   if (obstacle !== undefined) {
-    process.stderr.write(`raftbase dev: ${obstacle}\n`)
+    printError(`raftbase dev: ${obstacle}\n`)
     return EXIT_FAILED
   }
   if (!isSecure) return new DevCluster(plan).run()
@@ -117,14 +118,14 @@ class DevCluster {
       return complain(`killed ${killed.join(', ')}, which did not stop in time`)
     // Ctrl-C has left a mark on the line.
     const start = process.stdout.isTTY ? '\n' : ''
-    process.stdout.write(`${start}stopped ${count === 1 ? '1 member' : `${count} members`}\n`)
+    printOut(`${start}stopped ${count === 1 ? '1 member' : `${count} members`}\n`)
     return EXIT_CLEAN
   }
 
   #onLogLine(member: PlannedMember, line: LogLine): void {
     // Members that stop lose sight of each other, which is worth a warning only when nobody asked for it.
     if (SHOWN_LEVELS.has(line.level) && !(this.#stopping && line.level === 'warn')) {
-      process.stderr.write(`${member.name}  ${line.level}  ${renderLogLine(line)}\n`)
+      printError(`${member.name}  ${line.level}  ${renderLogLine(line)}\n`)
     }
     this.#wake.resolve()
   }
@@ -133,7 +134,7 @@ class DevCluster {
     if (!this.#stopping) {
       const how = signal === null ? `exit code ${code}` : `signal ${signal}`
       const why = lastError === undefined ? '' : `: ${renderLogLine(lastError)}`
-      process.stderr.write(`${member.name}  ended by itself (${how})${why}\n`)
+      printError(`${member.name}  ended by itself (${how})${why}\n`)
     }
     if (this.#members.running.length === 0) this.#allEnded.resolve(undefined)
     this.#wake.resolve()
@@ -179,7 +180,7 @@ class DevCluster {
   #maybeShow(views: readonly MemberView[]): boolean {
     const nowMs = systemClock.monotonicMs()
     const isRefused = views.some(({ seen }) => seen === 'refusing')
-    if (isRefused && !this.#wasRefused) process.stdout.write(howToLook(this.#plan[0]!.apiUrl))
+    if (isRefused && !this.#wasRefused) printOut(howToLook(this.#plan[0]!.apiUrl))
     this.#wasRefused = isRefused
     if (isRefused) {
       this.#leaderSinceMs = nowMs
@@ -193,7 +194,7 @@ class DevCluster {
     const sinceMs = nowMs - this.#leaderSinceMs
     if (leadership === undefined) {
       if (sinceMs >= NO_LEADER_MS && !this.#stopping) {
-        process.stderr.write(`raftbase dev: no leader for ${Math.round(sinceMs / 1000)} s\n`)
+        printError(`raftbase dev: no leader for ${Math.round(sinceMs / 1000)} s\n`)
         this.#leaderSinceMs = nowMs
       }
       return false
@@ -201,10 +202,10 @@ class DevCluster {
     if (leadership.leader === this.#shownLeader) return true
     if (!leadership.isAgreed && sinceMs < AGREEMENT_MS) return false
     const separator = this.#shownLeader === undefined ? '' : '\n'
-    process.stdout.write(separator + renderViews(views, leadership))
-    process.stdout.write(`\n${renderConsoleLink(views, leadership)}\n`)
+    printOut(separator + renderViews(views, leadership))
+    printOut(`\n${renderConsoleLink(views, leadership)}\n`)
     if (this.#certificates !== undefined && this.#shownLeader === undefined) {
-      process.stdout.write(`\n${howToConnect(this.#certificates, this.#plan[0]!.apiUrl)}\n`)
+      printOut(`\n${howToConnect(this.#certificates, this.#plan[0]!.apiUrl)}\n`)
     }
     this.#shownLeader = leadership.leader
     return true
@@ -232,6 +233,6 @@ function howToLook(apiUrl: string): string {
 }
 
 function complain(what: string): number {
-  process.stderr.write(`raftbase dev: ${what}\n`)
+  printError(`raftbase dev: ${what}\n`)
   return EXIT_FAILED
 }
