@@ -10,6 +10,7 @@ import { runProcess } from '../../lib/lifecycle.ts'
 import { createLogger } from '../../lib/logger.ts'
 import { readTextFile } from '../../lib/text-file.ts'
 import { collectBeforeExit } from '../../lib/exit-collection.ts'
+import { printError, printOut } from '../../lib/terminal.ts'
 import { loadOperatorConfig } from './config.ts'
 import { startOperator } from './operator.ts'
 import { helpText } from './settings.ts'
@@ -30,11 +31,11 @@ export async function main(argv: readonly string[]): Promise<number> {
     hostName: hostname(),
   })
   if (loaded.kind === 'help') {
-    process.stdout.write(helpText())
+    printOut(helpText())
     return EXIT_CLEAN
   }
   if (loaded.kind === 'version') {
-    process.stdout.write(`raftbase-operator Version: ${VERSION}\n`)
+    printOut(`raftbase-operator Version: ${VERSION}\n`)
     return EXIT_CLEAN
   }
   if (loaded.kind === 'refused') return refuse(loaded.problems)
@@ -57,7 +58,7 @@ function refuse(problems: readonly ConfigProblem[]): number {
   const isUsage = problems.some((problem) => problem.kind === 'usage')
   if (isUsage || process.stderr.isTTY) {
     for (const problem of problems) {
-      process.stderr.write(`raftbase-operator: ${describeProblem(problem)}\n`)
+      printError(`raftbase-operator: ${describeProblem(problem)}\n`)
     }
   } else {
     const log = createLogger({ level: 'info' })

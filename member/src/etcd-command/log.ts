@@ -2,6 +2,7 @@
 // or in columns, to the places of --log-outputs. Each line of the member's logger is written anew; there are few of them.
 
 import { openSync, writeSync } from 'node:fs'
+import { isatty } from 'node:tty'
 import { getCallSites } from 'node:util'
 import { systemTimers } from '../../../lib/clock.ts'
 import { LOG_LEVELS, type LogLevel } from '../../../lib/log-level.ts'
@@ -112,7 +113,9 @@ function openOutputs(given: Given, found: Findings): readonly LogWriter[] {
     if (output === 'stderr') return [standardErrorWriter()]
     try {
       const fd = output === 'stdout' ? standardOutput() : openSync(output, 'a', 0o644)
-      return [new LogWriter((bytes) => writeSync(fd, bytes), systemTimers)]
+      return [
+        new LogWriter((bytes) => writeSync(fd, bytes), systemTimers, { isTerminal: isatty(fd) }),
+      ]
     } catch (error) {
       const why = whyUnwritable((error as NodeJS.ErrnoException).code)
       found.problems.push(invalidValue(output, field, why))

@@ -8,6 +8,7 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import type { Running } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import { printError, printOut } from '../../../lib/terminal.ts'
 import { serveMember } from '../cli/serve-member.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { VERSION } from '../version.ts'
@@ -30,11 +31,11 @@ export async function runEtcd(argv: readonly string[]): Promise<number> {
     case 'help':
     case 'version': {
       const { helpText, versionText } = await import('./help.ts')
-      process.stdout.write(line.kind === 'help' ? helpText() : versionText(process.env))
+      printOut(line.kind === 'help' ? helpText() : versionText(process.env))
       return EXIT_CLEAN
     }
     case 'malformed':
-      process.stderr.write(`${line.problem}\nUsage: "raftbase etcd --help" lists the flags.\n`)
+      printError(`${line.problem}\nUsage: "raftbase etcd --help" lists the flags.\n`)
       return EXIT_USAGE
     case 'stray':
       return refuse(
