@@ -126,6 +126,7 @@ export class ServerConnection {
   /** To be called at intervals: floods are counted anew, and a client has until the second time to end headers or take our last words. */
   look(): void {
     this.#guard.look()
+    this.#writer.shrink()
     if (this.#isOver && ++this.#lateLooks > 1) this.#socket.destroy()
     const isInHeaders = this.#headers !== undefined || this.#frames.isInHeaders
     if (isInHeaders && ++this.#headerLooks > 1) this.fail(ENHANCE_YOUR_CALM, 'headers do not end')
@@ -397,7 +398,9 @@ export class ServerConnection {
       this.#guard.countReply()
       return
     }
-    this.#guard.countReset()
+    // Cancelling is the normal end of a stream that is being answered, such as a watch.
+    if (stream.hasHeaders) this.#guard.countReply()
+    else this.#guard.countCancel(this.#sender.openCount)
     stream.isClientDone = true
     this.#sender.forget(stream)
   }

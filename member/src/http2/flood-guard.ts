@@ -18,18 +18,32 @@ const REPLIES_EARNED = 20
 
 export class FloodGuard {
   #resets = 0
+  #cancels = 0
+  /** The most streams that were open at a cancellation since the last look. */
+  #openPeak = 0
   #emptyFrames = 0
   #settings = 0
   #repliesLeft = REPLIES_MIN
 
   look(): void {
     this.#resets = 0
+    this.#cancels = 0
+    this.#openPeak = 0
     this.#settings = 0
     this.#repliesLeft = Math.max(this.#repliesLeft, REPLIES_MIN)
   }
 
   countReset(): void {
     if (++this.#resets > RESETS_MAX) throw flood('too many streams are reset')
+  }
+
+  /**
+   * The client cancels an unanswered stream, one of `openCount`. Between two looks it may cancel as
+   * many as it had open at once. A flood opens and cancels streams again and again.
+   */
+  countCancel(openCount: number): void {
+    this.#openPeak = Math.max(this.#openPeak, openCount)
+    if (++this.#cancels >= this.#openPeak) this.countReset()
   }
 
   countEmpty(): void {

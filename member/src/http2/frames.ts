@@ -48,7 +48,9 @@ export const INITIAL_WINDOW_BYTES = 65_535
 export const WINDOW_MAX = 2 ** 31 - 1
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-const BLOCK_BYTES_MIN = 16_384
+const NO_BLOCK = Buffer.alloc(0)
+/** A block starts small and doubles with the traffic, because most connections are idle. */
+const BLOCK_BYTES_MIN = 512
 const BLOCK_BYTES_MAX = 65_536
 /** Longer pieces leave as they are, without a copy. */
 const COPY_MAX = 2048
@@ -56,7 +58,7 @@ const COPY_MAX = 2048
 /** What leaves together: frames of one turn, in as few pieces as there can be. */
 export class Outgoing {
   #pieces: Uint8Array[] = []
-  #block = Buffer.allocUnsafeSlow(BLOCK_BYTES_MIN)
+  #block = NO_BLOCK
   #from = 0
   #at = 0
   readonly #isAllWritten: () => boolean
@@ -116,13 +118,22 @@ export class Outgoing {
     return pieces
   }
 
+  /** Gives up a block that a burst has grown. The next frame allocates another one. */
+  shrink(): void {
+    if (this.#block.length > BLOCK_BYTES_MIN) this.#replaceBlock(NO_BLOCK)
+  }
+
+  #replaceBlock(block: Buffer<ArrayBuffer>): void {
+    this.#cut()
+    this.#block = block
+    this.#from = 0
+    this.#at = 0
+  }
+
   #room(length: number): number {
     if (this.#at + length > this.#block.length) {
-      this.#cut()
-      const bytes = Math.max(BLOCK_BYTES_MIN, Math.min(BLOCK_BYTES_MAX, 2 * this.bytes))
-      this.#block = Buffer.allocUnsafeSlow(bytes)
-      this.#from = 0
-      this.#at = 0
+      const bytes = Math.max(BLOCK_BYTES_MIN, Math.min(BLOCK_BYTES_MAX, 2 * (this.bytes + length)))
+      this.#replaceBlock(Buffer.allocUnsafeSlow(bytes))
     }
     const at = this.#at
     this.#at += length

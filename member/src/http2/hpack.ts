@@ -40,12 +40,14 @@ const FIELD_OVERHEAD = 32
 /** Of the table, unless our settings say otherwise; they do not. */
 export const TABLE_BYTES = 4096
 
+const NO_BYTES = new Uint8Array(0)
+
 export class HeaderReader {
   /** Newest first. */
   readonly #table: Field[] = []
   #tableBytes = 0
   #limitBytes = TABLE_BYTES
-  #bytes: Uint8Array = new Uint8Array(0)
+  #bytes: Uint8Array = NO_BYTES
   #at = 0
   /** The last block and its fields, if reading it again gives the same. */
   #last: { readonly block: Uint8Array; readonly fields: readonly Field[] } | undefined
@@ -75,6 +77,8 @@ export class HeaderReader {
       bytes += sizeOf(field)
       if (bytes <= listBytesMax) fields.push(field)
     }
+    // The block is part of a whole read from the socket, which an idle connection must not keep.
+    this.#bytes = NO_BYTES
     if (bytes > listBytesMax) return undefined
     if (isConstant) this.#last = { block: Uint8Array.from(block), fields }
     return fields

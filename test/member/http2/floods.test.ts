@@ -123,3 +123,16 @@ test('a busy client may cancel as many calls as are answered, and acknowledge ev
     expect(endings(await client.say(updates))).toEqual([])
   }
 })
+
+test('streams that are being answered may be cancelled again and again, others only once', async () => {
+  const { client, opened } = await serve()
+  const round = async (first: number, { isAnswered = false } = {}) => {
+    await client.say(many(1500, (i) => [open(first + 2 * i)]))
+    for (const { stream } of opened.splice(0)) if (isAnswered) stream.headers(STATUS, false)
+    return endings(await client.say(many(1500, (i) => [frame(RESET, 0, first + 2 * i, uint32(8))])))
+  }
+  expect(await round(1, { isAnswered: true })).toEqual([])
+  expect(await round(3001, { isAnswered: true })).toEqual([])
+  expect(await round(6001)).toEqual([])
+  expect(await round(9001)).toEqual(['end:11'])
+})

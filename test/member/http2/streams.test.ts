@@ -266,7 +266,8 @@ describe('over a long life', () => {
       expect(endings(await client.say(Buffer.concat([...nothings, data])))).toEqual([])
     }
     id += 2
-    const resets = Array.from({ length: 1001 }, cancelled).flat()
+    // The stream that is still open allows one more.
+    const resets = Array.from({ length: 1002 }, cancelled).flat()
     expect(endings(await client.say(Buffer.concat(resets)))).toEqual(['end:11'])
   })
 
