@@ -11,6 +11,7 @@ import {
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { FloodGuard } from '../http2/flood-guard.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
@@ -38,6 +39,8 @@ interface Http2Options {
 
 type CallOptions = Http2Options & {
   readonly calls: Set<Http2Call>
+  /** A call has closed before its answer began. */
+  readonly onCancel: () => void
   readonly commonName: string | undefined
 }
 
@@ -51,6 +54,9 @@ const SESSION_MEGABYTES_MAX = 64
 const IDLE_PINGS_MAX = 100
 /** Frames of settings between two requests. Node.js bounds only those whose answers are not read. */
 const SETTINGS_MAX = 1000
+/** Node.js counts every reset, so its bound for ten seconds must exceed the open calls. */
+const SPARE_RESETS = 1000
+const RESETS_MAX = 100_000
 
 const HEADERS = { ':status': 200, 'content-type': GRPC_TYPE, 'grpc-accept-encoding': 'identity' }
 const WITH_TRAILERS = { waitForTrailers: true }
@@ -64,6 +70,7 @@ export class NodeConnection {
   readonly #session: ServerHttp2Session
   readonly #options: CallOptions
   readonly #calls = new Set<Http2Call>()
+  readonly #guard = new FloodGuard()
   /** Requests that are not gRPC. */
   #plainCount = 0
   #idlePings = 0
@@ -81,9 +88,17 @@ export class NodeConnection {
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
     this.#socket = socket
-    this.#options = { ...options, calls: this.#calls, commonName: verifiedCommonName(socket) }
+    this.#options = {
+      ...options,
+      calls: this.#calls,
+      commonName: verifiedCommonName(socket),
+      onCancel: () => this.#onCancel(),
+    }
+    const resets = Math.min(limits.callsMax + SPARE_RESETS, RESETS_MAX)
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
+      streamResetBurst: resets,
+      streamResetRate: Math.ceil(resets / 10),
       settings: {
         maxConcurrentStreams: limits.callsMax,
         maxHeaderListSize: limits.headerBytesMax,
@@ -128,6 +143,7 @@ export class NodeConnection {
    * own timeout of a session outlives the session and holds it until it is over.
    */
   look(): void {
+    this.#guard.look()
     for (const call of this.#calls) call.endIfLate()
     this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
     if (this.#idleLooks > this.#options.limits.idleLooksMax) this.#session.close()
@@ -155,6 +171,14 @@ export class NodeConnection {
 
   get #isBusy(): boolean {
     return this.#calls.size > 0 || this.#plainCount > 0
+  }
+
+  #onCancel(): void {
+    try {
+      this.#guard.countCancel(this.#calls.size)
+    } catch (flood) {
+      this.#sendAway((flood as Error).message)
+    }
   }
 
   #onPing(): void {
@@ -338,6 +362,7 @@ class Http2Call implements Call {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#reader?.close()
+    if (!this.#stream.headersSent) this.#options.onCancel()
     this.#options.calls.delete(this)
     try {
       this.#handler.closed()

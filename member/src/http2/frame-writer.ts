@@ -41,6 +41,10 @@ export class FrameWriter {
     return this.#socket.writableLength + this.#out.bytes
   }
 
+  shrink(): void {
+    this.#out.shrink()
+  }
+
   settings(settings: readonly (readonly [name: number, value: number])[]): void {
     this.#out.head(6 * settings.length, SETTINGS, 0, 0)
     for (const [name, value] of settings) {

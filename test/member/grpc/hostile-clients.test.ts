@@ -121,6 +121,14 @@ describe.each([
     await expect.poll(() => client.destroyed, PATIENT).toBe(true)
   })
 
+  test('cancelling thousands of waiting calls at once is no flood', async () => {
+    const { say, answersPing } = await scene(isOwn)
+    const streams = Array.from({ length: 2000 }, (_one, i) => 1 + 2 * i)
+    await say(...streams.map((stream) => frame(HEADERS, END_HEADERS, stream, WATCH)))
+    await say(...streams.map((stream) => frame(RESET, 0, stream, uint32(8))))
+    expect([await answersPing(), await answersPing()]).toEqual([true, true])
+  })
+
   test.each([
     ['between frames', frame(HEADERS, 0, 3, WATCH)],
     ['within a frame', frame(HEADERS, END_HEADERS, 3, WATCH).subarray(0, 20)],

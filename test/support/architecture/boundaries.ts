@@ -196,7 +196,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // Frames and streams of HTTP/2: it knows sockets, and nothing of what they carry.
     root: 'member/src/http2/',
-    facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts'],
+    facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts', 'flood-guard.ts'],
     imports: [{ path: 'member/src/node/serial-table.ts' }],
     externals: ['node:buffer', 'node:stream'],
   },
