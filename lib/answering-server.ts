@@ -30,7 +30,8 @@ interface AnsweringOptions {
   /** Somebody begins to speak HTTP/2, which is refused. */
   readonly onHttp2?: (remoteAddress: string | undefined) => void
   readonly log: Pick<Logger, 'error'>
-  readonly connectionsMax: number
+  /** It may be left out where the caller accepts the connections and limits them. */
+  readonly connectionsMax?: number
   readonly headerBytesMax: number
   /** From the first byte to the end of a request, its body included. */
   readonly requestTimeoutMs: number
@@ -73,7 +74,7 @@ export function answeringServer(options: AnsweringOptions): Server {
     if (isNext && socket.writable && error.code !== 'ECONNRESET') socket.write(refusal(error.code))
     socket.destroy()
   })
-  server.maxConnections = connectionsMax
+  if (connectionsMax !== undefined) server.maxConnections = connectionsMax
   server.timeout = idleTimeoutMs
   return server
 }

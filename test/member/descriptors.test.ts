@@ -2,7 +2,8 @@
 
 import { expect, test } from 'vitest'
 import { descriptorsMax, parseDescriptorsMax } from '../../member/src/metrics/descriptors.ts'
-import { clientConnectionsMax } from '../../member/src/config/limits.ts'
+import { planConnections } from '../../member/src/boot/connection-plan.ts'
+import { configOf } from './listener/support.ts'
 
 const LIMITS = `Limit                     Soft Limit           Hard Limit           Units
 Max processes             95977                95977                processes
@@ -21,11 +22,19 @@ test.runIf(process.platform === 'linux')('this process knows its own', () => {
 })
 
 test.each([
-  [undefined, 1, Number.POSITIVE_INFINITY],
-  [1_048_576, 2, 524_240],
-  [1024, 2, 464],
-  [160, 2, 32],
-  [64, 1, 8],
-])('of %s descriptors, clients of each of %i listeners get %i', (descriptors, listeners, most) => {
-  expect(clientConnectionsMax(descriptors, listeners)).toBe(most)
-})
+  [65_536, 4096, [], 65_168, 256, 'ulimit'],
+  [1024, 4096, [], 784, 128, 'ulimit'],
+  [1024, 4096, ['-listen-metrics-urls=http://127.0.0.1:1'], 768, 128, 'ulimit'],
+  [1024, 4096, ['-max-client-connections=5000'], 784, 128, 'ulimit'],
+  [64, 4096, [], 16, 32, 'ulimit'],
+  [65_536, 48, [], 1536, 256, 'memory'],
+  [65_536, 48, ['-auto-tls', '-client-url=https://127.0.0.1:1'], 512, 256, 'memory'],
+  [65_536, 48, ['-max-client-connections=5000'], 5000, 256, 'raise --max-client-connections'],
+])(
+  '%i descriptors and %i MiB with %j allow %i clients and %i peers',
+  (descriptors, mebibytes, flags, clientsMax, peersMax, cure) => {
+    const resources = { descriptors, memoryBytes: mebibytes * 2 ** 20 }
+    const plan = planConnections(configOf(...flags), resources)
+    expect(plan).toMatchObject({ clientsMax, peersMax, cure: expect.stringContaining(cure) })
+  },
+)

@@ -82,7 +82,7 @@ test('whoever is turned away is told each time, and the log once in ten minutes'
   expect(turnedAway()).toBe(2)
 })
 
-test('a client that never begins to encrypt has five seconds', async () => {
+test('a client that never begins to encrypt has ten seconds', async () => {
   const { tls, port } = await serve()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
@@ -97,7 +97,7 @@ test('a client that never begins to encrypt has five seconds', async () => {
   onTestFinished(() => void socket.destroy())
   socket.on('error', () => undefined)
   const taken = await accepted
-  vi.advanceTimersByTime(4999)
+  vi.advanceTimersByTime(9999)
   expect(taken.destroyed).toBe(false)
   vi.advanceTimersByTime(1)
   expect(taken.destroyed).toBe(true)

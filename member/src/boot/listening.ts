@@ -5,10 +5,41 @@ import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { lstatSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
+import { systemClock } from '../../../lib/clock.ts'
 import { socketError } from '../../../lib/listen.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import type { Registry } from '../../../lib/metrics.ts'
 import type { HostPort } from '../config/address.ts'
+import type { MemberConfig } from '../config/config.ts'
+import { ConnectionLimit } from '../listener/connection-limit.ts'
 import { Listener, type Service } from '../listener/listener.ts'
+import type { PeerNetwork } from '../transport/peer-transport.ts'
+import { planConnections, systemResources } from './connection-plan.ts'
+
+/** Creates the limit that the ports share, and warns if the setting cannot be met. */
+export function limitConnections(
+  config: MemberConfig,
+  { log, registry }: { readonly log: Pick<Logger, 'warn'>; readonly registry: Registry },
+): ConnectionLimit {
+  const { clientsMax, cure } = planConnections(config, systemResources())
+  const { clientConnectionsMax: given = 0 } = config
+  if (given > clientsMax) {
+    const fields = { field: 'max-client-connections', given, limit: clientsMax, cure }
+    log.warn(fields, 'too few file descriptors for the connection limit')
+  }
+  return new ConnectionLimit({ clientsMax, cure, log, registry, clock: systemClock })
+}
+
+/** Peer ports have their own limit, but report their refusals like the other ports. */
+export function reportingDrops(network: PeerNetwork, connections: ConnectionLimit): PeerNetwork {
+  return {
+    ...network,
+    createListener(options, handshakes) {
+      connections.reportDrops(options.http, options.field)
+      return network.createListener(options, handshakes)
+    },
+  }
+}
 
 /** `field` is the setting that has the address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
 export async function listening(

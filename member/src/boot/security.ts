@@ -8,6 +8,7 @@ import type { Registry } from '../../../lib/metrics.ts'
 import { type CertificateRefusal, isValidFor } from '../../../lib/tls/judge.ts'
 import { hostOf, isSecureUrl, isSocketUrl } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../listener/listener.ts'
 import type { TlsReport } from '../node/types.ts'
 import { plainClientUrls, type TlsUse } from '../config/tls-config.ts'
 import { CertificateGate } from '../tls/gate.ts'
@@ -16,10 +17,8 @@ import { SecureServer } from '../tls/secure-server.ts'
 import { ensureSelfSigned } from '../tls/self-signed.ts'
 import type { PeerSecurity } from '../transport/peer-transport.ts'
 import { peerSecurity } from '../transport/tls.ts'
+import { planConnections, systemResources } from './connection-plan.ts'
 
-const HANDSHAKE_TIMEOUT_MS = 5000
-/** Of clients, on each listener. */
-const HANDSHAKES_MAX = 256
 /** Addresses whose rejection is remembered, so that each is logged once for each reason. */
 const COMPLAINTS_MAX = 64
 const COMPLAINT_PERIOD_MS = 600_000
@@ -191,6 +190,7 @@ function frontSecurer(
   const options = { holder, allowed: use.allowed, clock: systemClock, log, cutMessage }
   const gate = new CertificateGate(options)
   const complain = complainer(log)
+  const { handshakesMax } = planConnections(config, systemResources())
   return (protocols = ['http/1.1']) =>
     new SecureServer({
       protocols,
@@ -206,7 +206,7 @@ function frontSecurer(
       clock: systemClock,
       timers: systemTimers,
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-      handshakesMax: HANDSHAKES_MAX,
+      handshakesMax,
     })
 }
 

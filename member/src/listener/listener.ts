@@ -8,9 +8,10 @@
 import { once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { systemTimers } from '../../../lib/clock.ts'
+import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.ts'
 import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
 import type { SecureServer } from '../tls/secure-server.ts'
+import type { ConnectionLimit } from './connection-limit.ts'
 import { detectProtocol, type Protocol } from './first-bytes.ts'
 
 /** What a port serves. */
@@ -19,8 +20,11 @@ export interface Service {
   readonly http: HttpServer
   /** Takes the connections that speak HTTP/2. Without it, `http` gets them and refuses them. */
   readonly serveHttp2?: (socket: Socket) => void
-  /** How long a client may stay silent where its first bytes decide the protocol. */
-  readonly firstByteTimeoutMs?: number
+  /** The time from accepting a connection to the end of its TLS handshake and HTTP/2 preface. */
+  readonly handshakeTimeoutMs?: number
+  readonly timers?: Timers
+  /** The limit that this port shares with the other ports for clients. */
+  readonly connections?: ConnectionLimit
   readonly tls?: SecureServer | undefined
   /** Whether a port with `tls` also serves clients without it. */
   readonly allowsPlain?: boolean
@@ -41,19 +45,21 @@ interface Address {
 
 /** This is Linux's default maximum. With Node.js' 511, a burst leaves connections half open. */
 const BACKLOG = 4096
-const FIRST_BYTE_TIMEOUT_MS = 10_000
+export const HANDSHAKE_TIMEOUT_MS = 10_000
 const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, keepAlive: true }
 
 export class Listener {
   readonly #options: ListenerOptions
   readonly #servers: Server[] = []
-  /** Accepted sockets that have reached no HTTP server yet. */
-  readonly #pending = new Set<Socket>()
+  /** Accepted sockets that have reached no HTTP server yet, with their deadlines. */
+  readonly #pending = new Map<Socket, TimerHandle>()
   /** Sockets that an HTTP server has taken. */
   readonly #served = new Set<Socket>()
+  #openCount = 0
 
   constructor(options: ListenerOptions) {
     this.#options = options
+    options.connections?.reportDrops(options.http, options.field)
   }
 
   /** Adds an address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
@@ -62,7 +68,7 @@ export class Listener {
     const server = createServer(SOCKET_OPTIONS, (socket) => {
       // A TCP connection without a remote port has been reset already.
       if (path === undefined && socket.remotePort === undefined) socket.destroy()
-      else this.#accept(socket)
+      else if (this.#admit(socket)) this.#accept(socket)
     })
     server.maxConnections = http.maxConnections
     server.on('drop', (dropped) => http.emit('drop', dropped))
@@ -90,7 +96,7 @@ export class Listener {
   /** Stops accepting, closes pending and idle connections, and waits for the others to end. */
   async close(): Promise<void> {
     const closed = this.#servers.splice(0).map((server) => once(server.close(), 'close'))
-    for (const socket of this.#pending) socket.destroy()
+    for (const socket of this.#pending.keys()) socket.destroy()
     this.#options.tls?.close()
     this.#options.http.close()
     await Promise.all(closed)
@@ -102,21 +108,44 @@ export class Listener {
     return this.close()
   }
 
+  /** Counts the connection until it closes, or drops it and returns false. */
+  #admit(socket: Socket): boolean {
+    const { connections, http } = this.#options
+    if (connections?.take(this.#openCount) === false) {
+      http.emit('drop', { remoteAddress: socket.remoteAddress, isOverSharedLimit: true })
+      socket.destroy()
+      return false
+    }
+    this.#openCount++
+    socket.on('close', () => {
+      this.#openCount--
+      connections?.release()
+      this.#settle(socket)
+    })
+    return true
+  }
+
+  #settle(accepted: Socket): void {
+    this.#pending.get(accepted)?.cancel()
+    this.#pending.delete(accepted)
+  }
+
   #accept(accepted: Socket): void {
     const { tls, serveHttp2, allowsPlain = false } = this.#options
-    const { firstByteTimeoutMs = FIRST_BYTE_TIMEOUT_MS } = this.#options
-    track(this.#pending, accepted)
+    const { handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS, timers = systemTimers } = this.#options
+    const deadline = timers.after(handshakeTimeoutMs, () => accepted.destroy())
+    this.#pending.set(accepted, deadline)
     const serve = (socket: Socket, protocol: Protocol): void => {
-      this.#pending.delete(accepted)
+      this.#settle(accepted)
       this.#serve(socket, protocol)
     }
     const pickVersion = (socket: Socket): void => {
       if (serveHttp2 === undefined) serve(socket, 'http/1.1')
-      else detectProtocol(socket, firstByteTimeoutMs, (protocol) => serve(socket, protocol))
+      else detectProtocol(socket, (protocol) => serve(socket, protocol))
     }
     if (tls === undefined) return pickVersion(accepted)
     if (!allowsPlain) return tls.accept(accepted, pickVersion)
-    detectProtocol(accepted, firstByteTimeoutMs, (protocol) => {
+    detectProtocol(accepted, (protocol) => {
       if (protocol !== 'tls') return serve(accepted, protocol)
       accepted.on('error', () => accepted.destroy())
       // The stream must notice that its reader has gone before TLS takes it over.
@@ -128,16 +157,12 @@ export class Listener {
 
   #serve(socket: Socket, protocol: Protocol): void {
     const { http, serveHttp2 } = this.#options
-    track(this.#served, socket)
+    this.#served.add(socket)
+    socket.on('close', () => this.#served.delete(socket))
     if (protocol === 'h2' && serveHttp2 !== undefined) {
       // HTTP/2 has no half-closed connections.
       socket.allowHalfOpen = false
       serveHttp2(socket)
     } else http.emit('connection', socket)
   }
-}
-
-function track(sockets: Set<Socket>, socket: Socket): void {
-  sockets.add(socket)
-  socket.once('close', () => sockets.delete(socket))
 }

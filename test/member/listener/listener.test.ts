@@ -11,6 +11,8 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { listenOnAllOfLocalhost } from '../../../member/src/boot/listening.ts'
 import { eventually } from '../../support/eventually.ts'
+import { frame, PING, PREFACE, setting } from '../../support/http2-frames.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 import { ca, listenOnLoopback, own, secureServer } from './support.ts'
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
@@ -63,6 +65,37 @@ describe.each([
     responses[1]!.setHeader('connection', 'close').end()
     expect(await status).toBe('200')
     await closed
+  })
+
+  test('a preface must be valid, and complete ten seconds after the connection began', async () => {
+    const timers = new ManualTimers()
+    const served: Socket[] = []
+    const tls = hasTls ? secureServer().tls : undefined
+    const serveHttp2 = (socket: Socket) => void served.push(socket)
+    const { port } = await listenOnLoopback({
+      http: answering(),
+      allowsPlain,
+      tls,
+      timers,
+      serveHttp2,
+    })
+    const send = async (...parts: Buffer[]) => {
+      const socket = dial(port)
+      const closed = closeOf(socket)
+      await new Promise((sent) => socket.write(Buffer.concat(parts), sent))
+      return { socket, closed }
+    }
+    const magic = PREFACE.subarray(0, 24)
+    const whole = Buffer.concat([magic, setting(4, 1)])
+    const late = await Promise.all([4, 24, 33].map((length) => send(whole.subarray(0, length))))
+    const slow = await send(magic)
+    await (await send(magic, frame(PING, 0, 0, Buffer.alloc(8)))).closed
+    timers.advance(9999)
+    slow.socket.write(setting(4, 1))
+    await eventually('the slow client is served', () => served.length > 0)
+    timers.advance(1)
+    await Promise.all(late.map(({ closed }) => closed))
+    expect(served.map(({ destroyed }) => destroyed)).toEqual([false])
   })
 
   test('a connection above the limit is dropped and reported', async () => {

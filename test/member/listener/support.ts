@@ -5,6 +5,7 @@ import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { listening } from '../../../member/src/boot/listening.ts'
 import type { HostPort } from '../../../member/src/config/address.ts'
+import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
 import type { Service } from '../../../member/src/listener/listener.ts'
 import { SecureServer, type SecureServerOptions } from '../../../member/src/tls/secure-server.ts'
 import { authority, leaf } from '../../support/certificates.ts'
@@ -41,4 +42,11 @@ export function secureServer(changed: Partial<SecureServerOptions> = {}, trusted
     ...changed,
   })
   return { tls, refusals }
+}
+
+export function configOf(...argv: string[]): MemberConfig {
+  const sources = { argv, environment: {}, readFile: () => '', workingDirectory: '/srv/none' }
+  const loaded = loadMemberConfig(sources)
+  if (loaded.kind !== 'config') throw new Error(JSON.stringify(loaded))
+  return loaded.config
 }

@@ -1,0 +1,76 @@
+// One limit for the connections of all ports that serve clients. It also counts and logs the
+// connections that any port drops. boot/connection-plan.ts decides how high the limit is.
+
+import type { Server } from 'node:http'
+import type { DropArgument } from 'node:net'
+import type { Clock } from '../../../lib/clock.ts'
+import type { Logger } from '../../../lib/logger.ts'
+import type { Counter, Family, Registry } from '../../../lib/metrics.ts'
+import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
+
+const LOG_PERIOD_MS = 60_000
+const PORT_CURE = 'close connections to this port, which has a limit of its own'
+
+interface ConnectionLimitOptions {
+  readonly clientsMax: number
+  /** The log gives this advice on raising `clientsMax`. */
+  readonly cure: string
+  readonly registry: Registry
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly log: Pick<Logger, 'warn'>
+}
+
+export class ConnectionLimit {
+  readonly #options: ConnectionLimitOptions
+  readonly #refused: Family<Counter>
+  #openCount = 0
+
+  constructor(options: ConnectionLimitOptions) {
+    const { registry, clientsMax } = options
+    this.#options = options
+    registry.gaugeFrom(
+      { name: 'raftbase_listener_open_connections', help: 'Connections of clients and probes.' },
+      () => this.#openCount,
+    )
+    registry.gaugeFrom(
+      { name: 'raftbase_listener_max_connections', help: 'The limit on client connections.' },
+      () => clientsMax,
+    )
+    this.#refused = registry.counterFamily({
+      name: 'raftbase_listener_refused_connections_total',
+      help: 'Connections closed at once because a limit was reached.',
+      labelNames: ['listener'],
+    })
+  }
+
+  /** Returns whether a port that holds `portCount` connections may add one, and counts it if so. */
+  take(portCount: number): boolean {
+    if (this.#openCount >= this.#options.clientsMax && portCount >= PORT_CONNECTIONS_MIN)
+      return false
+    this.#openCount++
+    return true
+  }
+
+  release(): void {
+    this.#openCount--
+  }
+
+  /** Counts every `drop` event of a port, and logs at most one a minute. */
+  reportDrops(http: Server, field: string): void {
+    const { clock, log, clientsMax, cure } = this.#options
+    const refused = this.#refused.labelled(field)
+    let loggedAtMs = Number.NEGATIVE_INFINITY
+    http.on('drop', (dropped?: DropArgument & { readonly isOverSharedLimit?: true }) => {
+      refused.increment()
+      if (clock.monotonicMs() - loggedAtMs < LOG_PERIOD_MS) return
+      loggedAtMs = clock.monotonicMs()
+      const reached = dropped?.isOverSharedLimit
+        ? { limit: clientsMax, cure }
+        : { limit: http.maxConnections, cure: PORT_CURE }
+      log.warn(
+        { field, remoteAddress: dropped?.remoteAddress, refusedCount: refused.value, ...reached },
+        'refused a connection: too many are open',
+      )
+    })
+  }
+}
