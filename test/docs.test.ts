@@ -13,6 +13,7 @@ import { NodeMetrics } from '../member/src/metrics/member-metrics.ts'
 import { registerBackupFigures } from '../operator/src/backup/figures.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
 import { OperatorMetrics, registerOperatorFigures } from '../operator/src/metrics.ts'
+import { ConnectionLimit } from '../member/src/listener/connection-limit.ts'
 import { registerExpiry } from '../member/src/boot/security.ts'
 import { registerRestMetrics } from '../member/src/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
@@ -37,6 +38,14 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => void registerCallMetrics(registry, systemClock),
   (registry) => void registerProbeMetrics(registry),
   (registry) => registerExpiry(registry, () => []),
+  (registry) =>
+    new ConnectionLimit({
+      registry,
+      clientsMax: 0,
+      cure: '',
+      clock: systemClock,
+      log: { warn() {} },
+    }),
   (registry) => {
     registerRestMetrics(registry, { inFlight: none, heldBodyBytes: none, openConnections: none })
   },

@@ -179,7 +179,11 @@ async function connectedAgain(run: FaultRun, leader: string) {
 }
 
 test('thousands of handshakes that do not go on keep nobody out (X3)', async () => {
-  const { member, api, health, cluster } = await startMember(certificateFlags)
+  // Half of this limit gives each of the three ports 256 handshakes.
+  const { member, api, health, cluster } = await startMember((made) => [
+    ...certificateFlags(made),
+    '-max-client-connections=1536',
+  ])
   const stalls = new StallProbe(() => cluster.running.map(({ child }) => child!.pid!))
   onTestFinished(() => stalls.stop())
   const as = { ca: ca.certificate, cert: client.certificate, key: client.key }

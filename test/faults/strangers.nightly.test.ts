@@ -13,7 +13,7 @@ vi.setConfig({ testTimeout: 240_000 })
 
 const MIB = 1024 * 1024
 /** Few, so that a test runs out of them. */
-const DESCRIPTORS = 160
+const DESCRIPTORS = 176
 
 function randomBytes(prng: SeededPrng, size: number): Buffer {
   return Buffer.from(Array.from({ length: size }, () => prng.next(256)))

@@ -22,6 +22,7 @@ function problemsOf(flags: string): string[] {
 test.each([
   ['-max-txn-ops', ['0', '-1', '65537', 'many']],
   ['-max-concurrent-streams', ['0', '4294967296', '1.5']],
+  ['-max-client-connections', ['0', '15', '10000001', 'many']],
   ['-grpc-keepalive-interval', ['5', '99ms', '25h']],
   ['-grpc-keepalive-timeout', ['5', '-1s']],
   ['-grpc-keepalive-min-time', ['5', 'never']],

@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -12,12 +12,14 @@ import { loadMemberConfig } from '../../member/src/config/config.ts'
 import { LiveConfig } from '../../member/src/boot/live-config.ts'
 import { type RunningMember, startMember } from '../../member/src/boot/server.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
+import { eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
 
 interface Scene {
   readonly clientUrl: string
   readonly api: string
+  readonly logLines: readonly string[]
   readonly start: (signal?: AbortSignal) => Promise<RunningMember>
   /** Resolves once the member has taken the new file over. */
   readonly change: (settings: object) => Promise<void>
@@ -47,7 +49,8 @@ async function scene(settings: object): Promise<Scene> {
   const loaded = loadMemberConfig({ ...sources, readFile })
   if (loaded.kind !== 'config') throw new Error(JSON.stringify(loaded))
   const timers = new ManualTimers()
-  const log = createLogger({ level: 'fatal' })
+  const logLines: string[] = []
+  const log = createLogger({ level: 'warn', destination: { write: (line) => logLines.push(line) } })
   let live: LiveConfig | undefined
   const isTaken = (): boolean => {
     timers.advance(1000)
@@ -55,6 +58,7 @@ async function scene(settings: object): Promise<Scene> {
   }
   return {
     clientUrl,
+    logLines,
     api: `http://127.0.0.1:${api}`,
     async start(signal) {
       live = new LiveConfig({
@@ -108,6 +112,37 @@ test.each(['node', 'own'])(
     expect(await put(1000)).toEqual(['8 etcdserver: mvcc: database space exceeded', 507])
   },
 )
+
+test('ports share the connection limit, and a full one shuts no other out', async () => {
+  const { start, api, clientUrl, logLines } = await scene({ 'max-client-connections': 20 })
+  await start()
+  const ask = async (url: string) => {
+    const socket = connect(Number(new URL(url).port), '127.0.0.1')
+    onTestFinished(() => void socket.destroy())
+    socket.write('GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    const isServed = await new Promise((tell) => {
+      socket.on('data', () => tell(true))
+      socket.on('error', () => tell(false)).on('close', () => tell(false))
+    })
+    return isServed ? [socket] : []
+  }
+  const fill = async (url: string) =>
+    (await Promise.all(Array.from({ length: 23 }, () => ask(url)))).flat()
+  const held = [await fill(clientUrl), await fill(api)]
+  expect(held.map(({ length }) => length)).toEqual([20, 16])
+  expect(
+    logLines.filter((line) => line.includes('refused')).map((line) => JSON.parse(line)),
+  ).toMatchObject([
+    { field: 'client-url', limit: 20, cure: 'raise --max-client-connections' },
+    { field: 'api-addr' },
+  ])
+  for (const socket of held.flat()) socket.destroy()
+  const metrics = await eventually('the places are free again', async () => {
+    const text = await fetch(`${api}/metrics`).then((answer) => answer.text(), String)
+    return /^raftbase_listener_open_connections \d$/m.test(text) ? text : undefined
+  })
+  expect(metrics).toContain('raftbase_listener_refused_connections_total{listener="client-url"} 3')
+})
 
 test('a start that is given up or fails, and a stop, leave the ports and the data to the next', async () => {
   const { start, api, clientUrl } = await scene({})

@@ -2,7 +2,6 @@
 // says when each of them starts and stops.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { descriptorsMax } from '../metrics/descriptors.ts'
 import type { Lifecycle } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Registry } from '../../../lib/metrics.ts'
@@ -15,7 +14,7 @@ import { Pages } from '../client-url/pages.ts'
 import type { ProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
-import { clientConnectionsMax } from '../config/limits.ts'
+import type { ConnectionLimit } from '../listener/connection-limit.ts'
 import type { Listener } from '../listener/listener.ts'
 import { listening, listenOnAllOfLocalhost } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
@@ -32,6 +31,7 @@ interface ClientOptions {
   readonly log: Logger
   readonly registry: Registry
   readonly security: MemberSecurity
+  readonly connections: ConnectionLimit
   readonly probeMetrics: ProbeMetrics
   readonly view: ClusterView
 }
@@ -71,7 +71,8 @@ export async function openProbes(
     ? createMetricsServer({ ...shared, probeMetrics, variables: processVariables, healthTimeoutMs })
     : createProbeServer(shared)
   const tls = address.isSecure ? security.secureFront() : undefined
-  return listening({ http, tls }, address, { field: 'listen-metrics-urls', log })
+  const { connections } = options
+  return listening({ http, tls, connections }, address, { field: 'listen-metrics-urls', log })
 }
 
 /** Undefined for a member without one. */
@@ -85,13 +86,13 @@ export async function openRest(
     get requestBytesMax() {
       return (live?.current ?? config).maxRequestBytes
     },
-    connectionsMax: Math.min(REST_LIMITS.connectionsMax, connectionsMax(config)),
   }
   const { admission } = host
   const app = createRestApp({ node: host, admission, log, metrics: registry, limits, view })
   try {
     await app.ready()
-    const service = { http: app.server, tls: security.secureFront() }
+    const { connections } = options
+    const service = { http: app.server, tls: security.secureFront(), connections }
     const listener = await listening(service, config.apiListen, { field: 'api-addr', log })
     if (config.apiListen.host === 'localhost') await listenOnAllOfLocalhost(listener, log)
     return {
@@ -156,20 +157,14 @@ function openClient(
     pages: new Pages(config),
     apiUrls: config.advertiseApiUrls,
     healthTimeoutMs: HEALTH_ELECTIONS * config.electionMs,
-    connectionsMax: connectionsMax(config),
   })
   const protocols = isHttp ? (['http/1.1'] as const) : (['h2', 'http/1.1'] as const)
   const tls = address.isSecure ? security.secureFront(protocols) : undefined
   const allowsPlain = (isHttp ? listenClientHttp : listenClient).some((one) =>
     areTwins(one, address),
   )
-  return listening({ ...service, tls, allowsPlain }, address, {
+  return listening({ ...service, tls, allowsPlain, connections: options.connections }, address, {
     field: isHttp ? 'listen-client-http-urls' : 'client-url',
     log,
   })
-}
-
-/** Of each listener that serves clients. */
-function connectionsMax({ listenClient, listenClientHttp }: MemberConfig): number {
-  return clientConnectionsMax(descriptorsMax(), 1 + listenClient.length + listenClientHttp.length)
 }

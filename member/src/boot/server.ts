@@ -23,7 +23,10 @@ import { openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../grpc/connection.ts'
 import { LastContact } from './last-contact.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
-import { removeAbandoned } from './listening.ts'
+import type { ConnectionLimit } from '../listener/connection-limit.ts'
+import { planConnections, systemResources } from './connection-plan.ts'
+import { limitConnections, removeAbandoned, reportingDrops } from './listening.ts'
+import { warnOfOpenWrites } from './open-writes.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { type Logins, openLogins } from '../login/logins.ts'
 import { MemberHost } from '../node/host.ts'
@@ -123,11 +126,7 @@ async function openAll(
   const times = { clock: systemClock, timers: systemTimers }
   const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
   const view = new ClusterView({ node: host, electionMs, ...times })
-  const unsubscribe = host.onChange(() => {
-    if (!host.isReady()) return
-    unsubscribe()
-    options.onServing()
-  })
+  announceServing(host, options)
   if (live !== undefined) await followConfig(live, host, lifecycle)
   await followDisk(config, host, lifecycle)
   const metrics = new NodeMetrics(registry)
@@ -140,9 +139,10 @@ async function openAll(
   })
   if (security.status !== undefined) host.reportTls(security.status)
   const logins = await startLogins(config, lifecycle)
-  const starter = createStarter({ ...options, host, metrics, security, logins, view })
+  const connections = limitConnections(config, { log, registry })
+  const starter = createStarter({ ...options, host, metrics, security, logins, view, connections })
   const probeMetrics = registerProbeMetrics(registry)
-  const opening = { config, live, host, log, registry, security, probeMetrics, view }
+  const opening = { config, live, host, log, registry, security, probeMetrics, view, connections }
   for (const address of config.listenMetrics) {
     await lifecycle.start({
       name: 'probes',
@@ -175,6 +175,15 @@ async function openAll(
     },
   })
   return { node: host, accept: (call) => grpc.accept(call), clientPorts }
+}
+
+function announceServing(host: MemberHost, { config, log, onServing }: OpenOptions): void {
+  const unsubscribe = host.onChange(() => {
+    if (!host.isReady()) return
+    unsubscribe()
+    warnOfOpenWrites(config, { hasUsers: host.member?.access.isEnabled === true, log })
+    onServing()
+  })
 }
 
 /** Where a new cluster is to be made, the member's own data may lie beside the directory that it was given. */
@@ -228,6 +237,7 @@ function createStarter(
     readonly host: MemberHost
     readonly metrics: NodeMetrics
     readonly security: MemberSecurity
+    readonly connections: ConnectionLimit
     readonly logins: Logins
     readonly view: ClusterView
   },
@@ -237,7 +247,7 @@ function createStarter(
   const membership = membershipSource(config, { log, host })
   // One for everything that resolves names: each name is looked up once at a time.
   const open = hasSocket(config.listenPeer) ? unixNetwork : tcpNetwork
-  const network = open(options.security.peer)
+  const network = reportingDrops(open(options.security.peer), options.connections)
   const fs = new DiskFileSystem()
   return new Starter({
     host,
@@ -359,8 +369,11 @@ async function openMember(
 }
 
 function transportLimits(config: MemberConfig): typeof DEFAULT_TRANSPORT_LIMITS {
+  const { peersMax } = planConnections(config, systemResources())
   return {
     ...DEFAULT_TRANSPORT_LIMITS,
+    maxConnections: peersMax,
+    maxPendingHandshakes: Math.floor(peersMax / 4),
     keepAliveMs: Math.ceil(config.electionMs / 2),
     keepAliveTimeoutMs: SILENT_ELECTIONS * config.electionMs,
   }

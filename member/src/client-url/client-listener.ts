@@ -20,7 +20,6 @@ import { routeOf } from './json-routes.ts'
 /** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
 const REQUEST_TIMEOUT_MS = 10_000
 const IDLE_TIMEOUT_MS = 60_000
-const CONNECTIONS_MAX = 1_000
 const HEADER_BYTES_MAX = 16 * 1024
 
 /** How long a connection may be silent under a call that lasts before the system asks whether the client is still there. */
@@ -33,8 +32,6 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
   >
   /** Where the REST API of this member is. */
   readonly apiUrls: readonly string[]
-  /** Beside the bound of its own. */
-  readonly connectionsMax: number
   readonly requestTimeoutMs?: number
   /** Absent: both. */
   readonly only?: 'grpc' | 'http'
@@ -55,14 +52,13 @@ const ONLY_GRPC = problem(
 
 /** Returns the servers of one client URL, for a `Listener`. */
 export function createClientServer(options: ClientServerOptions): Service {
-  const { log, healthTimeoutMs, connectionsMax, grpc } = options
+  const { log, healthTimeoutMs, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const http = answeringServer({
     answer: (question) => answer(question, options),
     takeOver: (request, response) => serveHttp1(request, response, options),
     failure: FAILURE,
     log,
-    connectionsMax: Math.min(CONNECTIONS_MAX, connectionsMax),
     headerBytesMax: HEADER_BYTES_MAX,
     requestTimeoutMs,
     idleTimeoutMs: Math.max(IDLE_TIMEOUT_MS, 2 * healthTimeoutMs),
@@ -85,7 +81,7 @@ export function createClientServer(options: ClientServerOptions): Service {
       }
       grpc.serve(socket, answerPlainly)
     },
-    firstByteTimeoutMs: requestTimeoutMs,
+    handshakeTimeoutMs: requestTimeoutMs,
   }
 }
 

@@ -35,12 +35,14 @@ import { type AutoCompaction, readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
+  CLIENT_CONNECTIONS_MAX,
   ELECTION_HEARTBEATS_MIN,
   ELECTION_MS_DEFAULT,
   ELECTION_MS_MAX,
   HEARTBEAT_MS_DEFAULT,
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
+  PORT_CONNECTIONS_MIN,
   QUOTA_BACKEND_BYTES_DEFAULT,
   QUOTA_BACKEND_BYTES_MAX,
   QUOTA_BACKEND_BYTES_MIN,
@@ -58,6 +60,7 @@ import { type AuthConfig, readAuth } from './auth-config.ts'
 import {
   bytesIn,
   inRange,
+  integerIn,
   listOf,
   oneOf,
   parseDataDir,
@@ -122,6 +125,8 @@ export interface MemberConfig {
   readonly watchProgressMs: number
   /** What speaks HTTP/2 with clients without TLS. */
   readonly clientHttp2: (typeof HTTP2_KINDS)[number]
+  /** If it is undefined, the limit follows the file descriptors and the memory. */
+  readonly clientConnectionsMax: number | undefined
   readonly grpc: GrpcConfig
   readonly auth: AuthConfig
   readonly logLevel: LogLevel
@@ -271,6 +276,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
       inRange(parseDuration, WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX),
     ),
     clientHttp2: reader.read('client-http2', 'own', oneOf(HTTP2_KINDS)),
+    clientConnectionsMax: reader.read('max-client-connections', undefined, parseConnections),
     grpc: readGrpc(reader),
     auth: readAuth(reader, workingDirectory),
     logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),
@@ -278,6 +284,8 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ...(isEtcd ? { isEtcd } : {}),
   }
 }
+
+const parseConnections = integerIn(PORT_CONNECTIONS_MIN, CLIENT_CONNECTIONS_MAX)
 
 function readApi(
   reader: SettingsReader,

@@ -77,20 +77,9 @@ export const WATCH_PROGRESS_MS_DEFAULT = 600_000
 /** How long leadership may take to be handed over at a stop, in milliseconds. */
 export const HAND_OVER_TIMEOUT_MS = 5000
 
-/** Descriptors that connections of clients leave to peers, files of the log and snapshots, and the process itself. */
-const DESCRIPTORS_RESERVED = 96
-/** However few descriptors there are: so many connections of clients are taken on each listener. */
-const CLIENT_CONNECTIONS_MIN = 8
-
-/**
- * Connections each of `listeners` may hold, so that clients never take the descriptors that peers and the disk need. Infinity
- * where the limit on descriptors is not known.
- */
-export function clientConnectionsMax(descriptors: number | undefined, listeners: number): number {
-  if (descriptors === undefined) return Number.POSITIVE_INFINITY
-  const share = Math.floor((descriptors - DESCRIPTORS_RESERVED) / listeners)
-  return Math.max(CLIENT_CONNECTIONS_MIN, share)
-}
+/** Each port may always hold this many, so a full client URL shuts out no probe or operator. */
+export const PORT_CONNECTIONS_MIN = 16
+export const CLIENT_CONNECTIONS_MAX = 10_000_000
 
 /** Requests of clients that a member carries out at a time, at least and at most; how many follows from its speed. */
 const RUNNING_REQUESTS_MIN = 16

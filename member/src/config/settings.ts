@@ -3,6 +3,7 @@
 
 import type { SettingNames } from '../../../lib/config.ts'
 import {
+  CLIENT_CONNECTIONS_MAX,
   CLUSTER_MEMBERS_MAX,
   COMPACTION_RETENTION_REVISIONS_MAX,
   ELECTION_HEARTBEATS_MIN,
@@ -12,6 +13,7 @@ import {
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
   NAME_LENGTH_MAX,
+  PORT_CONNECTIONS_MIN,
   QUOTA_BACKEND_BYTES_DEFAULT,
   QUOTA_BACKEND_BYTES_MAX,
   QUOTA_BACKEND_BYTES_MIN,
@@ -291,6 +293,13 @@ export const MEMBER_SETTINGS = [
     help: 'most calls at once on a connection',
     fallback: String(STREAMS_DEFAULT),
     accepted: `1 to ${STREAMS_MAX}`,
+  },
+  {
+    name: 'max-client-connections',
+    aliases: [],
+    help: 'most connections of clients, on all ports together',
+    fallback: 'what file descriptors and memory allow',
+    accepted: `${PORT_CONNECTIONS_MIN} to ${CLIENT_CONNECTIONS_MAX}`,
   },
   {
     name: 'grpc-keepalive-interval',

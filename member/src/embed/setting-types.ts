@@ -50,6 +50,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'watch-progress-notify-interval': 'text',
   'max-txn-ops': 'amount',
   'max-concurrent-streams': 'amount',
+  'max-client-connections': 'amount',
   'grpc-keepalive-interval': 'text',
   'grpc-keepalive-timeout': 'text',
   'grpc-keepalive-min-time': 'text',

@@ -111,6 +111,11 @@ export interface MemberSettings {
   readonly maxTxnOps?: number | string | undefined
   /** Most calls at once on a connection. Takes 1 to 4294967295. Default: 10000. */
   readonly maxConcurrentStreams?: number | string | undefined
+  /**
+   * Most connections of clients, on all ports together. Takes 16 to 10000000. Default: what file descriptors and
+   * memory allow.
+   */
+  readonly maxClientConnections?: number | string | undefined
   /** Silence before a client is pinged. Takes 0 (off), or 100ms to 24h. Default: 2h. */
   readonly grpcKeepaliveInterval?: string | undefined
   /** Time to answer a ping. Takes 0 (off), or 100ms to 24h. Default: 20s. */

@@ -37,7 +37,7 @@ const SERVED: Names = {
 }
 
 const OWN: Names = {
-  text: 'api-addr advertise-api-url client-cert-allowed-cn client-http2 snapshot-log-bytes termination-log',
+  text: 'api-addr advertise-api-url client-cert-allowed-cn client-http2 max-client-connections snapshot-log-bytes termination-log',
   boolean: 'sticky-alarms',
 }
 

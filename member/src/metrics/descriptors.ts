@@ -10,7 +10,7 @@ export function descriptorsMax(): number | undefined {
   try {
     text = readFileSync(LIMITS_FILE, 'utf8')
   } catch {
-    return undefined // Not Linux: then the fixed bounds are all there is.
+    return undefined // Only Linux has this file.
   }
   return parseDescriptorsMax(text)
 }

@@ -131,7 +131,6 @@ function createServer({ limits, ledger }: Services, meters: RestMetrics): Fastif
   // Each plugin that takes bodies adds its own parser. The body of a DELETE is ignored.
   app.removeAllContentTypeParsers()
   app.addHttpMethod('DELETE', { hasBody: false, overrideExisting: true })
-  app.server.maxConnections = limits.connectionsMax
   app.server.on('drop', () => meters.droppedConnections.increment())
   // The body parser sends 100 Continue, once the request has been admitted.
   app.server.on('checkContinue', (request, response) => app.routing(request, response))

@@ -20,7 +20,6 @@ export interface RestLimits {
   readonly requestsInFlightMax: number
   /** Requests of one connection that are not answered yet; one that pipelines more is answered no further, and closed. */
   readonly pipelinedMax: number
-  readonly connectionsMax: number
   /** Watchers of /v1/status/stream at the same time. */
   readonly statusStreamsMax: number
   /** Watchers of /v1/watch at the same time. */
@@ -54,7 +53,6 @@ export const REST_LIMITS: RestLimits = {
   bodyBytesInFlightMax: 67_108_864,
   requestsInFlightMax: 10_000,
   pipelinedMax: 64,
-  connectionsMax: 10_000,
   statusStreamsMax: 64,
   keyStreamsMax: 1_000,
   snapshotStallMs: SNAPSHOT_EXPORT_STALL_MS,

@@ -52,7 +52,6 @@ async function serve(
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     apiUrls: ['http://10.0.0.7:8080'],
     healthTimeoutMs: 50,
-    connectionsMax: 100,
     ...changed,
   })
   const { port } = await listenOnLoopback(service)
@@ -212,7 +211,7 @@ test('a bug behind /health is a 500 and a line', async () => {
 
 test('a connection that speaks HTTP/2 is handed over with its first word still to be read', async () => {
   const { port, handedOver } = await serve()
-  const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
+  const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
   const client = new RawClient(port).send(preface.slice(0, 2))
   await new Promise((resolve) => setTimeout(resolve, 20))
   expect(handedOver).toEqual([])

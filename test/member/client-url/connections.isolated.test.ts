@@ -35,7 +35,6 @@ async function serve(
     log: { error: () => undefined },
     apiUrls: [],
     healthTimeoutMs: 50,
-    connectionsMax: 100,
     ...changed,
   })
   const { listener, port } = await listenOnLoopback(service)
@@ -52,7 +51,9 @@ const NOBODY: Accept = () => ({
 
 test('a connection of HTTP/2 may be silent for ever, ends with its client, and is cut at a stop', async () => {
   const { listener, handedOver, port } = await serve(NOBODY)
-  const clients = [1, 2].map(() => new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'))
+  const clients = [1, 2].map(() =>
+    new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'),
+  )
   await eventually(() => handedOver.length === 2)
   const [first, second] = handedOver.map((socket) => socket.resume()) as [Socket, Socket]
   expect([first.timeout ?? 0, first.listenerCount('timeout')]).toEqual([0, 0])
@@ -69,17 +70,14 @@ test('the system finds out when a client of HTTP/2 is gone without a word (X3)',
   const keptAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')
   onTestFinished(() => keptAlive.mockRestore())
   const { handedOver, port } = await serve(NOBODY)
-  new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+  new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0')
   await eventually(() => handedOver.length === 1)
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
 })
 
-test('as many connections are taken as may be, and a slow probe is no idle one', async () => {
-  const { server, port } = await serve(NOBODY, { connectionsMax: 1, healthTimeoutMs: 250_000 })
-  const first = new RawClient(port).send('GET /version HTTP/1.1\r\nHost: a\r\n\r\n')
-  await first.untilReceived(/etcdserver/)
-  await new RawClient(port).untilClosed()
-  expect([first.isClosed, server.timeout]).toEqual([false, 500_000])
+test('a slow probe is no idle connection', async () => {
+  const { server } = await serve(NOBODY, { healthTimeoutMs: 250_000 })
+  expect(server.timeout).toBe(500_000)
 })
 
 test('a message that is small enough is taken, though it is longer as JSON, in parts', async () => {

@@ -86,7 +86,6 @@ test('JSON over HTTP is answered or refused as wrong, however it is damaged and 
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     apiUrls: [],
     healthTimeoutMs: 50,
-    connectionsMax: 100,
   })
   const { port } = await listenOnLoopback(service)
   const statuses = new Set<string>()

@@ -265,7 +265,8 @@ describe('bounds', () => {
   })
 
   test('connections: one above the limit is dropped and counted', async () => {
-    const { app, metrics } = testApp({ connectionsMax: 2 })
+    const { app, metrics } = testApp()
+    app.server.maxConnections = 2
     const port = await listen(app)
     const first = [new RawClient(port), new RawClient(port)]
     await eventually(async () => (await metric(metrics, 'raftbase_rest_open_connections')) === 2)

@@ -30,7 +30,7 @@ test('each limit in the table of the REST API is kept to', () => {
     'Requests of one connection without an answer': count(LIMITS.pipelinedMax),
     'Memory of bodies in flight': `${LIMITS.bodyBytesInFlightMax / 2 ** 20} MiB`,
     Watches: count(LIMITS.keyStreamsMax),
-    Connections: count(LIMITS.connectionsMax),
+    Connections: '[`-max-client-connections`]',
     'Status streams; snapshots': `${LIMITS.statusStreamsMax}; ${SNAPSHOT_EXPORTS_MAX}`,
     Snapshot: `${seconds(LIMITS.snapshotStallMs)} without a byte taken, ${LIMITS.snapshotMsMax / 3_600_000} hour in all`,
     'Headers; whole request have arrived': `within ${seconds(LIMITS.headersTimeoutMs)}; ${seconds(LIMITS.requestTimeoutMs)}`,
