@@ -113,10 +113,9 @@ test.each(['node', 'own'])(
   },
 )
 
-test('ports share the connection limit, and a full one shuts no other out', async () => {
-  const { start, api, clientUrl, logLines } = await scene({ 'max-client-connections': 20 })
-  await start()
-  const ask = async (url: string) => {
+/** Opens 23 connections and returns those that are served. */
+async function fill(url: string) {
+  const ask = async () => {
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     onTestFinished(() => void socket.destroy())
     socket.write('GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n')
@@ -126,8 +125,12 @@ test('ports share the connection limit, and a full one shuts no other out', asyn
     })
     return isServed ? [socket] : []
   }
-  const fill = async (url: string) =>
-    (await Promise.all(Array.from({ length: 23 }, () => ask(url)))).flat()
+  return (await Promise.all(Array.from({ length: 23 }, ask))).flat()
+}
+
+test('ports share the connection limit, and a full one shuts no other out', async () => {
+  const { start, api, clientUrl, logLines } = await scene({ 'max-client-connections': 20 })
+  await start()
   const held = [await fill(clientUrl), await fill(api)]
   expect(held.map(({ length }) => length)).toEqual([20, 16])
   expect(
