@@ -22,7 +22,6 @@ import { routeOf } from './json-routes.ts'
 /** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
 const REQUEST_TIMEOUT_MS = 10_000
 const IDLE_TIMEOUT_MS = 60_000
-const CONNECTIONS_MAX = 1_000
 const HEADER_BYTES_MAX = 16 * 1024
 
 /** How long a connection may be silent under a call that lasts before the system asks whether the client is still there. */
@@ -35,8 +34,6 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
   >
   /** Where the REST API of this member is. */
   readonly apiUrls: readonly string[]
-  /** Beside the bound of its own. */
-  readonly connectionsMax: number
   readonly requestTimeoutMs?: number
   /** Absent: both. */
   readonly only?: 'grpc' | 'http'
@@ -58,7 +55,7 @@ const ONLY_GRPC = problem(
 /** Returns the servers of one client URL, for a `Listener`. */
 export function createClientServer(given: ClientServerOptions): Service {
   const options = { ...given, lines: new WeakMap<Uint8Array, Buffer>() }
-  const { log, healthTimeoutMs, connectionsMax, grpc } = options
+  const { log, healthTimeoutMs, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const http = answeringServer({
     answer: (question) => answer(question, options),
@@ -66,7 +63,6 @@ export function createClientServer(given: ClientServerOptions): Service {
     onAnswered: (response) => chargeResponse(grpc.budget, response),
     failure: FAILURE,
     log,
-    connectionsMax: Math.min(CONNECTIONS_MAX, connectionsMax),
     headerBytesMax: HEADER_BYTES_MAX,
     requestTimeoutMs,
     idleTimeoutMs: Math.max(IDLE_TIMEOUT_MS, 2 * healthTimeoutMs),
@@ -90,7 +86,7 @@ export function createClientServer(given: ClientServerOptions): Service {
       }
       grpc.serve(socket, answerPlainly)
     },
-    firstByteTimeoutMs: requestTimeoutMs,
+    handshakeTimeoutMs: requestTimeoutMs,
   }
 }
 
