@@ -27,8 +27,8 @@ test.each([
   [1024, 4096, ['-listen-metrics-urls=http://127.0.0.1:1'], 768, 128, 'ulimit'],
   [1024, 4096, ['-max-client-connections=5000'], 784, 128, 'ulimit'],
   [64, 4096, [], 16, 32, 'ulimit'],
-  [65_536, 48, [], 1536, 256, 'memory'],
-  [65_536, 48, ['-auto-tls', '-client-url=https://127.0.0.1:1'], 512, 256, 'memory'],
+  [65_536, 48, [], 6144, 256, 'memory'],
+  [65_536, 48, ['-auto-tls', '-client-url=https://127.0.0.1:1'], 682, 256, 'memory'],
   [65_536, 48, ['-max-client-connections=5000'], 5000, 256, 'raise --max-client-connections'],
 ])(
   '%i descriptors and %i MiB with %j allow %i clients and %i peers',

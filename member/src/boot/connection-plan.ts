@@ -15,17 +15,17 @@ const DESCRIPTORS_ASSUMED = 10_240
 const PEER_CONNECTIONS_MIN = 32
 /** An embedded member shares the process with its program and perhaps with other members. */
 const EMBEDDED_SHARE = 1 / 4
-/** The runtime needs this much memory, whatever the member holds. */
-const RUNTIME_BYTES = 160 * 1024 * 1024
+/** Even a small container admits more connections than the 1,000 that clients of 0.2.0 rely on. */
+const MEMORY_BYTES_MIN = 160 * 1024 * 1024
 
-/** A connection is charged the sum of what applies. docs/performance.md has the measurements. */
-const CONNECTION_BYTES = 32 * 1024
+/** An idle connection costs the sum of what applies. docs/performance.md has the measurements. */
+const CONNECTION_BYTES = 8 * 1024
 const TLS_BYTES = 64 * 1024
-const NODE_HTTP2_BYTES = 32 * 1024
+const NODE_HTTP2_BYTES = 16 * 1024
 
 export interface Resources {
   readonly descriptors: number
-  /** The memory that is set aside for connections. */
+  /** The memory that idle connections may take. */
   readonly memoryBytes: number
 }
 
@@ -45,7 +45,7 @@ export function systemResources(): Resources {
   const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem())
   return {
     descriptors: Math.floor(share * (descriptorsMax() ?? DESCRIPTORS_ASSUMED)),
-    memoryBytes: Math.max((memoryBytes - RUNTIME_BYTES) / 8, memoryBytes / 16),
+    memoryBytes: Math.max(MEMORY_BYTES_MIN, memoryBytes / 8),
   }
 }
 
