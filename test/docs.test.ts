@@ -15,6 +15,7 @@ import { NodeMetrics } from '../member/src/metrics/member-metrics.ts'
 import { registerBackupFigures } from '../operator/src/backup/figures.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
 import { OperatorMetrics, registerOperatorFigures } from '../operator/src/metrics.ts'
+import { ConnectionLimit } from '../member/src/listener/connection-limit.ts'
 import { registerExpiry } from '../member/src/boot/security.ts'
 import { registerRestMetrics } from '../member/src/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
@@ -40,6 +41,14 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => void registerProbeMetrics(registry),
   (registry) => registerBudgetMetrics(registry, new ByteBudget()),
   (registry) => registerExpiry(registry, () => []),
+  (registry) =>
+    new ConnectionLimit({
+      registry,
+      clientsMax: 0,
+      cure: '',
+      clock: systemClock,
+      log: { warn() {} },
+    }),
   (registry) => {
     registerRestMetrics(registry, { inFlight: none, heldBodyBytes: none, openConnections: none })
   },

@@ -12,6 +12,7 @@ import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Account } from '../budget/account.ts'
+import { FloodGuard } from '../http2/flood-guard.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
@@ -40,6 +41,8 @@ interface Http2Options {
 type CallOptions = Http2Options & {
   readonly calls: Set<Http2Call>
   readonly account: Account
+  /** A call has closed before its answer began. */
+  readonly onCancel: () => void
   readonly commonName: string | undefined
 }
 
@@ -53,6 +56,9 @@ const SESSION_MEGABYTES_MAX = 64
 const IDLE_PINGS_MAX = 100
 /** Frames of settings between two requests. Node.js bounds only those whose answers are not read. */
 const SETTINGS_MAX = 1000
+/** Node.js counts every reset, so its bound for ten seconds must exceed the open calls. */
+const SPARE_RESETS = 1000
+const RESETS_MAX = 100_000
 
 const HEADERS = { ':status': 200, 'content-type': GRPC_TYPE, 'grpc-accept-encoding': 'identity' }
 const WITH_TRAILERS = { waitForTrailers: true }
@@ -66,6 +72,7 @@ export class NodeConnection {
   readonly #session: ServerHttp2Session
   readonly #options: CallOptions
   readonly #calls = new Set<Http2Call>()
+  readonly #guard = new FloodGuard()
   /** Requests that are not gRPC. */
   #plainCount = 0
   #idlePings = 0
@@ -88,9 +95,13 @@ export class NodeConnection {
       account: limits.budget.accountOf(socket),
       calls: this.#calls,
       commonName: verifiedCommonName(socket),
+      onCancel: () => this.#onCancel(),
     }
+    const resets = Math.min(limits.callsMax + SPARE_RESETS, RESETS_MAX)
     this.#session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEGABYTES_MAX,
+      streamResetBurst: resets,
+      streamResetRate: Math.ceil(resets / 10),
       settings: {
         maxConcurrentStreams: limits.callsMax,
         maxHeaderListSize: limits.headerBytesMax,
@@ -135,6 +146,7 @@ export class NodeConnection {
    * own timeout of a session outlives the session and holds it until it is over.
    */
   look(): void {
+    this.#guard.look()
     for (const call of this.#calls) call.endIfLate()
     this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
     if (this.#idleLooks > this.#options.limits.idleLooksMax) this.#session.close()
@@ -162,6 +174,14 @@ export class NodeConnection {
 
   get #isBusy(): boolean {
     return this.#calls.size > 0 || this.#plainCount > 0
+  }
+
+  #onCancel(): void {
+    try {
+      this.#guard.countCancel(this.#calls.size)
+    } catch (flood) {
+      this.#sendAway((flood as Error).message)
+    }
   }
 
   #onPing(): void {
@@ -352,6 +372,7 @@ class Http2Call implements Call {
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#reader?.close()
+    if (!this.#stream.headersSent) this.#options.onCancel()
     this.#options.calls.delete(this)
     try {
       this.#handler.closed()
