@@ -174,6 +174,8 @@ class Connection {
       // As Go's programs do: an authority that is given counts, also when another one signed it.
       allowPartialTrustChain: true,
       autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
+      // Node.js resets calls once unsent requests exceed this many megabytes, 10 by default.
+      maxSessionMemory: Math.ceil(MESSAGE_BYTES_MAX / 1e6),
       settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
     }
     this.#session = connect(endpoint, options)
