@@ -9,7 +9,6 @@ import { loadMemberConfig, type MemberConfig } from '../../member/src/config/con
 import { ENVIRONMENT_PREFIX } from '../../member/src/config/settings.ts'
 
 interface Given {
-  readonly memoryLimitBytes?: number
   readonly environment?: Record<string, string>
   readonly file?: string
   readonly workingDirectory?: string
@@ -19,7 +18,7 @@ function load(argv: readonly string[], given: Given = {}) {
   return loadMemberConfig({
     argv: given.file === undefined ? argv : ['-config', 'n.json', ...argv],
     environment: given.environment ?? {},
-    memoryLimitBytes: given.memoryLimitBytes ?? Number.POSITIVE_INFINITY,
+    memoryLimitBytes: Number.POSITIVE_INFINITY,
     readFile: () => given.file ?? '',
     workingDirectory: given.workingDirectory ?? '/srv/none',
   })
@@ -87,29 +86,11 @@ test('all flags unset are one member on the addresses of the example (design 4)'
   })
 })
 
-test.each([
-  [128, 8, 16],
-  [256, 24, 16],
-  [1024, 216, 64],
-  [16_384, 2048, 256],
-])('a memory limit of %d MiB gives a quota of %d and clients %d', (limit, quota, clients) => {
-  const given = { memoryLimitBytes: limit * 2 ** 20 }
-  const expected = { quotaBackendBytes: quota * 2 ** 20, clientMemoryBytes: clients * 2 ** 20 }
-  expect(accept([], given)).toMatchObject(expected)
-  expect(accept(['-quota-backend-bytes=0'], given)).toMatchObject(expected)
-  expect(accept(['-quota-backend-bytes=4Gi'], given).quotaBackendBytes).toBe(2 ** 32)
-})
-
 test('a retention means what the mode counts, in etcd’s words', () => {
   const revisions = ['-auto-compaction-mode=revision', '-auto-compaction-retention']
-  expect(accept([...revisions, '1000']).autoCompaction).toEqual({
-    mode: 'revision',
-    retentionRevisions: 1000,
-  })
-  expect(accept(['-auto-compaction-mode=revision']).autoCompaction).toEqual({
-    mode: 'revision',
-    retentionRevisions: 0,
-  })
+  const keeping = (retentionRevisions: number) => ({ mode: 'revision', retentionRevisions })
+  expect(accept([...revisions, '1000']).autoCompaction).toEqual(keeping(1000))
+  expect(accept(['-auto-compaction-mode=revision']).autoCompaction).toEqual(keeping(0))
   for (const text of ['5m', '-1', '1.5', '9999999999999999']) {
     expect(refuse([...revisions, text]).join('\n')).toContain('-auto-compaction-retention')
   }

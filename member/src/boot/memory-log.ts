@@ -3,13 +3,13 @@
 
 import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/default-quota.ts'
 import type { Logger } from '../../../lib/logger.ts'
-import type { MemberStatus } from '../node/status.ts'
+import type { NodeStatus } from '../node/types.ts'
 
 const MIB = 1024 * 1024
 /** The suggested quota lets the state grow by this factor. */
 const HEADROOM = 1.25
 
-type Usage = Pick<MemberStatus, 'isLogRead' | 'quotaBytes' | 'quotaUsedBytes'>
+type Usage = Pick<NodeStatus, 'isLogRead' | 'quotaBytes' | 'quotaUsedBytes'>
 
 /** Returns a check to be called periodically. It logs each condition when that begins. */
 export function memoryCheck(

@@ -161,7 +161,7 @@ describe('the command line and the file of a member', () => {
         heartbeatMs: 200,
         electionMs: 2000,
         snapshotLogBytes: 128 * 1024 ** 2,
-        quotaBackendBytes: 512 * 1024 ** 2,
+        quotaBackendBytes: (renderer === 1 ? 512 : 216) * 1024 ** 2,
       },
       warnings: [],
       ...(renderer === 1 ? {} : { fileEpoch: 1 }),

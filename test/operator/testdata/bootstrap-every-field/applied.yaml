@@ -265,7 +265,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: f70bae02a1e27ddc
+    raftbase.io/applied: 8a9437ce390d9ae5
 data:
   member.json: |
     {
