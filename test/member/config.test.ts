@@ -86,9 +86,10 @@ test('all flags unset are one member on the addresses of the example (design 4)'
   })
 })
 
+const keeping = (retentionRevisions: number) => ({ mode: 'revision', retentionRevisions })
+
 test('a retention means what the mode counts, in etcd’s words', () => {
   const revisions = ['-auto-compaction-mode=revision', '-auto-compaction-retention']
-  const keeping = (retentionRevisions: number) => ({ mode: 'revision', retentionRevisions })
   expect(accept([...revisions, '1000']).autoCompaction).toEqual(keeping(1000))
   expect(accept(['-auto-compaction-mode=revision']).autoCompaction).toEqual(keeping(0))
   for (const text of ['5m', '-1', '1.5', '9999999999999999']) {
