@@ -32,7 +32,11 @@ export function systemMemory(gc: NodeJS.GCFunction): Memory {
       const statistics = getHeapStatistics()
       return statistics.used_heap_size + statistics.external_memory
     },
-    collect: () => gc(),
+    collect() {
+      gc()
+      // A background thread frees the buffers. The next collection waits until it has finished.
+      gc({ type: 'minor' })
+    },
   }
 }
 
