@@ -68,6 +68,8 @@ export interface ServingMember {
   readonly memberId: MemberId
   readonly term: number
   readonly leader: MemberId | undefined
+  /** How long this member has not heard a leader. It is 0 while a leader is known. */
+  readonly leaderSilenceMs: number
   readonly isLearner: boolean
   readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level' | 'alarms' | 'auth'>
   readonly access: Omit<Access, 'applied' | 'changed'>

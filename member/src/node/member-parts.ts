@@ -79,7 +79,7 @@ export function createDriver(
 }
 
 export function createAccess(
-  { directory, initialMembers, clock, logins }: MemberOptions,
+  { directory, initialMembers, clock, logins, settings }: MemberOptions,
   member: {
     readonly driver: Driver
     readonly requests: Requests
@@ -95,7 +95,8 @@ export function createAccess(
     requests,
     clock,
     logins,
-    hasLeader: () => driver.leader !== undefined,
+    // During an election, a token that is newer than the state here waits for the next leader.
+    hasLeader: () => driver.leaderSilenceMs < settings.raft.electionTicks * settings.tickMs,
     isNewcomer: () => initialMembers.length === 0 && !isKnown(stateMachine()),
     start: { index, term: driver.raft.termAt(index) ?? 0 },
   })

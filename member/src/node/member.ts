@@ -202,6 +202,10 @@ export class Member implements MemberView, ServingMember {
     return this.#driver.leader
   }
 
+  get leaderSilenceMs(): number {
+    return this.#driver.leaderSilenceMs
+  }
+
   get isLearner(): boolean {
     return this.clusterChanges.isLearner
   }

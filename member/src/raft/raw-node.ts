@@ -29,6 +29,7 @@ import type { InitialState } from './state.ts'
 import type {
   ConfChange,
   ConfState,
+  Entry,
   HardState,
   Index,
   MemberId,
@@ -245,6 +246,12 @@ export class RawNode {
   /** The term of an entry in memory or of the position before it; undefined elsewhere. */
   termAt(index: Index): Term | undefined {
     return this.#state.log.term(index)
+  }
+
+  /** Returns the entries that follow `index`, which must not be below the applied index. */
+  entriesAfter(index: Index): readonly Entry[] {
+    const { log } = this.#state
+    return log.slice(index + 1, log.lastIndex + 1, Infinity)
   }
 
   #refusal(): ProposeRefusal | undefined {

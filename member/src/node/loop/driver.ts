@@ -90,6 +90,7 @@ export class Driver implements TransportHandler {
   #stopped = false
   #failed = false
   #leader: MemberId | undefined
+  #leaderHeardMs = -Infinity
   #lastSweepMs = 0
   #persistWaiters: { readonly index: Index; readonly resolve: () => void }[] = []
 
@@ -114,6 +115,15 @@ export class Driver implements TransportHandler {
     return this.#leader
   }
 
+  /**
+   * The time since this member last heard a leader, or since its start. It is infinite for a
+   * leader that stepped down without a successor in sight.
+   */
+  get leaderSilenceMs(): number {
+    if (this.#leader !== undefined) return 0
+    return this.#options.clock.monotonicMs() - this.#leaderHeardMs
+  }
+
   get raft(): RawNode {
     return this.#raft
   }
@@ -124,6 +134,7 @@ export class Driver implements TransportHandler {
   }
 
   start(): void {
+    this.#leaderHeardMs = this.#options.clock.monotonicMs()
     this.#options.ticker.start(this.#options.timers, () => this.#guard(() => this.#onTick()))
   }
 
@@ -176,6 +187,9 @@ export class Driver implements TransportHandler {
         const { index } = message.snapshot
         this.#options.log.debug({ from: message.from, index }, 'snapshot message without its bytes')
         return
+      }
+      if (message.from === this.#leader || this.#isFromSuccessor(message)) {
+        this.#leaderHeardMs = this.#options.clock.monotonicMs()
       }
       this.#raft.step(message)
       // A snapshot that was accepted is out of reach of the next arrival before that can come.
@@ -317,9 +331,17 @@ export class Driver implements TransportHandler {
     for (const context of ready.refusedReads) reads.refused(context)
   }
 
+  /** In a leadership transfer, the target's request for votes is what deposes this leader. */
+  #isFromSuccessor({ type, term }: PeerMessage): boolean {
+    return type === 'MsgVote' && this.#raft.role === 'leader' && term > this.#raft.term
+  }
+
   #onSoftState(state: SoftState): void {
-    const { proposals } = this.#options
+    const { id, clock, proposals } = this.#options
     this.#leader = state.leader
+    if (state.leader !== undefined) {
+      this.#leaderHeardMs = state.leader === id ? -Infinity : clock.monotonicMs()
+    }
     if (state.leader !== undefined && proposals.hasUnsent) this.#schedule()
     this.#options.onSoftState(state)
   }
