@@ -15,7 +15,7 @@ interface Lease {
   readonly id: string
   readonly ttlMs: number
   deadlineMs: number
-  /** The bucket that it waits in; renewing it does not move it. Undefined once its end has been proposed. */
+  /** The bucket that it waits in; a later deadline does not move it. Undefined once its end has been proposed. */
   bucket: number | undefined
 }
 
@@ -48,8 +48,10 @@ export class Lessor {
     return this.#leases.size
   }
 
+  /** The lease gets exactly its TTL, even if the constructor has already counted it. */
   granted(lease: LeaseGrant, clockMs: number): void {
     this.#see(clockMs)
+    this.revoked(lease.id)
     this.#add(lease, 0)
   }
 
@@ -75,6 +77,11 @@ export class Lessor {
     const lease = this.#leases.get(id)
     if (lease?.bucket === undefined || lease.deadlineMs <= this.#nowMs) return false
     lease.deadlineMs = this.#nowMs + lease.ttlMs
+    // A renewal drops the grace of an inherited lease, so the deadline can become earlier.
+    if (bucketOf(lease) < lease.bucket) {
+      this.#takeOut(lease)
+      this.#putIn(lease)
+    }
     return true
   }
 
@@ -92,15 +99,20 @@ export class Lessor {
         else this.#putIn(lease)
       }
       // The rest of this second is due at a later look.
-      if (this.#buckets.has(this.#firstBucket)) break
+      if ((this.#firstBucket + 1) * BUCKET_MS > this.#nowMs) break
     }
     return expired
   }
 
+  /** Whether `takeExpired` has named this lease. It is false for a new lease with the same id. */
+  isEnding(id: string): boolean {
+    const lease = this.#leases.get(id)
+    return lease !== undefined && lease.bucket === undefined
+  }
+
   /** Its end was not taken into the log: it is named again. */
   endFailed(id: string): void {
-    const lease = this.#leases.get(id)
-    if (lease !== undefined && lease.bucket === undefined) this.#putIn(lease)
+    if (this.isEnding(id)) this.#putIn(this.#leases.get(id)!)
   }
 
   #add({ id, ttlSeconds }: LeaseGrant, graceMs: number): void {

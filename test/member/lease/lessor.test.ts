@@ -40,6 +40,13 @@ test('leases of an earlier leader begin anew, and last longer by the grace', () 
   expect([...runTo(lessorOf({ a: 3 }, 1000), 20_000)]).toEqual([['a', 5000]])
 })
 
+test('a renewal or a grant drops the grace', () => {
+  const lessor = lessorOf({ a: 3, b: 3 }, 5000)
+  lessor.renew('a', 1000)
+  lessor.granted({ id: 'b', ttlSeconds: 3 }, 1000)
+  expect(Object.fromEntries(runTo(lessor, 20_000))).toEqual({ a: 4000, b: 4000 })
+})
+
 test('a renewal begins the time anew, until the lease has run out', () => {
   const lessor = lessorOf({ a: 3 })
   expect(lessor.renew('a', 3900)).toBe(true)
@@ -56,7 +63,7 @@ test('an end that was not taken into the log is named again, unless the lease is
   lessor.revoked('b')
   lessor.endFailed('a')
   lessor.endFailed('b')
-  expect(lessor.takeExpired(4000, 10)).toEqual(['a'])
+  expect(lessor.takeExpired(3100, 10)).toEqual(['a'])
   expect(lessor.count).toBe(1)
 })
 

@@ -30,7 +30,7 @@ const REFUSED: ApplyOutcome = {
   compactRevision: 0,
 }
 const FAILED_ATTEMPTS = 2
-const LOOK_MS = 500
+const LOOK_MS = 100
 
 type Answer = (outcome: ApplyOutcome) => void
 
@@ -52,7 +52,7 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
     if (!propose(request.id, answer)) return { accepted: false, reason: 'transferring' }
     return { accepted: true, term: 1, firstIndex: ++index }
   }
-  const raft = { status: () => ({ term: 1, role: 'leader' }) }
+  const raft = { status: () => ({ term: 1, role: 'leader' }), entriesAfter: () => [] }
   const state = { appliedTerm: 1, leases: held, alarms: new Alarms(), auth: { isUsed: false } }
   const leases = new Leases({
     id: ID,
@@ -70,8 +70,8 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
   onTestFinished(() => leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping')))
   leases.wake()
   return {
-    async look(): Promise<void> {
-      timers.advance(LOOK_MS)
+    async look(afterMs = LOOK_MS): Promise<void> {
+      timers.advance(afterMs)
       const context = reads.startRound()
       if (context !== undefined) reads.confirmed(context, 1, 1)
       proposals.sweep(timers.monotonicMs())
@@ -93,12 +93,12 @@ test.each(['is not taken', 'gets no answer', 'is refused when applied'] as const
       else if (failure === 'is refused when applied') answer(REFUSED)
       return true
     })
-    for (let looks = 0; looks < 30; looks++) await leader.look()
+    for (let looks = 0; looks < 50; looks++) await leader.look()
     expect([held.size, attempts]).toEqual([0, FAILED_ATTEMPTS + 1])
   },
 )
 
-test('of leases that run out together, 500 end each half second', async () => {
+test('leases that run out together end in batches of 500, with no pause in between', async () => {
   const ids = Array.from({ length: 1200 }, (_, at) => (at + 1).toString(16).padStart(16, '0'))
   const held = new Map(ids.map((id) => [id, 2]))
   const leader = leaderWith(held, (id, answer) => {
@@ -107,8 +107,8 @@ test('of leases that run out together, 500 end each half second', async () => {
     return true
   })
   const left: number[] = []
-  for (let looks = 0; looks < 30 && held.size > 0; looks++) {
-    await leader.look()
+  for (let looks = 0; looks < 50 && held.size > 0; looks++) {
+    await leader.look(left.length === 0 ? LOOK_MS : 0)
     if (held.size < ids.length) left.push(held.size)
   }
   expect(left).toEqual([700, 200, 0])

@@ -22,7 +22,7 @@ const [OWN, FIRST, SECOND] = [1, 2, 3].map((n) => `${n}`.padStart(16, '0')) as [
 const LEASE = '00000000000000aa'
 const ELECTION_MS = 1000
 /** Questions without an answer are looked at so often. */
-const LOOK_MS = 500
+const LOOK_MS = 100
 
 function scene() {
   const timers = new ManualTimers()
@@ -110,19 +110,20 @@ test('those of one turn go in one message, and each hears its own answer, once',
   expect(timers.count).toBe(0)
 })
 
-test('what gets no answer is asked of the next leader after an election timeout, and ends at its deadline', async () => {
+test('what gets no answer is asked again after an election timeout, and of a new leader at once, and ends at its deadline', async () => {
   const { world, asked, heard, enter, pass } = scene()
   enter(3 * ELECTION_MS)
   await pass(ELECTION_MS)
   expect(asked).toHaveLength(1)
-  world.leader = SECOND
   await pass(ELECTION_MS)
-  expect(asked.map(({ leader }) => leader)).toEqual([FIRST, SECOND])
+  world.leader = SECOND
+  await pass(LOOK_MS)
+  expect(asked.map(({ leader }) => leader)).toEqual([FIRST, FIRST, SECOND])
   expect(heard).toEqual([])
   await pass(ELECTION_MS + LOOK_MS)
   expect(heard).toEqual(['TIMEOUT'])
   await pass(5 * ELECTION_MS)
-  expect(asked).toHaveLength(2)
+  expect(asked).toHaveLength(3)
 })
 
 test.each([

@@ -42,7 +42,7 @@ function scene() {
   const reads = new Reads({ clock: timers, readsMax: 10, retryMs: SECOND_MS, origin: ID })
   const driver = {
     leader: ID,
-    raft: { status: () => ({ ...leadership, role: 'leader' }) },
+    raft: { status: () => ({ ...leadership, role: 'leader' }), entriesAfter: () => [] },
     wake: () => undefined,
     proposeHere(data: Uint8Array) {
       const { origin, sequence, request } = decodeRequest(data)

@@ -282,7 +282,11 @@ function leading(ttls: readonly number[], origin: string = SELF) {
     return { accepted: true, term: 1 }
   }
   const status = () => ({ term: 1, role: world.leader === SELF ? 'leader' : 'follower' })
-  const driver = Object.assign(world, { raft: { status }, wake: () => undefined, proposeHere })
+  const driver = Object.assign(world, {
+    raft: { status, entriesAfter: () => [] },
+    wake: () => undefined,
+    proposeHere,
+  })
   const leases: Leases = new Leases({
     id: SELF,
     origin,
@@ -348,7 +352,7 @@ describe('the leases of a leader', () => {
     const answers = [
       { number: 9, remainingMs: 0, grantedSeconds: 0 },
       { number: 1, remainingMs: 10_000, grantedSeconds: 10 },
-      { number: 2, remainingMs: 9000, grantedSeconds: 11 },
+      { number: 2, remainingMs: 8600, grantedSeconds: 11 },
     ]
     expect([sent, leases.list()]).toEqual([[{ type: 'LeaseTold', answers }], [idOf(2), idOf(1)]])
   })

@@ -134,8 +134,9 @@ export function leaseAsked(id: bigint): string {
   return id === 0n ? '0'.repeat(16) : toLease(id)
 }
 
-function wholeSeconds({ remainingMs }: Remaining): number {
-  return Math.floor(remainingMs / 1000)
+/** The grace that a new leader adds is not reported: clients expect at most the granted TTL. */
+function wholeSeconds({ remainingMs, grantedSeconds }: Remaining): number {
+  return Math.min(Math.floor(remainingMs / 1000), grantedSeconds)
 }
 
 /** Positive, as etcd's are, and never one that is in use. */

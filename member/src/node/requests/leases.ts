@@ -6,8 +6,13 @@
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/logger.ts'
-import { encodeRequest } from '../../apply/request.ts'
-import type { ApplyOutcome, ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import { encodeRequest, requestIn } from '../../apply/request.ts'
+import {
+  type ApplyOutcome,
+  type ApplyResult,
+  refusalOfRequest,
+  type StateMachine,
+} from '../../apply/state-machine.ts'
 import { Lessor, type Remaining } from '../../lease/lessor.ts'
 import type { MemberId, Term } from '../../raft/types.ts'
 import type { LeaseAsk, LeaseTold, Transport } from '../../transport/transport.ts'
@@ -18,8 +23,8 @@ import { ownCaller } from './requests.ts'
 import type { NodeSettings } from '../settings.ts'
 
 /** How often the leader looks for leases that have run out, and everybody for questions without an answer. */
-const LOOK_MS = 500
-/** Leases revoked after one look. */
+const LOOK_MS = 100
+/** At most this many revocations are in flight, so that writes of clients get their turn. */
 const REVOKED_MAX = 500
 /** Questions that wait, and those in one message. */
 const QUESTIONS_MAX = 200_000
@@ -60,6 +65,9 @@ export class Leases {
   readonly #options: LeasesOptions
   readonly #waiting = new Map<number, WaitingLease>()
   #unasked: WaitingLease[] = []
+  #askedLeader: MemberId | undefined
+  /** These leases were revoked since the last look, so questions about them have an answer now. */
+  readonly #revoked = new Set<string>()
   /** Of the last question. An answer to an earlier life of this member has a number that this one never gave. */
   #number: number
   #isAsking = false
@@ -131,9 +139,12 @@ export class Leases {
 
   /** An entry about a lease was applied. */
   applied(outcome: ApplyOutcome): void {
-    const nowMs = this.#options.clock.monotonicMs()
-    if (outcome.type === 'leaseGrant') this.#lessor?.granted(outcome, nowMs)
-    if (outcome.type === 'leaseRevoke') this.#lessor?.revoked(outcome.id)
+    if (outcome.type === 'leaseGrant') {
+      this.#current()?.granted(outcome, this.#options.clock.monotonicMs())
+    } else if (outcome.type === 'leaseRevoke') {
+      this.#lessor?.revoked(outcome.id)
+      if (this.#waiting.size > 0) this.#revoked.add(outcome.id)
+    }
     this.wake()
   }
 
@@ -179,6 +190,11 @@ export class Leases {
   #ask(): void {
     const { id, driver, transport, clock } = this.#options
     const { leader } = driver
+    if (leader !== this.#askedLeader) {
+      // The previous leader will not answer, and a renewal cannot afford to wait for it.
+      this.#askedLeader = leader
+      this.#unasked = [...this.#waiting.values()]
+    }
     if (leader === undefined || this.#closed !== undefined) return
     while (this.#unasked.length > 0) {
       const questions = this.#unasked.slice(0, MESSAGE_QUESTIONS_MAX)
@@ -227,11 +243,13 @@ export class Leases {
         question.failed(new RaftbaseError('TIMEOUT', 'no leader told about the lease in time'))
       } else if (
         question.askedAtMs === undefined ||
+        this.#revoked.has(question.lease) ||
         nowMs - question.askedAtMs > this.#electionMs
       ) {
         unasked.push(question)
       }
     }
+    this.#revoked.clear()
     this.#unasked = unasked
     this.#ask()
     if (!this.#isRevoking) void this.#revokeExpired()
@@ -265,13 +283,31 @@ export class Leases {
       const confirmed = reads.wait(settings.publishTimeoutMs)
       driver.wake()
       await confirmed
-      if (this.#current() === lessor) ended = await this.#revoke(expired)
+      if (this.#current() === lessor) ended = await this.#revoke(this.#stillDue(expired, lessor))
     } catch (err) {
       log.debug({ err }, 'leadership not confirmed, no lease is revoked')
     }
     const done = new Set(ended)
     for (const id of expired) if (!done.has(id)) lessor.endFailed(id)
     this.#isRevoking = false
+    const mayHaveMore = expired.length === REVOKED_MAX && done.size > 0
+    if (mayHaveMore && this.#closed === undefined) void this.#revokeExpired()
+  }
+
+  /**
+   * Leaves out the leases whose revocation is already applied or in the log. A client may grant
+   * the same id again, and a second revocation would end that new lease early.
+   */
+  #stillDue(expired: readonly string[], lessor: Lessor): string[] {
+    const state = this.#options.stateMachine()
+    const due = new Set(expired.filter((id) => lessor.isEnding(id)))
+    for (const { data } of this.#options.driver.raft.entriesAfter(state.appliedIndex)) {
+      const { request, caller } = requestIn(data) ?? {}
+      if (request?.type !== 'leaseRevoke' || !due.has(request.id)) continue
+      // A user without permission must not be able to keep a lease alive by trying to revoke it.
+      if (refusalOfRequest(state, caller, request) === undefined) due.delete(request.id)
+    }
+    return [...due]
   }
 
   /** Proposes the end of each, and returns those that have ended. */
