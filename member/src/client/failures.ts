@@ -8,6 +8,7 @@ import type { Reply } from './channel.ts'
 /** Of the ones that a program can meet, with what they mean to somebody who does not know etcd. */
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['no leader', ['NO_LEADER', 'the members have no leader: a majority has to be up and connected']],
+  ['member is not serving yet', ['NO_LEADER', 'the member has not joined its cluster yet']],
   ['not leader', ['NO_LEADER', 'the member does not lead any more']],
   ['server stopped', ['SHUTTING_DOWN', 'the member is stopping']],
   ['too many requests', ['OVERLOADED', 'the member has more to do than it can']],
