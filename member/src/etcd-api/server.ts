@@ -18,6 +18,7 @@ import type {
 import { acceptCounted } from '../grpc/counted-call.ts'
 import { interceptAuth } from './auth-interceptor.ts'
 import { NO_LEADER, STOPPED } from './error-map.ts'
+import { expectsLeader, leaderRefusal } from './leader-requirement.ts'
 import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
 import { METHODS, unknownMethod } from './methods.ts'
@@ -174,9 +175,9 @@ export class GrpcServer {
     if (method === undefined) return refused(call, unknownMethod(call.path))
     if (this.#isStopping) return refused(call, STOPPED)
     if (!isText(call.header('client-api-version'))) return refused(call, INVALID_API_VERSION)
-    const needsLeader = call.header('hasleader') === 'true'
     const { member } = this.#services
-    if (needsLeader && member?.leader === undefined) return refused(call, NO_LEADER)
+    const refusal = leaderRefusal(call, member, this.#options.electionMs)
+    if (refusal !== undefined) return refused(call, refusal)
     // A JWT is verified while authentication is off too: it may be turned on during the call.
     const isIntercepted = member?.access.isEnabled || member?.access.hasSignedTokens
     return isIntercepted ? this.#intercept(call, method, member) : method(call, this.#services)
@@ -202,7 +203,8 @@ export class GrpcServer {
   /** An election takes a moment; a member that is cut off does not come back by itself. */
   #lookForLeader(): void {
     const { member, lasting } = this.#services
-    this.#leaderlessLooks = member?.leader === undefined ? this.#leaderlessLooks + 1 : 0
+    const isExpected = expectsLeader(member, this.#options.electionMs)
+    this.#leaderlessLooks = isExpected ? 0 : this.#leaderlessLooks + 1
     if (this.#leaderlessLooks < LEADERLESS_LOOKS_MAX) return
     for (const call of lasting) if (call.needsLeader) call.stop(NO_LEADER)
   }
