@@ -41,7 +41,7 @@ func main() {
 
 	first, err := client.Put(ctx, "go/counter", "0")
 	must(err)
-	// Without WithRequireLeader, which would end the watch wherever a member knows no leader for a moment, as etcd does.
+	// WithRequireLeader is left out: on an overloaded machine an election can take longer than such a watch waits.
 	watched := client.Watch(ctx, "go/counter", clientv3.WithRev(first.Header.Revision+1))
 
 	// A put whose answer was lost may have happened: each writes its number on the condition that the one before is there.
