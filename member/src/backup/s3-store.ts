@@ -7,7 +7,7 @@ import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import type { Readable } from 'node:stream'
 import { type CompletedPart, S3 } from '@aws-sdk/client-s3'
-import { systemTimers } from '../../../lib/clock.ts'
+import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { BackupFailure, exists, failureOf, isFailure } from './failure.ts'
 import type { S3Location } from './location.ts'
@@ -29,6 +29,8 @@ const CONNECT_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 600_000
 /** Well within the grace period of a pod. */
 const ABORT_TIMEOUT_MS = 10_000
+/** How long an interrupted upload waits for its part in flight, which an abort could miss. */
+const PART_GRACE_MS = 10_000
 const ATTEMPTS_MAX = 5
 const ID = 'raftbase-backup-id'
 const REVISION = 'raftbase-revision'
@@ -256,7 +258,9 @@ export class S3Store implements BackupStore {
   async #sendPart(upload: Upload, PartNumber: number, Body: Buffer): Promise<CompletedPart> {
     const ContentMD5 = createHash('md5').update(Body).digest('base64')
     const input = { ...this.#object, UploadId: upload.id, PartNumber, Body, ContentMD5 }
-    const answer = await this.#ask((options) => this.#s3.uploadPart(input, options))
+    const answer = await withGrace(this.#context.signal, PART_GRACE_MS, (signal) =>
+      this.#ask((options) => this.#s3.uploadPart(input, options), signal),
+    )
     const { encryption } = this.#settings
     const isDemanded = encryption !== 'auto' && encryption !== 'none'
     if (isDemanded && (upload.encryption ?? answer.ServerSideEncryption) !== encryption) {
@@ -293,14 +297,13 @@ export class S3Store implements BackupStore {
     }
   }
 
-  async #ask<T>(request: Request<T>): Promise<T> {
-    const { signal } = this.#context
+  async #ask<T>(request: Request<T>, signal = this.#context.signal): Promise<T> {
     try {
       return await within(REQUEST_TIMEOUT_MS, (late) =>
         request({ abortSignal: AbortSignal.any([signal, late]) }),
       )
     } catch (error) {
-      signal.throwIfAborted()
+      this.#context.signal.throwIfAborted()
       throw s3Failure(error, { location: this.location, server: this.#server })
     }
   }
@@ -333,6 +336,27 @@ async function within<T>(timeoutMs: number, run: (late: AbortSignal) => Promise<
     return await run(late.signal)
   } finally {
     timer.cancel()
+  }
+}
+
+/** Gives `run` a signal that aborts `graceMs` after `signal` does. */
+async function withGrace<T>(
+  signal: AbortSignal,
+  graceMs: number,
+  run: (delayed: AbortSignal) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted()
+  const delayed = new AbortController()
+  let timer: TimerHandle | undefined
+  const onAbort = (): void => {
+    timer = systemTimers.after(graceMs, () => delayed.abort())
+  }
+  signal.addEventListener('abort', onAbort)
+  try {
+    return await run(delayed.signal)
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+    timer?.cancel()
   }
 }
 

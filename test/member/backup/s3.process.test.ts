@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { S3 } from '@aws-sdk/client-s3'
 import {
   afterAll,
@@ -135,18 +136,19 @@ function stepOf({ method, url = '' }: IncomingMessage): Passing['step'] {
 }
 
 /** The image's entry, stopped by `signal` in the middle of an upload. */
-async function stopUpload(signal: NodeJS.Signals): Promise<{ exitCode: unknown; message: string }> {
+async function stopUpload(signal: NodeJS.Signals) {
   const folder = temporaryFolder()
   const log = join(folder, 'termination-log')
   writeFileSync(log, '')
   const member = await memberWith(large, {
     send: (to) => to.write(large.bytes.subarray(0, 9 * MIB)),
   })
+  const held = Promise.withResolvers<Passing>()
   const [port] = await freePorts(1)
   const flags = [
     `--id=${ID}`,
     `--endpoints=${member}`,
-    `--s3-endpoint=${server.endpoint}`,
+    await proxy((passing) => (passing.step === 'part' ? held.resolve(passing) : passing.pass())),
     `--progress-addr=127.0.0.1:${port}`,
     `--termination-log=${log}`,
   ]
@@ -159,8 +161,13 @@ async function stopUpload(signal: NodeJS.Signals): Promise<{ exitCode: unknown; 
     expect(progress).toEqual({ phase: 'uploading', bytes: 9 * MIB })
   }, PATIENCE)
   expect((await fetch(`http://127.0.0.1:${port}/readyz`)).status).toBe(503)
+  const part = await held.promise
   child.kill(signal)
-  return { exitCode: (await ended)[0], message: readFileSync(log, 'utf8') }
+  // A command that does not wait for its part exits within this time.
+  const waited = await Promise.race([ended.then(() => false), sleep(1000, true)])
+  if (waited && signal !== 'SIGKILL') part.pass()
+  const exitCode: unknown = (await ended)[0]
+  return { exitCode, waited, message: readFileSync(log, 'utf8') }
 }
 
 describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
@@ -396,7 +403,8 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   })
 
   test('shows its progress, and on SIGTERM aborts its upload and says so', async () => {
-    const { exitCode, message } = await stopUpload('SIGTERM')
+    const { exitCode, waited, message } = await stopUpload('SIGTERM')
+    expect(waited, 'it waits for the part in flight').toBe(true)
     expect([exitCode, JSON.parse(message)]).toMatchObject([1, { code: 'INTERRUPTED' }])
     expect(await inBucket()).toEqual(NOTHING)
   })
