@@ -57,6 +57,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     listenClientHttp: [],
     hasGateway: true,
     hasStickyAlarms: false,
+    stateCheck: { intervalMs: 300_000, checksAtStart: false },
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'own',
     grpc: { txnOpsMax: 128, callsMax: 10_000, pings },

@@ -35,6 +35,7 @@ import { refuseMisplaced } from '../node/start/misplaced.ts'
 import { NodeMetrics } from '../metrics/member-metrics.ts'
 import { nodeSettings, type UserSettings } from '../node/settings.ts'
 import { type OpenMemberOptions, Starter } from '../node/start/starter.ts'
+import { STATE_HASH_VERSION } from '../node/state-check/state-hash.ts'
 import { Survivor } from '../node/start/survivor.ts'
 import { askForCluster, askPeers } from './questions.ts'
 import { type MemberSecurity, openSecurity } from './security.ts'
@@ -53,6 +54,10 @@ import { DiskFileSystem } from '../wal/disk.ts'
 const TRANSPORT_GRACE_MS = 200
 /** How many election timeouts without a word from a peer close its connections. */
 const SILENT_ELECTIONS = 2
+const PEER_VERSIONS = {
+  protocolVersion: PEER_PROTOCOL_VERSION,
+  hashScheme: `${STATE_HASH_VERSION}/${VERSION}`,
+} as const
 
 export interface RunningMember {
   stop(): Promise<void>
@@ -306,7 +311,7 @@ async function openMember(
   const transport = new PeerTransport({
     identity: {
       ...identity,
-      protocolVersion: PEER_PROTOCOL_VERSION,
+      ...PEER_VERSIONS,
       peerUrls: config.advertisePeerUrls,
       get life() {
         return member?.contacts.life
@@ -378,6 +383,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     get snapshotLogBytes() {
       return now().snapshotLogBytes
     },
+    stateCheck: config.stateCheck,
     hasStickyAlarms: config.hasStickyAlarms,
     changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
     get quotaBytes() {

@@ -76,6 +76,7 @@ import {
   MEMBER_SWITCHES,
   UNSUPPORTED_ETCD_SETTINGS,
 } from './settings.ts'
+import { readStateCheck, type StateCheckConfig } from './state-check-config.ts'
 import { checkTlsFiles, checkTlsUrls, type MemberTls, readTls } from './tls-config.ts'
 
 const HTTP2_KINDS = ['node', 'own'] as const
@@ -91,6 +92,7 @@ export interface MemberConfig {
   /** Whether etcd's services are served as JSON too. */
   readonly hasGateway: boolean
   readonly hasStickyAlarms: boolean
+  readonly stateCheck: StateCheckConfig
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
@@ -233,6 +235,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     listenClient: client.listen,
     listenClientHttp: reader.read('listen-client-http-urls', [], listOf(parseClientListenUrl)),
     hasStickyAlarms: reader.read('sticky-alarms', false, parseBoolean),
+    stateCheck: readStateCheck(reader),
     hasGateway: reader.read('enable-grpc-gateway', true, parseBoolean),
     listenPeer: peer.listen,
     advertiseClientUrls: client.advertise,

@@ -248,6 +248,21 @@ export const MEMBER_SETTINGS = [
     accepted: 'true or false',
   },
   {
+    name: 'corrupt-check-time',
+    aliases: ['experimental-corrupt-check-time'],
+    help: 'how often members compare hashes of their states',
+    fallback: '5m',
+    accepted: '0 (off), or 1s to 8760h',
+  },
+  {
+    name: 'initial-corrupt-check',
+    aliases: ['experimental-initial-corrupt-check'],
+    isBoolean: true,
+    help: 'also compare states right after this member has started',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
     name: 'auto-compaction-mode',
     aliases: [],
     help: 'what -auto-compaction-retention counts: time, or revisions',
@@ -367,7 +382,7 @@ export type MemberSettingName = (typeof MEMBER_SETTINGS)[number]['name']
 export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   `backend-batch-interval backend-batch-limit backend-bbolt-freelist-type
   bootstrap-defrag-threshold-megabytes client-cert-file client-key-file
-  compact-hash-check-time compaction-batch-limit compaction-sleep-interval corrupt-check-time
+  compact-hash-check-time compaction-batch-limit compaction-sleep-interval
   discovery discovery-cert discovery-dial-timeout discovery-endpoints
   discovery-insecure-skip-tls-verify discovery-insecure-transport discovery-keepalive-time
   discovery-keepalive-timeout discovery-key discovery-password discovery-request-timeout
@@ -375,8 +390,7 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   distributed-tracing-instance-id distributed-tracing-sampling-rate
   distributed-tracing-service-name downgrade-check-time enable-distributed-tracing
   enable-log-rotation enable-pprof feature-gates
-  experimental-compact-hash-check-enabled experimental-corrupt-check-time
-  experimental-initial-corrupt-check experimental-snapshot-catchup-entries
+  experimental-compact-hash-check-enabled experimental-snapshot-catchup-entries
   experimental-warning-apply-duration
   force-new-cluster
   initial-election-tick-advance log-outputs

@@ -55,6 +55,8 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'grpc-keepalive-min-time': 'text',
   'listen-client-http-urls': 'texts',
   'sticky-alarms': 'flag',
+  'corrupt-check-time': 'text',
+  'initial-corrupt-check': 'flag',
   'enable-grpc-gateway': 'flag',
   'client-http2': ['node', 'own'],
   'log-level': LOG_LEVELS,

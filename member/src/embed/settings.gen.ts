@@ -124,6 +124,10 @@ export interface MemberSettings {
   readonly listenClientHttpUrls?: string | readonly string[] | undefined
   /** Keep NOSPACE until it is disarmed. Default: false. */
   readonly stickyAlarms?: boolean | undefined
+  /** How often members compare hashes of their states. Takes 0 (off), or 1s to 8760h. Default: 5m. */
+  readonly corruptCheckTime?: string | undefined
+  /** Also compare states right after this member has started. Default: false. */
+  readonly initialCorruptCheck?: boolean | undefined
   /** Serve JSON under /v3. Default: true. */
   readonly enableGrpcGateway?: boolean | undefined
   /**

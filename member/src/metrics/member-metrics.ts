@@ -3,7 +3,7 @@
 
 import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
-import type { NodeObserver, NodeStatus } from '../node/types.ts'
+import type { NodeObserver, NodeStatus, StateCheckResult } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
 
 /** Seconds; powers of two from 0.1 ms, as a flush takes between that and seconds. */
@@ -28,6 +28,7 @@ export class NodeMetrics implements NodeObserver {
   readonly #writtenBytes: Counter
   readonly #appliedEntries: Counter
   readonly #leaderChanges: Counter
+  readonly #stateChecks: Readonly<Record<StateCheckResult, Counter>>
 
   constructor(registry: Registry) {
     this.#registry = registry
@@ -48,6 +49,17 @@ export class NodeMetrics implements NodeObserver {
       name: 'raftbase_raft_leader_changes_total',
       help: 'How often this member saw another leader.',
     })
+    const checks = registry.counterFamily({
+      name: 'raftbase_node_state_checks_total',
+      help: 'Comparisons of the state with the other members, by result.',
+      labelNames: ['result'],
+    })
+    this.#stateChecks = {
+      agreed: checks.labelled('agreed'),
+      diverged: checks.labelled('diverged'),
+      disputed: checks.labelled('disputed'),
+      incomplete: checks.labelled('incomplete'),
+    }
     this.#etcd = new EtcdMetrics(registry)
     const all = transportMetrics(registry)
     this.transport = { ...all, ofPeer: (id) => this.#etcd.ofPeer(id, all) }
@@ -67,6 +79,10 @@ export class NodeMetrics implements NodeObserver {
   leaderChanged(): void {
     this.#leaderChanges.increment()
     this.#etcd.leaderChanges.increment()
+  }
+
+  stateChecked(result: StateCheckResult): void {
+    this.#stateChecks[result].increment()
   }
 
   proposalFailed(): void {

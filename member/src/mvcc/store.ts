@@ -7,6 +7,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Compactor, type HashResult, type Remembered } from './compaction.ts'
+import { fingerprintOf } from './fingerprint.ts'
 import { Hashing } from './hashing.ts'
 import { evaluateRange, pushAt, type RangeResult, refuseRevision } from './range.ts'
 import { type KeyValue, Records } from './records.ts'
@@ -238,6 +239,13 @@ export class Store {
   hashing(revision: number): Hashing {
     this.#checkIdle()
     return new Hashing(this.#state, this.#compactor, revision)
+  }
+
+  /** Sums up the store as it is at the first slice. All members get the same text. */
+  *fingerprint(sliceRecords: number): Slices<string> {
+    this.#checkIdle()
+    const work = fingerprintOf(this.#state, sliceRecords)
+    return yield* this.#compactor.keeping(this.compactRevision, work)
   }
 
   /**

@@ -91,7 +91,8 @@ export class MemberHost implements MemberNode {
   /** The member, as soon and as long as it takes part, and has a state that clients may see. */
   get serving(): Member | undefined {
     const member = this.#member
-    return this.#phase === 'complete' && member?.access.isNewcomer === false ? member : undefined
+    if (this.#phase !== 'complete' || member?.access.isNewcomer !== false) return undefined
+    return member.stateCheck.hasDiverged ? undefined : member
   }
 
   /** Ranges of keys, conditional writes and changes as they come. */

@@ -2,6 +2,7 @@
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
+import type { StateCheckConfig } from '../config/state-check-config.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
 import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
@@ -32,6 +33,7 @@ export interface NodeSettings {
   readonly hasStickyAlarms?: boolean
   readonly autoCompaction: AutoCompaction
   readonly changes: ChangeSettings
+  readonly stateCheck: StateCheckConfig
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
   readonly knownLevel: number
@@ -53,6 +55,8 @@ export interface UserSettings {
   readonly hasStickyAlarms?: boolean
   /** Absent: etcd's defaults. */
   readonly changes?: ChangeSettings
+  /** Without it the member begins no comparison of states. */
+  readonly stateCheck?: StateCheckConfig
   /** Absent: all history is kept. */
   readonly autoCompaction?: AutoCompaction
 }
@@ -95,6 +99,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.autoCompaction ?? KEEP_EVERYTHING
     },
     changes: user.changes ?? { learnersMax: 1, isStrict: true, isManaged: false },
+    stateCheck: user.stateCheck ?? { intervalMs: 0, checksAtStart: false },
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,

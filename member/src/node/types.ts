@@ -95,6 +95,12 @@ export type NotReadyReason =
   /** No linearizable read of this member was answered for some seconds. */
   | 'unconfirmed'
 
+/**
+ * A comparison of states is `agreed` or `diverged` if a majority has this member's hash or another
+ * one. Without a majority it is `disputed` if voters differ, and `incomplete` otherwise.
+ */
+export type StateCheckResult = 'agreed' | 'diverged' | 'disputed' | 'incomplete'
+
 /** How long a request may take, and whether its client has gone. */
 export interface CallOptions {
   /** Milliseconds from now, 1 to 60,000. At the end: TIMEOUT (certainly not done) or OUTCOME_UNKNOWN. */
@@ -292,4 +298,5 @@ export interface NodeObserver {
   leaderChanged(): void
   /** A write has ended before its entry was applied. */
   proposalFailed(): void
+  stateChecked(result: StateCheckResult): void
 }

@@ -13,6 +13,8 @@ import type { FileSystem } from './file-system.ts'
 export const METADATA_FILE = 'member.json'
 /** Beside it from the day on which the member was removed from its cluster. */
 export const TOMBSTONE_FILE = 'removed.json'
+/** No member starts beside this file, whatever it contains. */
+const DIVERGED_FILE = 'diverged.json'
 /** Who the member will be whose snapshot is being restored here; becomes RESTORED_FILE when that is there whole. */
 export const RESTORING_FILE = 'restoring.json'
 /** Who the member will be that was restored here and may not have started yet; without meaning beside METADATA_FILE. */
@@ -125,6 +127,32 @@ export async function writeTombstone(
 ): Promise<void> {
   const text = `${JSON.stringify({ memberId, removed: true })}\n`
   await replaceFile(fs, { directory, name: TOMBSTONE_FILE, text })
+}
+
+/** Marks the directory for good. The name is made durable first: a full disk may take no more. */
+export async function markDiverged(
+  fs: FileSystem,
+  directory: string,
+  evidence: object,
+): Promise<void> {
+  await withFile(await fs.open(join(directory, DIVERGED_FILE), 'create'), async (file) => {
+    await flushed(() => fs.flushDirectory(directory))
+    await file.write([Buffer.from(`${JSON.stringify(evidence)}\n`)], 0)
+    await flushed(() => file.flush())
+  })
+}
+
+/** Rejects with STATE_DIVERGED if the directory is marked. */
+export async function refuseDiverged(fs: FileSystem, directory: string): Promise<void> {
+  const mark = await readText(fs, join(directory, DIVERGED_FILE))
+  if (mark !== undefined) throw divergedError(directory)
+}
+
+export function divergedError(directory: string, evidence: object = {}): RaftbaseError {
+  const message =
+    'the state of this member differs from that of the majority; it has to be replaced under a new id'
+  const details = { file: join(directory, DIVERGED_FILE), ...evidence }
+  return new RaftbaseError('STATE_DIVERGED', message, { details })
 }
 
 /** The file has its old content or the new one, whenever the process is killed. */

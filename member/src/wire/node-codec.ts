@@ -12,6 +12,7 @@ import type {
   MemberTold,
   NodeMessage,
 } from '../transport/transport.ts'
+import * as comparison from './comparison.gen.ts'
 import { readLeaseAsk, readLeaseTold, writeLeaseAsk, writeLeaseTold } from './leasing.gen.ts'
 import { readNested, writeUint } from './log-codec.ts'
 import { Reader, malformed } from './reader.ts'
@@ -52,6 +53,10 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
       return encodeBody(0x2a, (w) => reconfiguration.writeMemberAsk(w, message))
     case 'MemberTold':
       return encodeBody(0x32, (w) => reconfiguration.writeMemberTold(w, message))
+    case 'HashReport':
+      return encodeBody(0x3a, (w) => comparison.writeHashReport(w, message))
+    case 'HashWanted':
+      return encodeBody(0x42, (w) => comparison.writeHashWanted(w, message))
     default:
       return unreachable(message)
   }
@@ -84,6 +89,8 @@ const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
   [0x22, (r) => ({ type: 'LeaseTold', ...readLeaseTold(r) })],
   [0x2a, readMemberAsk],
   [0x32, readMemberTold],
+  [0x3a, (r) => ({ type: 'HashReport', ...comparison.readHashReport(r) })],
+  [0x42, (r) => ({ type: 'HashWanted', ...comparison.readHashWanted(r) })],
 ])
 
 function readMemberAsk(r: Reader): MemberAsk {

@@ -248,6 +248,15 @@ function theirPeerMessage(message: PeerMessage): Record<string, unknown> {
 }
 
 function theirNodeMessage(message: NodeMessage): Record<string, unknown> {
+  if (message.type === 'HashWanted') {
+    return { body: { case: 'hashWanted', value: { term: BigInt(message.term) } } }
+  }
+  if (message.type === 'HashReport') {
+    const { term, number, index, hash, isCopy, restMs } = message
+    const round = { term: BigInt(term), number: BigInt(number), index: BigInt(index) }
+    const value = { ...round, hash, isCopy, restMs: BigInt(restMs) }
+    return { body: { case: 'hashReport', value } }
+  }
   if (message.type === 'LeaseAsk') {
     const questions = message.questions.map(({ number, lease, renews }) => {
       return { number: BigInt(number), lease: theirId(lease), renews }

@@ -172,6 +172,7 @@ function randomApp(prng: Prng, from: MemberId, to: MemberId): PeerMessage {
 export function randomNodeMessage(prng: Prng): NodeMessage {
   if (prng.next(3) === 0) return randomLeaseMessage(prng)
   if (prng.next(4) === 0) return randomMemberMessage(prng)
+  if (prng.next(4) === 0) return randomHashMessage(prng)
   const header = { term: randomUint(prng), origin: randomId(prng) }
   if (prng.next(2) === 0) {
     const requests = Array.from({ length: prng.next(5) }, () => ({
@@ -183,6 +184,13 @@ export function randomNodeMessage(prng: Prng): NodeMessage {
   const sequences = Array.from({ length: prng.next(40) }, () => randomUint(prng))
   const reason = (['notLeader', 'overloaded', 'transferring', 'noSpace'] as const)[prng.next(4)]!
   return { type: 'ForwardRefused', ...header, sequences, reason }
+}
+
+function randomHashMessage(prng: Prng): NodeMessage {
+  const term = randomUint(prng)
+  if (prng.next(3) === 0) return { type: 'HashWanted', term }
+  const own = { hash: randomId(prng), isCopy: prng.next(2) === 0, restMs: randomUint(prng) }
+  return { type: 'HashReport', term, number: randomUint(prng), index: randomUint(prng), ...own }
 }
 
 function randomMemberMessage(prng: Prng): NodeMessage {

@@ -43,6 +43,8 @@ interface ApplierOptions {
   readonly onApplied?: (entries: number, bytes: number) => void
   /** Something other than the key space was asked to change. */
   readonly onOutcome?: (outcome: ApplyOutcome) => void
+  /** A snapshot is about to replace the state. */
+  readonly onPaused?: () => void
   /** A snapshot has replaced the state. */
   readonly onInstalled?: () => void
 }
@@ -67,6 +69,7 @@ export class Applier {
   #checkpointedBytes = 0
   #sinceCheckpointBytes = 0
   #appliedBytes = 0
+  #awaited: { readonly index: Index; readonly callback: () => void } | undefined
 
   constructor(options: ApplierOptions, { stateMachine, entries }: AppliedSoFar) {
     this.#options = options
@@ -86,6 +89,15 @@ export class Applier {
   /** Bytes of entry data applied since the start. */
   get appliedBytes(): number {
     return this.#appliedBytes
+  }
+
+  /**
+   * Calls back while the state is exactly that after `index`, which may be now. It never does if
+   * the index has passed or a snapshot skips it. A later call takes the place of this one.
+   */
+  whenAt(index: Index, callback: () => void): void {
+    this.#awaited = { index, callback }
+    if (!this.#paused && this.#stateMachine.appliedIndex === index) callback()
   }
 
   enqueue(entries: readonly Entry[]): void {
@@ -153,6 +165,7 @@ export class Applier {
 
   /** Entries wait until `install`: a snapshot is being read into a new state. What waited is part of it. */
   pause(): void {
+    this.#options.onPaused?.()
     this.#paused = true
     this.#costly = undefined
     this.#queue = []
@@ -228,6 +241,7 @@ export class Applier {
     // failpoint: afterMembership if entry.change !== undefined
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)
     this.#retain(entry)
+    if (this.#awaited?.index === entry.index) this.#awaited.callback()
     return result
   }
 

@@ -18,6 +18,8 @@ import type {
   SoftState,
 } from '../../raft/types.ts'
 import type {
+  HashReport,
+  HashWanted,
   LeaseAsk,
   LeaseTold,
   MemberAsk,
@@ -72,6 +74,7 @@ export interface DriverOptions {
     onAsk(from: MemberId, message: LeaseAsk): void
     onTold(message: LeaseTold): void
   }
+  readonly onHashMessage: (from: MemberId, message: HashReport | HashWanted) => void
   readonly onMemberMessage: (from: MemberId, message: MemberAsk | MemberTold) => void
   /** The disk failed or an invariant broke: the process must end. Called once. */
   readonly onFailure: (error: unknown) => void
@@ -134,6 +137,12 @@ export class Driver implements TransportHandler {
     await this.#persister.stop()
   }
 
+  /** From now on the core hears, sends and applies nothing. `stop` must still be called. */
+  halt(): void {
+    this.#failed = true
+    this.#options.ticker.stop()
+  }
+
   /** Work was queued in `proposals` or `reads`: it is picked up at the end of this turn. */
   wake(): void {
     this.#schedule()
@@ -191,6 +200,8 @@ export class Driver implements TransportHandler {
       else if (message.type === 'ForwardRefused') this.#requests.onRefused(message)
       else if (message.type === 'LeaseAsk') this.#options.leases().onAsk(from, message)
       else if (message.type === 'LeaseTold') this.#options.leases().onTold(message)
+      else if (message.type === 'HashReport' || message.type === 'HashWanted')
+        this.#options.onHashMessage(from, message)
       else this.#options.onMemberMessage(from, message)
       this.#schedule()
     })
@@ -408,8 +419,7 @@ export class Driver implements TransportHandler {
 
   #fail(error: unknown): void {
     if (this.#failed) return
-    this.#failed = true
-    this.#options.ticker.stop()
+    this.halt()
     this.#options.onFailure(error)
   }
 }

@@ -163,6 +163,11 @@ export class Snapshotter {
     await this.#options.releaseLog(this.#index)
   }
 
+  /** Ends saves and outgoing transfers at once. `stop` must still be called. */
+  halt(): void {
+    this.#abort.abort()
+  }
+
   async stop(): Promise<void> {
     this.#abort.abort()
     await this.#saving

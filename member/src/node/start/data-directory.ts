@@ -5,8 +5,10 @@ import { join } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { DirectoryLock, FileSystem } from '../../wal/file-system.ts'
 import {
+  markDiverged,
   readMetadata,
   readTombstone,
+  refuseDiverged,
   RESTORED_FILE,
   RESTORING_FILE,
   writeMetadata,
@@ -33,6 +35,8 @@ export interface DataDirectory {
   clearLog(): Promise<void>
   /** Its member was removed: from now on the directory says so. */
   bury(): Promise<void>
+  /** From now on opening the directory rejects with STATE_DIVERGED. */
+  markDiverged(evidence: object): Promise<void>
   release(): Promise<void>
 }
 
@@ -56,6 +60,7 @@ export class LockedDirectory {
     try {
       if (prepare !== undefined) await prepare()
       const identity = await readMetadata(fs, path)
+      await refuseDiverged(fs, path)
       const isTombstoned = await readTombstone(fs, path)
       const restored = identity === undefined ? await readRestored(fs, path) : undefined
       return new LockedDirectory({ fs, lock, found: { path, identity, restored, isTombstoned } })
@@ -85,6 +90,7 @@ export class LockedDirectory {
       initialize: () => writeMetadata(fs, path, identity),
       clearLog: () => Wal.clear(fs, join(path, 'wal')),
       bury: () => writeTombstone(fs, path, identity.memberId),
+      markDiverged: (evidence) => markDiverged(fs, path, evidence),
       release: () => this.release(),
     }
   }

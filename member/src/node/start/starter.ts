@@ -402,9 +402,8 @@ function damageOf(error: unknown): DataDirectoryStatus | undefined {
   if (!(error instanceof RaftbaseError)) return undefined
   const { code, message, details } = error
   if (code === 'CLUSTER_MISMATCH') return { state: 'ForeignCluster', code, detail: message }
-  if (code !== 'WAL_CORRUPT' && code !== 'SNAPSHOT_CORRUPT' && code !== 'METADATA_CORRUPT') {
-    return undefined
-  }
+  const damages = ['WAL_CORRUPT', 'SNAPSHOT_CORRUPT', 'METADATA_CORRUPT', 'STATE_DIVERGED']
+  if (!damages.includes(code)) return undefined
   const file = details['file'] ?? details['segment']
   const { offset } = details
   return {
