@@ -117,18 +117,33 @@ describe('flags', () => {
     })
   })
 
+  test.each([
+    ['--compact-hash-check-time=5s', 300_000, false],
+    ['--experimental-corrupt-check-time=2h', 7_200_000, false],
+    ['--corrupt-check-time=10ms --experimental-initial-corrupt-check', 1000, true],
+    ['--corrupt-check-time=0s --feature-gates=InitialCorruptCheck=true', 0, true],
+    ['--corrupt-check-time=0 --feature-gates=CompactHashCheck=true', 60_000, false],
+    ['--experimental-compact-hash-check-enabled --compact-hash-check-time=5s', 5000, false],
+  ])('%s compares states every %d ms', async (flags, intervalMs, checksAtStart) => {
+    const config = { stateCheck: { intervalMs, checksAtStart } }
+    expect(await read(`--data-dir=a ${flags}`)).toMatchObject({ notices: [], config })
+  })
+
   test('one that is ignored gets one line with the reason', async () => {
     const { notices } = await read('--data-dir=a --unsafe-no-fsync')
     expect(notices).toEqual(['flag is ignored | --unsafe-no-fsync | every write is flushed'])
   })
 
-  test('each that is served is a setting of the member, or of its log', () => {
+  test('each that is served is a setting of the member, of its log, or of the corruption checks', () => {
     const known = new Set<string>(
       MEMBER_SETTINGS.flatMap(({ name, aliases }) => [name, ...aliases]),
     )
     const passed = FLAGS.filter(({ fate }) => fate === 'served' || fate === 'own')
     expect(passed.map(({ name }) => name).filter((name) => !known.has(name))).toEqual([
       'log-outputs',
+      'compact-hash-check-time',
+      'experimental-compact-hash-check-enabled',
+      'feature-gates',
     ])
   })
 

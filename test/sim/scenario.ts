@@ -24,6 +24,8 @@ export interface ScenarioOptions {
   /** Clients that go on all the time; none if left out. */
   readonly clients?: number
   readonly onMessage?: (message: PeerMessage) => void
+  /** The story damages states on purpose, so the checkers that would notice are left out. */
+  readonly changesMemory?: boolean
   /** Its members have no membership file. */
   readonly isAlone?: boolean
   /** Beside another, in the same time; its disks may have been restored. */
@@ -91,7 +93,11 @@ export class Scenario {
     const plan = calmPlan(options)
     const { onMessage } = options
     const own: Checker[] = onMessage === undefined ? [] : [{ name: 'scenario', onMessage }]
-    const checkers = [this.#elections, ...allCheckers(), ...own]
+    const checkers = [
+      this.#elections,
+      ...(options.changesMemory === true ? [] : allCheckers()),
+      ...own,
+    ]
     const traceLevel = options.isQuiet === true ? 'off' : 'timeline'
     const { beside = {} } = options
     this.cluster = new SimCluster({

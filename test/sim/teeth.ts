@@ -47,6 +47,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     isOdd,
     hasUsers,
     overlaps,
+    comparesStates: false,
   })
   const { network, chaosMs, faults } = plan
   const count = damage === true ? 20 : 0

@@ -31,9 +31,11 @@ const SERVED: Names = {
   integer: `heartbeat-interval election-timeout quota-backend-bytes max-txn-ops max-request-bytes
     max-concurrent-streams max-learners self-signed-cert-validity auth-token-ttl bcrypt-cost`,
   duration: `grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout
-    watch-progress-notify-interval`,
+    watch-progress-notify-interval corrupt-check-time compact-hash-check-time`,
   boolean: `enable-grpc-gateway strict-reconfig-check client-cert-auth auto-tls peer-auto-tls
-    peer-client-cert-auth peer-skip-client-san-verification`,
+    peer-client-cert-auth peer-skip-client-san-verification
+    experimental-initial-corrupt-check experimental-compact-hash-check-enabled`,
+  gates: 'feature-gates',
 }
 
 const OWN: Names = {
@@ -73,16 +75,8 @@ const IGNORED: readonly (readonly [reason: string, Names])[] = [
   ],
   ['every write is flushed', { boolean: 'unsafe-no-fsync' }],
   [
-    'checksums are verified at each start, but only "etcdctl endpoint hashkv --cluster" compares members',
+    'leases have no checkpoints',
     {
-      duration: 'corrupt-check-time compact-hash-check-time',
-      boolean: 'experimental-initial-corrupt-check experimental-compact-hash-check-enabled',
-    },
-  ],
-  [
-    'no gate changes anything: members do not compare their hashes, and leases have no checkpoints',
-    {
-      gates: 'feature-gates',
       boolean: 'experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist',
     },
   ],

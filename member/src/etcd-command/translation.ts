@@ -4,6 +4,7 @@
 import { parseBoolean, parseDuration, splitList } from '../../../lib/typed-text.ts'
 import { STREAMS_MAX, WATCH_PROGRESS_MS_MIN } from '../config/limits.ts'
 import { CIPHER_SUITES } from '../config/tls-settings.ts'
+import { CORRUPTION_FLAGS, corruptionSettings } from './corruption-flags.ts'
 import type { Findings, Given, GivenFlag } from './given.ts'
 
 /** Texts by the names of etcd's flags, which the member knows too. */
@@ -30,10 +31,11 @@ const ADVERTISED = ['advertise-client-urls', 'initial-advertise-peer-urls', 'ini
 const OTHER_SUITE = /^TLS_(RSA_WITH_\w+|ECDHE_\w+_(CBC|RC4)_\w+|AES_\w+|CHACHA20_\w+)$/
 
 export function translate(given: Given, found: Findings): Settings {
-  const settings = new Map(Object.entries(DEFAULTS))
+  const settings = new Map([...Object.entries(DEFAULTS), ...corruptionSettings(given, found)])
   for (const one of given.values()) {
     const { flag, text, field } = one
     if (text === '' || NOT_OF_THE_MEMBER.includes(flag.name)) continue
+    if (CORRUPTION_FLAGS.includes(flag.name)) continue
     if (flag.fate === 'ignored') {
       found.notices.push({ message: 'flag is ignored', fields: { field, reason: flag.reason } })
     } else if (flag.fate === 'refused') {

@@ -1,6 +1,5 @@
 // Parts of a member whose options are long and hold no decision.
 
-import type { RequestBody } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
@@ -10,15 +9,15 @@ import { Contacts } from './start/contacts.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
 import { FounderGate } from './start/founder-gate.ts'
-import type { CallOptions } from './types.ts'
 import type { MemberOptions } from './member-options.ts'
 import { record, type Recovered, restoreState } from './start/recovery.ts'
+import { finalizedLevel } from './requests/outcomes.ts'
 import { Proposals } from './requests/proposals.ts'
 import { Publisher } from './cluster/publisher.ts'
 import { Reads } from './requests/reads.ts'
 import type { Requests } from './requests/requests.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
-import type { Ticker } from './loop/ticker.ts'
+import { Ticker } from './loop/ticker.ts'
 
 export interface Queues {
   /** What waits for its entry. */
@@ -37,6 +36,11 @@ export function createQueues({ clock, settings, origin, metrics }: MemberOptions
     }),
     reads: new Reads({ clock, readsMax, retryMs, origin }),
   }
+}
+
+export function createTicker({ clock, settings }: MemberOptions): Ticker {
+  const { tickMs, raft } = settings
+  return new Ticker({ clock, tickMs, followerTicksMax: raft.heartbeatTicks })
 }
 
 type DriverSurroundings =
@@ -170,7 +174,7 @@ export function createPublisher(
   { directory, attributes, settings, timers, log }: MemberOptions,
   member: {
     readonly stateMachine: () => StateMachine
-    readonly propose: (request: RequestBody, call: CallOptions) => Promise<unknown>
+    readonly requests: Requests
   },
 ): Publisher {
   const { memberId: id, name } = directory.identity
@@ -178,25 +182,27 @@ export function createPublisher(
   return new Publisher({
     record: { id, name, level: settings.knownLevel, ...attributes },
     recorded: () => member.stateMachine().members.get(id),
-    propose: (request) => member.propose(request, call),
+    propose: (request) => member.requests.propose(request, call, (result) => result),
     timers,
     log,
   })
 }
 
 export function createFirstLevel(
-  { settings, timers, log }: MemberOptions,
+  { directory, settings, timers, log }: MemberOptions,
   member: {
-    readonly isLeader: () => boolean
+    readonly driver: Driver
     readonly stateMachine: () => StateMachine
-    readonly propose: (request: RequestBody, call: CallOptions) => Promise<unknown>
+    readonly requests: Requests
   },
 ): FirstLevel {
   const call = { timeoutMs: settings.publishTimeoutMs, caller: OWN_WORK }
   return new FirstLevel({
     ...member,
     settings,
-    raise: (level) => member.propose({ type: 'finalize', level, epoch: undefined }, call),
+    isLeader: () => member.driver.leader === directory.identity.memberId,
+    raise: (level) =>
+      member.requests.propose({ type: 'finalize', level, epoch: undefined }, call, finalizedLevel),
     timers,
     log,
   })

@@ -38,7 +38,6 @@ import {
   commonLevel,
   compactionResult,
   deleteResult,
-  finalizedLevel,
   finalizeResult,
   getResult,
   putResult,
@@ -53,6 +52,7 @@ import {
   createPublisher,
   createQueues,
   createSnapshotter,
+  createTicker,
   type Queues,
 } from './member-parts.ts'
 import { Membership, type MembershipCall } from './cluster/membership.ts'
@@ -61,8 +61,9 @@ import { type Recovered, recover } from './start/recovery.ts'
 import { Requests } from './requests/requests.ts'
 import type { MemberView, ServingMember } from './facade.ts'
 import type { Snapshotter } from './snapshots/snapshotter.ts'
+import { StateCheck } from './state-check/state-check.ts'
 import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
-import { Ticker } from './loop/ticker.ts'
+import type { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
 
@@ -87,6 +88,7 @@ export class Member implements MemberView, ServingMember {
   readonly exporter: Exporter
   readonly #publisher: Publisher
   readonly #compactor: AutoCompactor
+  readonly stateCheck: StateCheck
   #state: MemberPhase = 'recovering'
   #lastLeader: MemberId | undefined
   readonly #leaderWatch: LeaderWatch
@@ -128,16 +130,13 @@ export class Member implements MemberView, ServingMember {
         tailBytesMax: settings.tailBytesMax,
         onApplied: (entries) => this.#onApplied(entries),
         onOutcome: (outcome) => this.#onOutcome(outcome),
+        onPaused: () => this.stateCheck.replacing(),
         onInstalled: () => this.#onInstalled(),
       },
       { stateMachine, entries: raftInitial.entries },
     )
     this.watching = new Watching(options.timers, stateMachine.store)
-    this.#ticker = new Ticker({
-      clock,
-      tickMs: settings.tickMs,
-      followerTicksMax: settings.raft.heartbeatTicks,
-    })
+    this.#ticker = createTicker(options)
     this.#driver = this.#createDriver(raftInitial)
     const parts = {
       id: identity.memberId,
@@ -148,17 +147,14 @@ export class Member implements MemberView, ServingMember {
       onFailure: (error: unknown) => this.#fail(error),
     }
     this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
-    this.access = createAccess(options, { ...parts, requests: this.requests })
+    const proposing = { ...parts, requests: this.requests }
+    this.access = createAccess(options, proposing)
     const { contacts, gate } = createGate(options, recovered, parts)
     this.contacts = contacts
     this.#gate = gate
     this.#snapshotter = createSnapshotter(options, recovered, parts)
-    this.exporter = new Exporter({
-      ...options,
-      ...parts,
-      clusterId: identity.clusterId,
-      isBusy: () => this.pendingCount > 0,
-    })
+    const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
+    this.exporter = new Exporter({ ...options, ...parts, ...exporting })
     this.#leaderWatch = new LeaderWatch(options.timers)
     const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
     this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })
@@ -167,15 +163,10 @@ export class Member implements MemberView, ServingMember {
     this.clusterChanges = new ClusterChanges({ ...options, ...changing })
     this.#compactor = new AutoCompactor({ ...options, ...parts })
     this.leases = new Leases({ ...options, ...parts })
-    this.firstLevel = createFirstLevel(options, {
-      ...parts,
-      isLeader: () => this.#driver.leader === identity.memberId,
-      propose: (request, call) => this.requests.propose(request, call, finalizedLevel),
-    })
-    this.#publisher = createPublisher(options, {
-      ...parts,
-      propose: (request, call) => this.requests.propose(request, call, (result) => result),
-    })
+    this.firstLevel = createFirstLevel(options, proposing)
+    this.#publisher = createPublisher(options, proposing)
+    const checking = { applier: this.#applier, onDiverged: () => this.#onDiverged() }
+    this.stateCheck = new StateCheck({ ...options, ...proposing, ...checking })
   }
 
   get identity(): Identity {
@@ -237,6 +228,7 @@ export class Member implements MemberView, ServingMember {
     this.#gate.start()
     this.contacts.start()
     this.#compactor.start()
+    this.stateCheck.start()
     this.leases.wake()
     this.#setState('running')
     if (this.stateMachine.removed.has(this.identity.memberId)) this.#onRemoved()
@@ -263,6 +255,7 @@ export class Member implements MemberView, ServingMember {
     this.#setState('stopping')
     this.#publisher.stop()
     this.#compactor.stop()
+    this.stateCheck.stop()
     this.watching.stop()
     this.contacts.stop()
     this.firstLevel.stop()
@@ -277,6 +270,7 @@ export class Member implements MemberView, ServingMember {
     await this.#options.transport.stop(graceMs)
     await this.#recovered.wal.close()
     await this.#recovered.lives.settled()
+    await this.stateCheck.settled()
     if (this.#gate.isUnused) await this.#options.directory.clearLog()
     await this.#options.directory.release()
   }
@@ -332,11 +326,8 @@ export class Member implements MemberView, ServingMember {
 
   nodes(): readonly NodeInfo[] {
     const { transport } = this.#options
-    return memberViews({
-      stateMachine: this.stateMachine,
-      leader: this.#driver.leader,
-      isReachable: (id) => id === this.identity.memberId || transport.peerStatus(id).connected,
-    })
+    const isReachable = (id: MemberId) => id === this.memberId || transport.peerStatus(id).connected
+    return memberViews({ stateMachine: this.stateMachine, leader: this.leader, isReachable })
   }
 
   status(): MemberStatus {
@@ -458,6 +449,14 @@ export class Member implements MemberView, ServingMember {
     timers.after(raft.electionTicks * tickMs, () => onRemoved?.())
   }
 
+  #onDiverged(): void {
+    this.#driver.halt()
+    this.#snapshotter.halt()
+    this.exporter.stop()
+    this.watching.stop()
+    this.#setState('failed')
+  }
+
   #setState(state: MemberPhase): void {
     this.#state = state
     this.#changed()
@@ -484,6 +483,7 @@ export class Member implements MemberView, ServingMember {
       onHardState: (state) => this.#onHardState(state),
       onConfChanged: () => this.#onConfChanged(),
       leases: () => this.leases,
+      onHashMessage: (from, message) => this.stateCheck.onMessage(from, message),
       onMemberMessage: (from, message) => this.clusterChanges.onMessage(from, message),
       onFailure: (error) => this.#fail(error),
     })

@@ -8,6 +8,7 @@ interface Past {
   readonly disk: SimDisk
   readonly diskNumber: number
   readonly isDamaged: boolean
+  readonly hasChangedMemory: boolean
   readonly hasTakenPart: boolean
   readonly hasToldLevel: boolean
 }
@@ -17,6 +18,7 @@ export function isBug(member: Past, cause: unknown): boolean {
   if (cause === undefined) return false
   if (!(cause instanceof RaftbaseError)) return true
   const { disk } = member
+  if (cause.code === 'STATE_DIVERGED') return !member.hasChangedMemory
   // Without a membership file the process ends where it would park.
   if (cause.code === 'MEMBER_REMOVED') return false
   // Nobody is told so who has the disk that it took part with.
@@ -36,6 +38,7 @@ export function isDamageReport(cause: unknown): boolean {
   return (
     hasCode(cause, 'WAL_CORRUPT') ||
     hasCode(cause, 'SNAPSHOT_CORRUPT') ||
-    hasCode(cause, 'METADATA_CORRUPT')
+    hasCode(cause, 'METADATA_CORRUPT') ||
+    hasCode(cause, 'STATE_DIVERGED')
   )
 }

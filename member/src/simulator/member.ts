@@ -78,6 +78,8 @@ export class SimMember {
   clockRate = 1
   /** Its disk holds damage that was put there: it may refuse to start, for good. */
   isDamaged = false
+  /** A test has changed its state behind the back of the log. */
+  hasChangedMemory = false
   /** It refused to start because of damage. */
   isLost = false
   /** It learned that it was removed, and has said so on its disk. */

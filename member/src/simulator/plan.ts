@@ -84,6 +84,9 @@ const WAITING_MAX = 50
 /** Of the stream of what clients of etcd's services do: chosen like those above. */
 const SERVICES_STREAM = 2 ** 43 + 163_259_575
 
+/** This stream decides whether members compare their states. It is chosen like those above. */
+const COMPARISONS_STREAM = 2 ** 49 + 689
+
 interface Forced {
   readonly reconfigures?: boolean
   readonly compacts?: boolean
@@ -94,14 +97,22 @@ interface Forced {
   readonly hasUsers?: boolean
   /** Whether faults follow the state, and snapshots take long under heavy writes. */
   readonly overlaps?: boolean
+  readonly comparesStates?: boolean
 }
 
 /** What is forced is so instead of what the seed would have. */
 export function planOf(seed: number, forced: Forced = {}): Plan {
-  const plan = drawPlan(seed, forced)
+  const plan = comparing(drawPlan(seed, forced), forced)
   const prng = new SeededPrng(seed + MOMENTS_STREAM)
   const overlaps = prng.next(3) === 0
   return served((forced.overlaps ?? overlaps) ? overlapping(plan, prng) : plan, forced)
+}
+
+function comparing(plan: Plan, forced: Forced): Plan {
+  const draws = new SeededPrng(plan.seed + COMPARISONS_STREAM).next(3) === 0
+  if (!(forced.comparesStates ?? draws)) return plan
+  const stateCheck = { intervalMs: 1000, checksAtStart: true }
+  return { ...plan, settings: { ...plan.settings, stateCheck } }
 }
 
 /** Leases need a feature level, which a new cluster begins with unless levels are what the run is about. */

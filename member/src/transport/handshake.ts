@@ -22,6 +22,7 @@ const FIELD = {
   initialCluster: 'raftbase-initial-cluster',
   peerUrls: 'raftbase-peer-urls',
   life: 'raftbase-life',
+  hashScheme: 'raftbase-hash-scheme',
   evidence: 'raftbase-evidence',
 } as const
 
@@ -111,6 +112,7 @@ export function welcomeFields(self: PeerIdentity, evidence?: Evidence): Record<s
     fields[wireName(FIELD.initialCluster)] = encodeURI(initialCluster)
   }
   if (self.life !== undefined) fields[wireName(FIELD.life)] = self.life
+  if (self.hashScheme !== undefined) fields[wireName(FIELD.hashScheme)] = self.hashScheme
   if (evidence !== undefined) fields[wireName(FIELD.evidence)] = encodeEvidence(evidence)
   return fields
 }
@@ -194,12 +196,14 @@ function readIdentity(fields: Fields): PeerIdentity | undefined {
   if (name === undefined || incarnation === undefined || peerUrls === undefined) return undefined
   const identity = { clusterId, memberId: memberId as MemberId, name, incarnation, peerUrls }
   const life = identifier(one(fields[FIELD.life]))
+  const hashScheme = one(fields[FIELD.hashScheme])
   const evidence = decodeEvidence(one(fields[FIELD.evidence]))
   return {
     ...identity,
     protocolVersion: version,
     ...(initialCluster === undefined ? {} : { initialCluster }),
     ...(life === undefined ? {} : { life }),
+    ...(hashScheme === undefined ? {} : { hashScheme }),
     ...(evidence === undefined ? {} : { evidence }),
   }
 }

@@ -17,6 +17,8 @@ export interface PeerIdentity {
   readonly peerUrls?: readonly string[]
   /** Of its data directory: 16 hex digits. Members of 0.1.0 have none. */
   readonly life?: string | undefined
+  /** Members compare state hashes only if this is equal. Releases up to 0.2.0 have none. */
+  readonly hashScheme?: string
   /** What it has seen of the disk of the member that it talks to. */
   readonly evidence?: Evidence
 }

@@ -208,6 +208,9 @@ export class PeerTransport implements Transport {
       this.#metricsOf(peer).dropped('notConnected')
       return false
     }
+    // Another release may hash differently, or close the link on a message that it does not know.
+    const isOfHashes = message.type === 'HashReport' || message.type === 'HashWanted'
+    if (isOfHashes && !peer.hashesAlike) return false
     return this.#sendFrame(peer, frameOf(FRAME_TYPE.node, encodeNodeMessage(message)))
   }
 

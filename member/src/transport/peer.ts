@@ -49,6 +49,7 @@ export class Peer {
   #dialled: Link | undefined
   /** Where `#dialled` leads: the list of URLs may have changed since. */
   #dialledUrl: string | undefined
+  #dialledHashScheme: string | undefined
   /** The last that was sent on `#dialled`. */
   #acknowledged: MsgAppResp | undefined
   #accepted: Link | undefined
@@ -103,6 +104,11 @@ export class Peer {
   /** Whether what is sent now has a connection to go out on. */
   get isOpen(): boolean {
     return this.#dialled !== undefined
+  }
+
+  /** Whether the process behind the open link hashes its state as this one does. */
+  get hashesAlike(): boolean {
+    return this.#dialledHashScheme === this.#options.self.hashScheme
   }
 
   /** The URL of the open link, or the next to be tried; undefined when it has none. */
@@ -257,6 +263,7 @@ export class Peer {
     }
     this.#life = opened.identity.life
     this.#dialledUrl = url
+    this.#dialledHashScheme = opened.identity.hashScheme
     this.#incarnation = opened.identity.incarnation
     this.#complaints.clear()
     this.#failure = undefined

@@ -81,7 +81,32 @@ export interface MemberTold {
   readonly verdict: 'done' | 'unknown' | 'again' | 'learnerBehind' | 'unhealthy' | 'managed'
 }
 
-export type NodeMessage = Forward | ForwardRefused | LeaseAsk | LeaseTold | MemberAsk | MemberTold
+/** One member's part in a comparison of states. comparison.proto describes the fields. */
+export interface HashReport {
+  readonly type: 'HashReport'
+  readonly term: Term
+  readonly number: number
+  readonly index: number
+  readonly hash: string
+  readonly isCopy: boolean
+  readonly restMs: number
+}
+
+/** Asks the leader of `term` for a comparison ahead of the schedule. */
+export interface HashWanted {
+  readonly type: 'HashWanted'
+  readonly term: Term
+}
+
+export type NodeMessage =
+  | Forward
+  | ForwardRefused
+  | LeaseAsk
+  | LeaseTold
+  | MemberAsk
+  | MemberTold
+  | HashReport
+  | HashWanted
 
 /** Called by the transport, never re-entrantly from `send`. Must not throw. */
 export interface TransportHandler {

@@ -22,6 +22,12 @@ export class StateMachineSafety implements Checker {
     this.#compare(member)
   }
 
+  /** The members' own comparison must not see a difference either. */
+  onLog(member: SimMember, fields: Readonly<Record<string, unknown>>, message: string): void {
+    if (message !== 'members hold different states') return
+    throw new CheckFailure(this.name, `${member.name} says: ${message} ${JSON.stringify(fields)}`)
+  }
+
   finish(_: readonly Operation[], { current }: View): void {
     for (const member of current) if (member.member !== undefined) this.#compare(member)
   }
