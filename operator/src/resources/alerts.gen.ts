@@ -155,6 +155,19 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         }
       },
       {
+        "alert": "RaftbaseStateDiverged",
+        "expr": "max by (namespace, pod) (increase(raftbase_node_state_checks_total{result=~\"diverged|disputed\"}[1h])) > 0",
+        "for": "1m",
+        "labels": {
+          "severity": "critical"
+        },
+        "annotations": {
+          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state than its peers",
+          "description": "A member in the minority has stopped serving. Without a majority, writes have stopped.",
+          "runbook_url": "docs/alerts.md#raftbasestatediverged"
+        }
+      },
+      {
         "alert": "RaftbaseNoSpace",
         "expr": "max by (namespace, pod) (raftbase_node_no_space_bool) == 1",
         "for": "1m",

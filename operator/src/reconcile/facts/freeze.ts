@@ -48,6 +48,12 @@ export function freezeOf(
   return undefined
 }
 
+/** Describes the alarm CORRUPT if the leader reports it. Any volume may then be the last good one. */
+export function corruptAlarmOf(leader: MemberView | undefined): string | undefined {
+  if (leader?.report?.alarms.includes('CORRUPT') !== true) return undefined
+  return 'the alarm CORRUPT is raised: no member is restarted, removed or replaced until it is disarmed'
+}
+
 /** Of this cluster, in any of its sizes, by name and identity. */
 function isOurs(
   { id, name }: { readonly id: string; readonly name: string },

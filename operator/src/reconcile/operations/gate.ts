@@ -5,6 +5,7 @@
 import { quorumOf } from '../../../../member/src/console/page/health.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { Facts } from '../facts/facts.ts'
+import { corruptAlarmOf } from '../facts/freeze.ts'
 import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
 
 /** One that is closed now. */
@@ -31,6 +32,8 @@ export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | unde
   if (freeze !== undefined) return blocker('Frozen', freeze.message)
   const leader = electorate.leader?.member
   if (leader === undefined) return blocker('NoLeader', 'no leader is confirmed by a majority')
+  const alarm = corruptAlarmOf(leader)
+  if (alarm !== undefined) return blocker('Frozen', alarm)
   if (!leader.isFresh || !leader.healthy || !isRosterCurrent) {
     const message = `${leader.name} leads and has not confirmed a read in this pass`
     return blocker('LeaderNotConfirmed', message)

@@ -8,6 +8,7 @@ import { acting, type Advance, asking, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
 import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
+import { corruptAlarmOf } from '../facts/freeze.ts'
 import type { RosterEntry } from '../facts/roster.ts'
 import { replicasOf } from './wanted.ts'
 
@@ -86,6 +87,8 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
   if (!isLeft && !isOld) return waiting(step, 'waiting for its pod to say what it found', name)
   // What the leader has not confirmed in this pass is no reason to delete anything.
   if (!facts.isRosterCurrent) return waiting(step, 'waiting for a leader that is confirmed', name)
+  const alarm = corruptAlarmOf(facts.electorate.leader?.member)
+  if (alarm !== undefined) return waiting(step, alarm, name)
   const message = `${claim.name} is of a member that is none any more, and is deleted`
   const action = { type: 'deleteClaim', name: claim.name, uid: claim.uid } as const
   return acting(step, message, name, action)

@@ -1,6 +1,7 @@
 // How the members are, beyond whether they serve: who is sick and of what, who falls behind. Pure.
 
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
+import { corruptAlarmOf } from '../facts/freeze.ts'
 import {
   CAUGHT_UP_ENTRIES,
   COMING_REASONS,
@@ -19,6 +20,11 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
   const { hasFormed, members, work } = model
   // Who has no vote yet is missed by nobody.
   const sick = members.filter(({ healthy, isVoter }) => !healthy && isVoter)
+  const alarm = corruptAlarmOf(model.electorate.leader?.member)
+  if (alarm !== undefined) {
+    const message = sick.length === 0 ? alarm : `${alarm}; ${describeMembers(sick)}`
+    return { type, status: 'False', reason: 'Corrupt', message }
+  }
   const full = outOfSpace(model)
   if (sick.length === 0 && full === undefined) {
     const behind = laggards(model)

@@ -782,6 +782,15 @@ spec:
             summary: No member of RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }} knows a leader
             description: As the members themselves say, whatever the operator sees. Writes have stopped.
             runbook_url: docs/alerts.md#raftbasenoleader
+        - alert: RaftbaseStateDiverged
+          expr: max by (namespace, pod) (increase(raftbase_node_state_checks_total{result=~"diverged|disputed"}[1h])) > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state than its peers
+            description: A member in the minority has stopped serving. Without a majority, writes have stopped.
+            runbook_url: docs/alerts.md#raftbasestatediverged
         - alert: RaftbaseNoSpace
           expr: max by (namespace, pod) (raftbase_node_no_space_bool) == 1
           for: 1m

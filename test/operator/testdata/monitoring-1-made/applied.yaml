@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: c710bde9ba8ae9c7
+    raftbase.io/applied: 7ccddbfacbb601dc
 spec:
   groups:
     - name: raftbase.clusters
@@ -217,6 +217,19 @@ spec:
             description: As the members themselves say, whatever the operator sees. Writes
               have stopped.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasenoleader
+        - alert: RaftbaseStateDiverged
+          expr: max by (namespace, pod)
+            (increase(raftbase_node_state_checks_total{namespace="prod",raftbase_cluster="demo",result=~"diverged|disputed"}[1h]))
+            > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state
+              than its peers
+            description: A member in the minority has stopped serving. Without a majority,
+              writes have stopped.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasestatediverged
         - alert: RaftbaseNoSpace
           expr: max by (namespace, pod)
             (raftbase_node_no_space_bool{namespace="prod",raftbase_cluster="demo"})
