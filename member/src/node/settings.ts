@@ -3,6 +3,7 @@
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
 import { TXN_KEYS_DEFAULT } from '../config/limits.ts'
+import type { StateCheckConfig } from '../config/state-check-config.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
 import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
@@ -39,6 +40,7 @@ export interface NodeSettings {
   readonly hasStickyAlarms?: boolean
   readonly autoCompaction: AutoCompaction
   readonly changes: ChangeSettings
+  readonly stateCheck: StateCheckConfig
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
   readonly knownLevel: number
@@ -63,6 +65,8 @@ export interface UserSettings {
   readonly memoryLimitBytes?: number
   /** Absent: etcd's defaults. */
   readonly changes?: ChangeSettings
+  /** Without it the member begins no comparison of states. */
+  readonly stateCheck?: StateCheckConfig
   /** Absent: all history is kept. */
   readonly autoCompaction?: AutoCompaction
 }
@@ -112,6 +116,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.autoCompaction ?? KEEP_EVERYTHING
     },
     changes: user.changes ?? { learnersMax: 1, isStrict: true, isManaged: false },
+    stateCheck: user.stateCheck ?? { intervalMs: 0, checksAtStart: false },
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,

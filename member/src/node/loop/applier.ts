@@ -44,6 +44,8 @@ interface ApplierOptions {
   readonly onApplied?: (entries: number, bytes: number) => void
   /** Something other than the key space was asked to change. */
   readonly onOutcome?: (outcome: ApplyOutcome) => void
+  /** A snapshot is about to replace the state. */
+  readonly onPaused?: () => void
   /** A snapshot has replaced the state. */
   readonly onInstalled?: () => void
 }
@@ -69,6 +71,7 @@ export class Applier {
   #checkpointedBytes = 0
   #sinceCheckpointBytes = 0
   #appliedBytes = 0
+  #awaited: { readonly index: Index; readonly callback: () => void } | undefined
 
   constructor(options: ApplierOptions, { stateMachine, entries }: AppliedSoFar) {
     this.#options = options
@@ -93,6 +96,15 @@ export class Applier {
   /** The memory of the committed entries that wait to be applied. */
   get queuedBytes(): number {
     return this.#queuedBytes
+  }
+
+  /**
+   * Calls back while the state is exactly that after `index`, which may be now. It never does if
+   * the index has passed or a snapshot skips it. A later call takes the place of this one.
+   */
+  whenAt(index: Index, callback: () => void): void {
+    this.#awaited = { index, callback }
+    if (!this.#paused && this.#stateMachine.appliedIndex === index) callback()
   }
 
   enqueue(entries: readonly Entry[]): void {
@@ -162,6 +174,7 @@ export class Applier {
 
   /** Entries wait until `install`: a snapshot is being read into a new state. What waited is part of it. */
   pause(): void {
+    this.#options.onPaused?.()
     this.#paused = true
     this.#queuedBytes = 0
     this.#costly = undefined
@@ -231,6 +244,7 @@ export class Applier {
     // failpoint: afterMembership if entry.change !== undefined
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)
     this.#retain(entry)
+    if (this.#awaited?.index === entry.index) this.#awaited.callback()
     return result
   }
 

@@ -18,6 +18,8 @@ import type {
   SoftState,
 } from '../../raft/types.ts'
 import type {
+  HashReport,
+  HashWanted,
   LeaseAsk,
   LeaseTold,
   MemberAsk,
@@ -74,6 +76,7 @@ export interface DriverOptions {
     onAsk(from: MemberId, message: LeaseAsk): void
     onTold(message: LeaseTold): void
   }
+  readonly onHashMessage: (from: MemberId, message: HashReport | HashWanted) => void
   readonly onMemberMessage: (from: MemberId, message: MemberAsk | MemberTold) => void
   /** The disk failed or an invariant broke: the process must end. Called once. */
   readonly onFailure: (error: unknown) => void
@@ -92,6 +95,7 @@ export class Driver implements TransportHandler {
   #stopped = false
   #failed = false
   #leader: MemberId | undefined
+  #leaderHeardMs = -Infinity
   #lastSweepMs = 0
   #persistWaiters: { readonly index: Index; readonly resolve: () => void }[] = []
 
@@ -116,6 +120,15 @@ export class Driver implements TransportHandler {
     return this.#leader
   }
 
+  /**
+   * The time since this member last heard a leader, or since its start. It is infinite for a
+   * leader that stepped down without a successor in sight.
+   */
+  get leaderSilenceMs(): number {
+    if (this.#leader !== undefined) return 0
+    return this.#options.clock.monotonicMs() - this.#leaderHeardMs
+  }
+
   get raft(): RawNode {
     return this.#raft
   }
@@ -126,6 +139,7 @@ export class Driver implements TransportHandler {
   }
 
   start(): void {
+    this.#leaderHeardMs = this.#options.clock.monotonicMs()
     this.#options.ticker.start(this.#options.timers, () => this.#guard(() => this.#onTick()))
   }
 
@@ -134,6 +148,12 @@ export class Driver implements TransportHandler {
     this.#stopped = true
     this.#options.ticker.stop()
     await this.#persister.stop()
+  }
+
+  /** From now on the core hears, sends and applies nothing. `stop` must still be called. */
+  halt(): void {
+    this.#failed = true
+    this.#options.ticker.stop()
   }
 
   /** Work was queued in `proposals` or `reads`: it is picked up at the end of this turn. */
@@ -179,6 +199,9 @@ export class Driver implements TransportHandler {
         this.#options.log.debug({ from: message.from, index }, 'snapshot message without its bytes')
         return
       }
+      if (message.from === this.#leader || this.#isFromSuccessor(message)) {
+        this.#leaderHeardMs = this.#options.clock.monotonicMs()
+      }
       // This is backpressure: the leader sends the entries again, as after any lost message.
       const { applier, unappliedBytesMax } = this.#options
       if (message.type === 'MsgApp' && applier.queuedBytes > unappliedBytesMax) return
@@ -196,6 +219,8 @@ export class Driver implements TransportHandler {
       else if (message.type === 'ForwardRefused') this.#requests.onRefused(message)
       else if (message.type === 'LeaseAsk') this.#options.leases().onAsk(from, message)
       else if (message.type === 'LeaseTold') this.#options.leases().onTold(message)
+      else if (message.type === 'HashReport' || message.type === 'HashWanted')
+        this.#options.onHashMessage(from, message)
       else this.#options.onMemberMessage(from, message)
       this.#schedule()
     })
@@ -322,9 +347,17 @@ export class Driver implements TransportHandler {
     for (const context of ready.refusedReads) reads.refused(context)
   }
 
+  /** In a leadership transfer, the target's request for votes is what deposes this leader. */
+  #isFromSuccessor({ type, term }: PeerMessage): boolean {
+    return type === 'MsgVote' && this.#raft.role === 'leader' && term > this.#raft.term
+  }
+
   #onSoftState(state: SoftState): void {
-    const { proposals } = this.#options
+    const { id, clock, proposals } = this.#options
     this.#leader = state.leader
+    if (state.leader !== undefined) {
+      this.#leaderHeardMs = state.leader === id ? -Infinity : clock.monotonicMs()
+    }
     if (state.leader !== undefined && proposals.hasUnsent) this.#schedule()
     this.#options.onSoftState(state)
   }
@@ -413,8 +446,7 @@ export class Driver implements TransportHandler {
 
   #fail(error: unknown): void {
     if (this.#failed) return
-    this.#failed = true
-    this.#options.ticker.stop()
+    this.halt()
     this.#options.onFailure(error)
   }
 }
