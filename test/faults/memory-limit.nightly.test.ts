@@ -118,14 +118,12 @@ function statusOf({ api, name }: MemberProcess): Promise<Status> {
 
 function logged(member: MemberProcess, text: string): Promise<true> {
   const explain = (): string => member.output.slice(-1500)
-  return eventually(text, () => member.output.includes(text) || undefined, {
-    explain,
-    timeoutMs: 20_000,
-  })
+  return eventually(text, () => member.output.includes(text) || undefined, { explain })
 }
 
 async function limitedCluster(count: number, limitMib: number): Promise<ProcessCluster> {
-  const flags = ['-snapshot-log-bytes=1048576', '-election-timeout=3000']
+  // A busy machine must not cause a leadership transfer.
+  const flags = ['-snapshot-log-bytes=1048576', '-election-timeout=15000']
   const cluster = await ProcessCluster.create(count, flags)
   const groups = cluster.members.map((member) => {
     const group = createMemoryCgroup(limitMib * MIB)
