@@ -17,7 +17,7 @@ import {
 } from './test/support/tiers.ts'
 
 const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
-const MEMORY = ['test/faults/{memory,memory-limit}.nightly.test.ts']
+const MEMORY = ['test/faults/{memory,memory-limit,client-memory}.nightly.test.ts']
 const SOAK = ['test/faults/soak.nightly.test.ts']
 const H2SPEC = ['test/h2spec/*.test.ts']
 const MUTANTS = ['test/sim/teeth.nightly.test.ts']

@@ -44,7 +44,7 @@ export interface KeyListener {
   /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
   admit?(bytes: number): boolean
   /**
-   * Changes in the order of their revisions, of which none is split. Their bytes must be copied at once. Returns whether more
+   * Changes in the order of their revisions, of which none is split. Their bytes never change. Returns whether more
    * can be taken; if not, `resume` of the watch says when.
    */
   changed(changes: readonly KeyChange[]): boolean

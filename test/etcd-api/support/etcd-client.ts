@@ -1,5 +1,6 @@
 // The services of etcd as a test asks them: requests by the fields that matter, answers whole, refusals as `code: message`.
 
+import type { SecureClientSessionOptions } from 'node:http2'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import * as lease from '../../../member/src/wire/lease.gen.ts'
 import * as watch from '../../../member/src/wire/watch.gen.ts'
@@ -41,8 +42,8 @@ export type Fields<T> = {
 export class EtcdClient {
   readonly grpc: GrpcClient
 
-  constructor(url: string) {
-    this.grpc = new GrpcClient(url)
+  constructor(url: string, options?: SecureClientSessionOptions) {
+    this.grpc = new GrpcClient(url, options)
   }
 
   async put(fields: Fields<kv.PutRequest>, metadata?: Metadata): Promise<kv.PutResponse> {
