@@ -3,7 +3,7 @@
 // the buffers from time to time, so a write costs only a few additions.
 
 import type { Socket } from 'node:net'
-import type { Duplex, Writable } from 'node:stream'
+import type { Duplex } from 'node:stream'
 
 /** Answers up to this size pass a full budget, while their connection has little unread. */
 export const SMALL_ANSWER_BYTES = 16 * 1024
@@ -12,6 +12,13 @@ const SMALL_BACKLOG_BYTES = 64 * 1024
 const PROGRESS_BYTES = 128 * 1024
 /** This estimates the objects that an unread response keeps alive. */
 const STREAM_BYTES = 1024
+
+/** The part of a writable stream that an account measures. */
+export interface Backlog {
+  readonly writableLength: number
+  readonly destroyed: boolean
+  once(event: 'close', listener: () => void): unknown
+}
 
 export interface Disconnection {
   readonly reason: 'stalled' | 'slow' | 'overdrawn'
@@ -48,11 +55,12 @@ interface Waiter {
 export class Account {
   readonly #ledger: Ledger
   readonly #socket: Duplex
-  readonly #streams = new Set<Writable>()
+  readonly #streams = new Set<Backlog>()
   readonly waiters = new Map<object, Waiter>()
   /** A transport sets this if it buffers answers outside of Node.js streams. */
   bufferedBytes: (() => number) | undefined
   watcherBytes = 0
+  callBytes = 0
   answerBytes = 0
   unreadBytes = 0
   stalledPolls = 0
@@ -113,7 +121,7 @@ export class Account {
   }
 
   /** Counts bytes that were just written to `stream`, or else to the transport's own buffers. */
-  wrote(bytes: number, stream?: Writable): void {
+  wrote(bytes: number, stream?: Backlog): void {
     if (this.#isClosed) return
     let heldBytes = bytes
     if (stream !== undefined) {
@@ -191,7 +199,7 @@ export class Account {
     return bytes <= SMALL_ANSWER_BYTES && this.answerBytes < SMALL_BACKLOG_BYTES
   }
 
-  #track(stream: Writable): number {
+  #track(stream: Backlog): number {
     this.#streams.add(stream)
     stream.once('close', () => this.#streams.delete(stream))
     return STREAM_BYTES
@@ -223,20 +231,7 @@ export class Account {
   }
 }
 
-interface Handle {
-  readonly bytesWritten?: number
-  readonly writeQueueSize?: number
-  /** Under TLS this is the handle of the TCP connection. */
-  readonly _parent?: Handle | null
-}
-
-/**
- * Returns how much the kernel has taken. The public counters move only when a whole write is done,
- * so the reader of one large answer would look stalled. Node.js' own idle timeout asks the handle too.
- */
+/** Returns the size of all finished writes. sliced-writer.ts keeps each of them short. */
 function takenBytes(socket: Duplex): number {
-  const { _handle: outer } = socket as { readonly _handle?: Handle | null }
-  const { _parent: inner } = outer ?? {}
-  const { bytesWritten = 0, writeQueueSize = 0 } = inner ?? outer ?? {}
-  return bytesWritten - writeQueueSize
+  return ((socket as Partial<Socket>).bytesWritten ?? 0) - socket.writableLength
 }

@@ -1,8 +1,8 @@
 // The one bound on the memory that a member holds for its clients (`-client-memory-bytes`).
-// Requests and watchers that do not fit are refused. Answers wait before they are encoded, and the
-// connections that keep them waiting are closed. account.ts counts for one connection.
+// Calls, requests and watchers that do not fit are refused. Answers wait before they are encoded,
+// and connections that keep them waiting are closed. account.ts counts for one connection.
 //
-// The three kinds share three quarters of the budget, of which watchers may take two. Requests and
+// All kinds share three quarters of the budget, of which watchers may take two. Requests and
 // answers can each always use a quarter, so that neither kind can shut the other out.
 
 import type { Duplex } from 'node:stream'
@@ -34,6 +34,7 @@ export class ByteBudget implements Ledger {
   readonly active = new Set<Account>()
   requestBytes = 0
   watcherBytes = 0
+  callBytes = 0
   answerBytes = 0
   unreadBytes = 0
   largestBytes = 0
@@ -91,6 +92,26 @@ export class ByteBudget implements Ledger {
     if (account !== undefined) account.watcherBytes -= bytes
   }
 
+  /**
+   * Charges an open HTTP/2 stream, or returns false. Calls may take a quarter of the budget, and
+   * a second quarter on connections that have few. A connection can always make one call.
+   */
+  maybeAddCall(bytes: number, account: Account): boolean {
+    const bytesMax = this.limitBytes / (account.callBytes < this.limitBytes / 64 ? 2 : 4)
+    if (account.callBytes > 0 && this.callBytes + bytes > bytesMax) {
+      this.refusedCount++
+      return false
+    }
+    this.callBytes += bytes
+    account.callBytes += bytes
+    return true
+  }
+
+  removeCall(bytes: number, account: Account): void {
+    this.callBytes -= bytes
+    account.callBytes -= bytes
+  }
+
   /** Subtracts what clients have read since the last measurement. */
   measure(): void {
     this.#unmeasuredBytes = 0
@@ -144,7 +165,7 @@ export class ByteBudget implements Ledger {
   }
 
   #hasRoomFor(kindBytes: number): boolean {
-    const usedBytes = this.requestBytes + this.watcherBytes + this.answerBytes
+    const usedBytes = this.callBytes + this.requestBytes + this.watcherBytes + this.answerBytes
     return kindBytes < this.limitBytes / 4 || usedBytes < 0.75 * this.limitBytes
   }
 
@@ -158,19 +179,29 @@ export class ByteBudget implements Ledger {
     this.pollCount++
     this.measure()
     for (const account of this.active) account.poll()
-    const slowest = this.#slowestFirst()
-    const stalled = slowest.filter(({ stalledPolls }) => stalledPolls >= STALLED_POLLS)
-    this.#disconnectWhile(() => this.#isContended, stalled, 'stalled')
+    const largest = this.#slowestFirst().toSorted((a, b) => b.answerBytes - a.answerBytes)
+    this.#disconnectStalled(largest)
     const isStarved = () => this.waitingCount > 0 && !this.hasRoom
     this.#starvedPolls = isStarved() ? this.#starvedPolls + 1 : 0
     if (this.#starvedPolls >= STARVED_POLLS) {
       // A connection can look busy while some of its calls are never read.
-      const largest = slowest.toSorted((a, b) => b.answerBytes - a.answerBytes)
       this.#disconnectWhile(isStarved, largest, 'slow')
       this.#starvedPolls = 0
     }
-    this.#resume()
+    // This comes first, so that another poll takes back the room that resumed waiters leave unused.
     this.#schedule()
+    this.#resume()
+  }
+
+  /** Stalled connections may keep an eighth of the budget: closing a slow download frees little. */
+  #disconnectStalled(largestFirst: readonly Account[]): void {
+    const stalled = largestFirst.filter(({ stalledPolls }) => stalledPolls >= STALLED_POLLS)
+    let bytes = stalled.reduce((sum, { answerBytes }) => sum + answerBytes, 0)
+    for (const account of stalled) {
+      if (!this.#isContended || bytes <= this.limitBytes / 8) return
+      bytes -= account.answerBytes
+      account.disconnect('stalled')
+    }
   }
 
   /** Connections take turns, one answer each. */

@@ -9,6 +9,7 @@ export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): v
   const counter = (name: string, help: string, read: () => number): void =>
     registry.counterFrom({ name: `raftbase_budget_${name}_total`, help }, read)
   gauge('limit', 'The value of -client-memory-bytes.', () => budget.limitBytes)
+  gauge('call', 'Memory of open HTTP/2 calls.', () => budget.callBytes)
   gauge('request', 'Memory of unanswered requests.', () => budget.requestBytes)
   gauge('watcher', 'Memory of watchers.', () => budget.watcherBytes)
   gauge('answer', 'Memory of unread answers.', () => {

@@ -6,6 +6,7 @@ import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Account } from '../budget/account.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
+import { SlicedWriter, slicesOfTexts } from '../budget/sliced-writer.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import {
@@ -20,7 +21,7 @@ import {
 } from '../grpc/status.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { fromJson, toJson } from './json-messages.ts'
-import { JsonPieces } from './json-pieces.ts'
+import { JsonPieces, resultLine } from './json-pieces.ts'
 import { JsonStream } from './json-stream.ts'
 import type { JsonRoute } from './json-routes.ts'
 
@@ -70,6 +71,8 @@ const METADATA = 'grpc-metadata-'
 const LOCALIZED_MESSAGE = 'type.googleapis.com/google.rpc.LocalizedMessage'
 /** Of protobuf: at most a few milliseconds of work. */
 const PIECE_BYTES = 32 * 1024
+/** The JSON of a longer message is never held whole, but encoded as the client reads. */
+const SHARED_BYTES_MAX = 2 * 1024 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Answers a request that nothing serves. */
@@ -110,6 +113,7 @@ class JsonCall implements Call {
   readonly #route: JsonRoute
   readonly #options: JsonCallOptions
   readonly #objects: JsonStream
+  readonly #writer: SlicedWriter
   readonly #handler: CallHandler
   /** As the budget was told last. */
   #heldBytes = 0
@@ -126,6 +130,7 @@ class JsonCall implements Call {
     this.#options = options
     // Base64 makes bytes longer by a third.
     this.#objects = new JsonStream(2 * options.messageBytesMax)
+    this.#writer = new SlicedWriter(exchange.answer, exchange.account)
     this.#handler = options.accept(this)
   }
 
@@ -141,6 +146,12 @@ class JsonCall implements Call {
 
   send(message: Uint8Array): boolean {
     if (this.#hasEnded) return true
+    if (message.length > SHARED_BYTES_MAX) {
+      const texts = resultLine(this.#route.response, message.subarray(PREFIX_BYTES))
+      this.#begin(200)
+      this.#writer.writeSlices(slicesOfTexts(texts), message.length)
+      return !this.#writer.isBlocked
+    }
     const { lines } = this.#options
     let line = lines?.get(message)
     if (line === undefined) {
@@ -166,7 +177,7 @@ class JsonCall implements Call {
     if (this.#pieces !== undefined) {
       this.#letGo()
       // The status has left: only an answer that breaks off can tell of a failure.
-      if (ending === OK) this.#exchange.answer.end(this.#pieces.end())
+      if (ending === OK) this.#writer.end(this.#pieces.end())
       else this.#exchange.answer.destroy()
       return
     }
@@ -175,8 +186,7 @@ class JsonCall implements Call {
     if (this.#hasEnded) return
     this.#letGo()
     this.#begin(HTTP_STATUS[ending.code], last)
-    this.#exchange.answer.end(last)
-    this.account?.wrote(last?.length ?? 0, this.#exchange.answer)
+    this.#writer.end(last)
   }
 
   received(chunk: Buffer): void {
@@ -201,9 +211,9 @@ class JsonCall implements Call {
   }
 
   drained(): void {
-    if (this.#hasEnded) return
     try {
-      this.#handler.ready()
+      this.#writer.drained()
+      if (!this.#hasEnded && !this.#writer.isBlocked) this.#handler.ready()
     } catch (error) {
       this.#fail(error)
     }
@@ -219,10 +229,8 @@ class JsonCall implements Call {
   }
 
   #write(bytes: Buffer): boolean {
-    const { answer } = this.#exchange
-    const keepsUp = answer.write(bytes)
-    this.account?.wrote(bytes.length, answer)
-    return keepsUp
+    this.#writer.write(bytes)
+    return !this.#writer.isBlocked
   }
 
   /** Returns whether there is budget for what is not whole yet. */

@@ -56,6 +56,19 @@ export class JsonPieces {
   }
 }
 
+/** Yields the line of JSON for a whole message of a stream, one field at a time. */
+export function* resultLine(type: string, message: Uint8Array): Generator<string, void> {
+  const pieces = new JsonPieces(type)
+  const r = new Reader(message)
+  yield '{"result":'
+  while (r.remaining > 0) {
+    const from = message.length - r.remaining
+    r.skip(r.tag())
+    yield pieces.push(message.subarray(from, message.length - r.remaining))
+  }
+  yield `${pieces.end()}}\n`
+}
+
 /** What stands between the value before and one of `field`. */
 function leadTo(open: Open, field: Field): string {
   const { last } = open

@@ -32,6 +32,7 @@ import {
 } from './long-answer.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
+import { PinnedRows } from './pinned-rows.ts'
 import type { Method, Services } from './service-context.ts'
 import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { timeoutOf } from '../grpc/timeout.ts'
@@ -86,6 +87,7 @@ export class UnaryCall<Request>
   /** What is left of a long answer. */
   #pieces: Iterator<Uint8Array, void> | undefined
   #isPieceDue = false
+  #pinned: PinnedRows | undefined
   /** The budget is charged these for the request and for a long answer. */
   #heldBytes = 0
   #reservedBytes = 0
@@ -189,7 +191,12 @@ export class UnaryCall<Request>
       const bytes = sendingBytes(parts)
       if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave()) return
       this.#reservedBytes = bytes
-      this.#call.account?.reserve(bytes)
+      const { account } = this.#call
+      account?.reserve(bytes)
+      if (account !== undefined && length > bytes) {
+        const { stateMachine } = this.#member!
+        this.#pinned = new PinnedRows({ account, stateMachine, timers: this.timers, bytes: length })
+      }
       this.#pieces = piecesOf([prefixed(head, length), ...parts], this.#call.pieceBytes)
       this.#sendPiece()
     }
@@ -361,12 +368,14 @@ export class UnaryCall<Request>
   #dropPieces(): void {
     if (this.#pieces === undefined) return
     this.#pieces = undefined
+    this.#pinned?.close()
     this.#call.account?.release(this.#reservedBytes)
   }
 
   #sendPiece(): void {
     this.#isPieceDue = false
     if (this.#pieces === undefined) return
+    this.#pinned?.progressed()
     try {
       const next = this.#pieces.next()
       if (next.done === true) {

@@ -47,6 +47,18 @@ export class WatchAnswers {
     return w
   }
 
+  /** Returns the size of the previous values, or 0 while the budget admits answers of any size. */
+  previousBytes({ records, rows }: Told): number {
+    const { hasRoom, waitingCount } = this.#services.budget
+    if (hasRoom && waitingCount === 0) return 0
+    const { watching } = this.#member
+    let bytes = 0
+    for (const row of rows) {
+      bytes += watching.before(records.key(row), records.modRevision(row))?.value.length ?? 0
+    }
+    return bytes
+  }
+
   /** Returns whether the client keeps up. */
   sendEvents(told: Told, revision: number, audience: Audience): boolean {
     const encoded =

@@ -23,7 +23,7 @@ import type {
 } from './connection.ts'
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
-import { CODES, FAILURE, OK, type Status, status } from './status.ts'
+import { CODES, FAILURE, OK, type Status, status, TOO_MANY_REQUESTS } from './status.ts'
 
 interface Http2Options {
   readonly accept: Accept
@@ -43,6 +43,8 @@ type CallOptions = Http2Options & {
   readonly commonName: string | undefined
 }
 
+/** This estimates the memory of a stream without its headers. */
+const STREAM_BYTES = 3072
 const GRPC_TYPE = 'application/grpc'
 /** Bytes a client may have on the way to us: of one call, and of all calls of a connection. */
 const CALL_WINDOW_BYTES = 256 * 1024
@@ -180,10 +182,26 @@ export class NodeConnection {
     systemTimers.endOfTurn(() => session.destroy())
   }
 
+  #maybeCharge(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+    const { account, limits } = this.#options
+    let bytes = STREAM_BYTES
+    for (const name in headers) bytes += name.length + String(headers[name]).length
+    if (!limits.budget.maybeAddCall(bytes, account)) return false
+    stream.once('close', () => limits.budget.removeCall(bytes, account))
+    return true
+  }
+
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     // `close` follows, and says it all; a client that goes away is no failure of ours.
     stream.on('error', ignore)
-    if (headers['content-type']?.startsWith(GRPC_TYPE) !== true) {
+    const isGrpc = headers['content-type']?.startsWith(GRPC_TYPE) === true
+    if (!this.#maybeCharge(stream, headers)) {
+      if (stream.destroyed || stream.closed) return
+      if (isGrpc) stream.respond({ ...HEADERS, ...trailersOf(TOO_MANY_REQUESTS) }, WITHOUT_BODY)
+      else stream.close(constants.NGHTTP2_REFUSED_STREAM)
+      return
+    }
+    if (!isGrpc) {
       this.#plainCount++
       stream.once('close', () => this.#plainCount--)
       this.#options.answerPlainly(stream, headers)

@@ -19,7 +19,7 @@ import type {
 } from './connection.ts'
 import { loneMessage, MessageReader } from './message-reader.ts'
 import { prefixed, refusal, trailersOf } from './on-the-wire.ts'
-import { CODES, FAILURE, OK, type Status, status } from './status.ts'
+import { CODES, FAILURE, OK, type Status, status, TOO_MANY_REQUESTS } from './status.ts'
 
 interface OwnOptions {
   readonly accept: Accept
@@ -37,6 +37,10 @@ const STREAM_WINDOW_BYTES = 256 * 1024
 const WINDOW_BYTES = 4 * 1024 * 1024
 /** Pings between two messages of any kind: a client that sends more has nothing else to say. */
 const IDLE_PINGS_MAX = 100
+/** These estimate the memory of a call, of a request that is not gRPC, and of a header field. */
+const CALL_BYTES = 768
+const PLAIN_BYTES = 4096
+const FIELD_BYTES = 32
 const GRPC_TYPE = 'application/grpc'
 
 const COMMON: readonly Field[] = [
@@ -145,24 +149,36 @@ export class OwnConnection {
     this.#idlePings = 0
     this.#idleLooks = 0
     if (fieldOf(fields, 'content-type')?.startsWith(GRPC_TYPE) !== true) {
-      return this.#beginPlain(stream, headersOf(fields))
+      return this.#beginPlain(stream, fields)
     }
     const call = new OwnCall(this, stream, fields)
     call.serve(this.#accept)
     return call
   }
 
-  #beginPlain(stream: Http2Stream, headers: Record<string, string>): StreamUser {
+  #beginPlain(stream: Http2Stream, fields: readonly Field[]): StreamUser {
+    const headers = headersOf(fields)
     const plain = new PlainStream(stream, headers[':method'])
     // `close` follows, and says it all; a client that goes away is no failure of ours.
     plain.on('error', () => undefined)
-    this.#answerPlainly(plain, headers)
+    const { budget } = this.limits
+    const bytes = PLAIN_BYTES + fieldsBytes(fields)
+    if (budget.maybeAddCall(bytes, this.account)) {
+      plain.once('close', () => budget.removeCall(bytes, this.account))
+      this.#answerPlainly(plain, headers)
+    } else plain.refuse()
     return plain.user
   }
 }
 
 function packedTrailers(ending: Status): Buffer {
   return ending === OK ? OK_TRAILERS : packPlain(Object.entries(trailersOf(ending)))
+}
+
+function fieldsBytes(fields: readonly Field[]): number {
+  let bytes = 0
+  for (const field of fields) bytes += FIELD_BYTES + field[0].length + field[1].length
+  return bytes
 }
 
 function fieldOf(fields: readonly Field[], name: string): string | undefined {
@@ -179,6 +195,7 @@ class OwnCall implements Call, StreamUser {
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   #handler: CallHandler | undefined
+  #chargedBytes = 0
   #hasEnded = false
   /** Whether a message was missing at the last look. */
   #isLate = false
@@ -193,6 +210,12 @@ class OwnCall implements Call, StreamUser {
   }
 
   serve(accept: Accept): void {
+    const bytes = CALL_BYTES + fieldsBytes(this.#fields)
+    if (!this.#connection.limits.budget.maybeAddCall(bytes, this.account)) {
+      this.end(TOO_MANY_REQUESTS)
+      return
+    }
+    this.#chargedBytes = bytes
     try {
       this.#handler = accept(this)
     } catch (err) {
@@ -294,6 +317,8 @@ class OwnCall implements Call, StreamUser {
   }
 
   closed(): void {
+    this.#connection.limits.budget.removeCall(this.#chargedBytes, this.account)
+    this.#chargedBytes = 0
     if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
     this.#hasEnded = true
     this.#reader?.close()

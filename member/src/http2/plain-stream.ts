@@ -4,7 +4,7 @@
 
 import type { Buffer } from 'node:buffer'
 import { Duplex } from 'node:stream'
-import { INTERNAL_ERROR } from './frames.ts'
+import { INTERNAL_ERROR, REFUSED_STREAM } from './frames.ts'
 import { type Field, packPlain } from './hpack.ts'
 import type { Http2Stream, StreamUser } from './stream.ts'
 
@@ -64,6 +64,11 @@ export class PlainStream extends Duplex {
   /** Breaks it off, with a code of HTTP/2. */
   close(code: number): void {
     this.#stream.reset(code)
+  }
+
+  /** Tells the client that nothing was done, so it may try again. */
+  refuse(): void {
+    this.close(REFUSED_STREAM)
   }
 
   override _read(): void {}

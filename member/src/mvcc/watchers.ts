@@ -24,7 +24,7 @@ export interface WatchOwner {
   /** Whether it can be told something now; if not it calls `resume` once it can. */
   readonly isReady: boolean
   /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
-  admit?(bytes: number): boolean
+  admit?(bytes: number, told: Told): boolean
   tell(told: Told): void
   /** What it should hear next has been compacted away. It is watched no more. */
   compacted(compactRevision: number): void
@@ -226,8 +226,9 @@ export class Watchers {
     const { rows, owner } = watcher
     if (rows === undefined) return true
     watcher.rows = undefined
-    if (!owner.isReady || owner.admit?.(bytesOf(records, rows)) === false) return false
-    owner.tell({ revision, records, rows })
+    const told = { revision, records, rows }
+    if (!owner.isReady || owner.admit?.(bytesOf(records, rows), told) === false) return false
+    owner.tell(told)
     return true
   }
 

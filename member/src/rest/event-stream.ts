@@ -4,6 +4,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Account } from '../budget/account.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
+import { SlicedWriter } from '../budget/sliced-writer.ts'
 
 /** Between two comments: `beat` is called so often. */
 export const HEARTBEAT_MS = 5_000
@@ -14,7 +15,12 @@ const RETRY_MS = 500
 
 /** Formats one event. `data` is JSON, which never contains a line break. */
 export function formatEvent(name: string, data: string, id?: number): string {
-  return `event: ${name}\n${id === undefined ? '' : `id: ${id}\n`}data: ${data}\n\n`
+  return `${eventHead(name, id)}${data}\n\n`
+}
+
+/** Formats what comes before the data of an event. */
+export function eventHead(name: string, id?: number): string {
+  return `event: ${name}\n${id === undefined ? '' : `id: ${id}\n`}data: `
 }
 
 interface EventStreamOptions {
@@ -27,19 +33,22 @@ interface EventStreamOptions {
 export class EventStream {
   readonly #response: ServerResponse
   readonly #account: Account | undefined
+  readonly #writer: SlicedWriter
   readonly #onDrain: () => void
   #blockedHeartbeats = 0
 
   constructor(response: ServerResponse, { budget, onDrain, onClose }: EventStreamOptions) {
     this.#response = response
     this.#account = budget?.accountOf(response.req.socket)
+    this.#writer = new SlicedWriter(response, this.#account)
     this.#onDrain = onDrain
     // A client that has gone already closes nothing any more.
     if (response.destroyed) queueMicrotask(onClose)
     response.on('close', onClose)
     response.on('drain', () => {
       this.#blockedHeartbeats = 0
-      onDrain()
+      this.#writer.drained()
+      if (!this.isBlocked) onDrain()
     })
     // 'close' follows and says it all.
     response.on('error', () => {})
@@ -53,7 +62,7 @@ export class EventStream {
 
   /** Whether more would only wait in memory. */
   get isBlocked(): boolean {
-    return this.#response.writableNeedDrain
+    return this.#writer.isBlocked
   }
 
   /** Returns whether the memory budget has room for events of about this size. */
@@ -64,16 +73,19 @@ export class EventStream {
   }
 
   write(events: string | Uint8Array): void {
-    this.#response.write(events)
-    this.#account?.wrote(events.length, this.#response)
+    this.#writer.write(events)
+  }
+
+  writeSlices(slices: Iterator<Uint8Array>, heldBytes: number): void {
+    this.#writer.writeSlices(slices, heldBytes)
   }
 
   beat(): void {
-    if (!this.isBlocked) this.#response.write(': heartbeat\n\n')
+    if (!this.isBlocked) this.write(': heartbeat\n\n')
     else if (++this.#blockedHeartbeats >= BLOCKED_HEARTBEATS_MAX) this.#response.destroy()
   }
 
   end(): void {
-    this.#response.end()
+    this.#writer.end()
   }
 }

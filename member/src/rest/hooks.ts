@@ -1,6 +1,7 @@
 // The hooks that every request passes: accounting, the checks that all routes share, admission
 // control and the common response headers. They take callbacks, which spares each put a promise.
 
+import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { chargeResponse } from '../budget/responses.ts'
@@ -48,7 +49,7 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     done()
   })
 
-  app.addHook('onSend', (request, reply, _payload, done) => {
+  app.addHook('onSend', (request, reply, payload, done) => {
     gate.leave(request.scope)
     reply.header('cache-control', 'no-store')
     reply.header('x-content-type-options', 'nosniff')
@@ -58,8 +59,10 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     }
     if (isClosing) reply.header('connection', 'close')
     done()
-    // No later hook is asynchronous, so Fastify has written the response by now.
-    ledger.reserve(request.scope, 0)
+    // No later hook is asynchronous, so Fastify has written or piped the payload by now. A stream
+    // keeps its reservation until the request ends.
+    if (payload instanceof Readable) payload.on('data', () => chargeResponse(budget, reply.raw))
+    else ledger.reserve(request.scope, 0)
     chargeResponse(budget, reply.raw)
   })
 }

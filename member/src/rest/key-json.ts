@@ -1,32 +1,48 @@
 // PURE: keys and values in JSON: text as text, other bytes in base64 under a name that says so.
+// JSON writes a control character as six bytes, so long texts are produced in pieces.
 
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
 import type { KeyValue } from '../node/types.ts'
-import type { KeyEntry } from './contract.ts'
 
-/** JSON writes a control character as six bytes. */
-const ESCAPE_BYTES = 6
-const FIELDS_BYTES = 128
+/** This is a multiple of three, so that base64 pads only the last piece. */
+const PIECE_BYTES = 9 * 1024
+/** This estimates the objects of an entry. */
+const ENTRY_BYTES = 256
 
-export function entryBytesMax({ key, value }: KeyValue): number {
-  return FIELDS_BYTES + ESCAPE_BYTES * (key.length + value.length)
+/** Returns the memory that an entry keeps alive until it is encoded. */
+export function entryBytes({ key, value }: { key: Uint8Array; value?: Uint8Array }): number {
+  return ENTRY_BYTES + key.length + (value?.length ?? 0)
 }
 
-export function keyJson(key: Uint8Array): Pick<KeyEntry, 'key' | 'keyBase64'> {
-  return isUtf8(key) ? { key: textOf(key) } : { keyBase64: base64Of(key) }
-}
-
-export function entryJson(kv: KeyValue): KeyEntry {
+/** Yields the JSON of a KeyEntry. */
+export function* entryJson(kv: KeyValue): Generator<string, void> {
   const { key, value, createRevision, modRevision, version } = kv
-  const shown = isUtf8(value) ? { value: textOf(value) } : { valueBase64: base64Of(value) }
-  return { ...keyJson(key), ...shown, createRevision, modRevision, version }
+  yield* fieldJson('{"key', key)
+  yield* fieldJson(',"value', value)
+  yield `,"createRevision":${createRevision},"modRevision":${modRevision},"version":${version}}`
 }
 
-function textOf(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('utf8')
+export function* deletionJson(key: Uint8Array, modRevision: number): Generator<string, void> {
+  yield* fieldJson('{"key', key)
+  yield `,"modRevision":${modRevision}}`
 }
 
-function base64Of(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('base64')
+function* fieldJson(opening: string, bytes: Uint8Array): Generator<string, void> {
+  const buffer = asBuffer(bytes)
+  const isText = isUtf8(buffer)
+  yield `${opening}${isText ? '' : 'Base64'}":"`
+  for (let from = 0; from < buffer.length; ) {
+    let to = Math.min(from + PIECE_BYTES, buffer.length)
+    if (isText) {
+      while (isContinuation(buffer[to])) to++
+      yield JSON.stringify(buffer.toString('utf8', from, to)).slice(1, -1)
+    } else yield buffer.toString('base64', from, to)
+    from = to
+  }
+  yield '"'
+}
+
+function isContinuation(byte = 0): boolean {
+  return (byte & 0xc0) === 0x80
 }

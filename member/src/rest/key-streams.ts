@@ -7,15 +7,20 @@ import { equalBytes } from '../../../lib/bytes.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
+import { slicesOfTexts } from '../budget/sliced-writer.ts'
 import type { Caller } from '../node/auth-node.ts'
 import type { KeyChange, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
-import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
-import { entryJson, keyJson } from './key-json.ts'
+import { EventStream, eventHead, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
+import { deletionJson, entryBytes, entryJson } from './key-json.ts'
 
 /** This estimates the memory of a watcher and its open request. */
 const STREAM_BYTES = 4096
+/** Longer JSON is never held whole: each stream encodes it from the store as its client reads. */
+const SHARED_BYTES_MAX = 2 * 1024 * 1024
 
-type Encode = (changes: readonly KeyChange[]) => Buffer
+/** Undefined means that the events are too long to share. */
+type Shared = readonly Uint8Array[] | undefined
+type Encode = (changes: readonly KeyChange[]) => Shared
 
 interface KeyStreamsOptions {
   readonly keys: KeyNode
@@ -37,7 +42,7 @@ export class KeyStreams {
   readonly #streams = new Set<KeyStream>()
   #heartbeat: TimerHandle | undefined
   /** Streams that hear of the same changes within one turn share their bytes. */
-  #last: { readonly changes: readonly KeyChange[]; readonly events: Buffer } | undefined
+  #last: { readonly changes: readonly KeyChange[]; readonly events: Shared } | undefined
 
   constructor(options: KeyStreamsOptions) {
     this.#options = options
@@ -74,10 +79,10 @@ export class KeyStreams {
     for (const stream of this.#streams) stream.ended()
   }
 
-  #encode(changes: readonly KeyChange[]): Buffer {
+  #encode(changes: readonly KeyChange[]): Shared {
     if (this.#last === undefined) this.#options.timers.endOfTurn(() => (this.#last = undefined))
     else if (areSame(this.#last.changes, changes)) return this.#last.events
-    const events = Buffer.from(changes.map((change, i) => eventOf(change, changes[i + 1])).join(''))
+    const events = sharedEvents(changes)
     this.#last = { changes, events }
     return events
   }
@@ -128,12 +133,15 @@ class KeyStream implements KeyListener {
   }
 
   changed(changes: readonly KeyChange[]): boolean {
-    const events = this.#encode(changes)
     if (this.#events === undefined) {
-      this.#early += events.toString()
+      this.#early += [...eventTexts(changes)].join('')
       return false
     }
-    this.#events.write(events)
+    const shared = this.#encode(changes)
+    const heldBytes =
+      shared?.reduce((sum, { length }) => sum + length, 0) ??
+      changes.reduce((sum, change) => sum + entryBytes(change.kv ?? change), 0)
+    this.#events.writeSlices(shared?.values() ?? slicesOfTexts(eventTexts(changes)), heldBytes)
     return !this.#events.isBlocked
   }
 
@@ -166,9 +174,22 @@ function areSame(a: readonly KeyChange[], b: readonly KeyChange[]): boolean {
   )
 }
 
-function eventOf({ key, modRevision, kv }: KeyChange, next: KeyChange | undefined): string {
-  const type = kv === undefined ? 'delete' : 'put'
-  const id = next?.modRevision === modRevision ? undefined : modRevision
-  const data = kv === undefined ? { ...keyJson(key), modRevision } : entryJson(kv)
-  return formatEvent(type, JSON.stringify(data), id)
+function sharedEvents(changes: readonly KeyChange[]): Shared {
+  const slices: Uint8Array[] = []
+  let bytes = 0
+  for (const slice of slicesOfTexts(eventTexts(changes))) {
+    bytes += slice.length
+    if (bytes > SHARED_BYTES_MAX) return undefined
+    slices.push(slice)
+  }
+  return slices
+}
+
+function* eventTexts(changes: readonly KeyChange[]): Generator<string, void> {
+  for (const [i, { key, modRevision, kv }] of changes.entries()) {
+    const id = changes[i + 1]?.modRevision === modRevision ? undefined : modRevision
+    yield eventHead(kv === undefined ? 'delete' : 'put', id)
+    yield* kv === undefined ? deletionJson(key, modRevision) : entryJson(kv)
+    yield '\n\n'
+  }
 }

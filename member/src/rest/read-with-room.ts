@@ -8,7 +8,7 @@ import type { Services } from './plugin.ts'
 
 interface SizedRead<Result> {
   readonly read: () => Promise<Result>
-  /** Returns the most that the encoded answer can take. */
+  /** Returns the memory that the answer holds while it is sent. */
   readonly bytesOf: (result: Result) => number
 }
 
@@ -45,5 +45,8 @@ export async function readWithRoom<Result>(
     scope.addEventListener('abort', attempt)
     attempt()
   })
-  return read()
+  const result = await read()
+  // The keys may have grown meanwhile.
+  if (!scope.isAborted) ledger.reserve(scope, bytesOf(result))
+  return result
 }

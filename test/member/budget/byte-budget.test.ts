@@ -3,6 +3,7 @@
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import { ByteBudget, POLL_MS } from '../../../member/src/budget/byte-budget.ts'
+import { PinnedRows } from '../../../member/src/etcd-api/pinned-rows.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const MIB = 2 ** 20
@@ -15,12 +16,11 @@ function scene() {
     onDisconnect: ({ reason }) => void reasons.push(reason),
   })
   const connect = (unreadBytes = 0) => {
-    const handle = { bytesWritten: unreadBytes, writeQueueSize: unreadBytes }
-    const socket = Object.assign(new PassThrough(), { _handle: handle })
+    const socket = Object.assign(new PassThrough(), { bytesWritten: 0 })
     const account = budget.accountOf(socket)
-    account.bufferedBytes = () => handle.writeQueueSize
+    account.bufferedBytes = () => unreadBytes - socket.bytesWritten
     account.wrote(unreadBytes)
-    return { socket, account, read: (bytes: number) => void (handle.writeQueueSize -= bytes) }
+    return { socket, account, read: (bytes: number) => void (socket.bytesWritten += bytes) }
   }
   return { timers, budget, reasons, connect }
 }
@@ -53,6 +53,39 @@ test('a client that reads a trickle keeps others waiting for 20 seconds at most'
   connect().account.wait({}, MIB, () => {})
   timers.advance(20_000)
   expect([reasons, budget.waitingCount]).toEqual([['slow'], 0])
+})
+
+test('a slow download that holds little is not closed for what a reading client holds', () => {
+  const { timers, reasons, connect } = scene()
+  connect(MIB / 16)
+  const reading = connect(100 * MIB)
+  timers.every(500, () => reading.read(MIB / 4))
+  connect().account.wait({}, MIB, () => {})
+  timers.advance(10_000)
+  expect(reasons).toEqual([])
+})
+
+test('room that a resumed waiter does not use is taken back', () => {
+  const { timers, budget, connect } = scene()
+  connect().account.wait({}, MIB, () => {})
+  timers.advance(2 * POLL_MS)
+  expect([budget.answerBytes, timers.count]).toEqual([0, 0])
+})
+
+test('the rows of a long answer count while its client stalls after a compaction', () => {
+  const { timers, budget, connect } = scene()
+  const store = { compactRevision: 0 }
+  const { account } = connect()
+  const rows = new PinnedRows({ account, stateMachine: { store }, timers, bytes: MIB })
+  const idle = () => {}
+  const compact = () => void store.compactRevision++
+  const steps = [idle, idle, compact, () => rows.progressed(), idle, () => rows.close()]
+  const charged = steps.map((step) => {
+    step()
+    timers.advance(1000)
+    return budget.answerBytes / MIB
+  })
+  expect(charged).toEqual([0, 0, 1, 0, 1, 0])
 })
 
 test('only as many waiters resume as fit, the smaller answers first', () => {

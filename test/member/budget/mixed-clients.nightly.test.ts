@@ -18,7 +18,7 @@ async function lengthOf(url: string, init?: RequestInit): Promise<number> {
 
 describe.each(['own', 'node'])('with -client-http2=%s', (http2) => {
   test.each([2, 3])('clients that never read stay within the budget (seed %i)', async (seed) => {
-    await expectMixWithinBudget({ seed, http2, extraCount: 30 })
+    await expectMixWithinBudget(await startSmallMember(http2), { seed, extraCount: 30 })
   })
 
   test('readers that ask for many times the budget at once get everything', async () => {
@@ -45,13 +45,13 @@ describe.each(['own', 'node'])('with -client-http2=%s', (http2) => {
       ...times(40, () => lengthOf(gateway, { method: 'POST', body })),
     ])
     expect(Math.min(...lengths)).toBe(VALUE.length)
-    expect(await budgetMetric(member, 'paused_answers_total')).toBeGreaterThan(0)
-    expect(await budgetMetric(member, 'closed_connections_total')).toBe(0)
+    expect(await budgetMetric({ member }, 'paused_answers_total')).toBeGreaterThan(0)
+    expect(await budgetMetric({ member }, 'closed_connections_total')).toBe(0)
     expectBoundedPeak(member)
   })
 })
 
-test('a steady reader of pipelined answers above the budget is not taken for stalled', async () => {
+test('a steady reader of pipelined lists gets all of them', async () => {
   const { member, client } = await startSmallMember('own')
   const socket = connect(member.apiPort, '127.0.0.1')
   const request = 'GET /v1/kv HTTP/1.1\r\nhost: x\r\n'
@@ -67,4 +67,32 @@ test('a steady reader of pipelined answers above the budget is not taken for sta
   }
   await waiting
   expect(bytes).toBeGreaterThan(2 * listBytes)
+})
+
+test('a steady reader of an event above the budget stays, also if the member is paused', async () => {
+  const { member, client } = await startSmallMember('own')
+  for (let i = 0; i < 15; i++) await client.put({ key: `x${i}`, value: VALUE })
+  const create = { key: btoa('x'), range_end: btoa('y'), prev_kv: true }
+  const watch = () =>
+    fetch(`http://127.0.0.1:${member.clientPort}/v3/watch`, {
+      method: 'POST',
+      body: JSON.stringify({ create_request: create }),
+    })
+  const responses = [await watch(), await watch()]
+  await client.delete({ key: 'x', rangeEnd: 'y' })
+  // The previous values count, so one of the watchers waits.
+  expect(await budgetMetric({ member }, 'answer_bytes')).toBeLessThan(20 * VALUE.length)
+  member.child!.kill('SIGSTOP')
+  await setTimeout(3000)
+  member.child!.kill('SIGCONT')
+  const read = async ({ body }: Response): Promise<void> => {
+    let bytes = 0
+    for await (const { length } of body as AsyncIterable<Uint8Array>) {
+      bytes += length
+      if (bytes > 20 * VALUE.length) return
+      await setTimeout(length / 5000)
+    }
+  }
+  await Promise.all(responses.map(read))
+  expect(await budgetMetric({ member }, 'closed_connections_total')).toBe(0)
 })

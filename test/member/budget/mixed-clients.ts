@@ -1,20 +1,29 @@
 // A seeded mix of clients that never read, beside clients that do, against a real member with the
-// smallest budget and a capped heap.
+// smallest budget. test/faults/client-memory.nightly.test.ts runs it under a real memory limit.
 
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import { expect, onTestFinished } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { encodeRangeRequest, newRangeRequest } from '../../../member/src/wire/kv.gen.ts'
 import { bytes, EtcdClient } from '../../etcd-api/support/etcd-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
+import { get } from '../../support/secure-member.ts'
 
 const MIB = 2 ** 20
 /** JSON writes each of these bytes as six, so a list of three values exceeds the budget. */
 export const VALUE = new Uint8Array(1_200_000).fill(1)
 const KEYS = ['a', 'b', 'c']
-const PEAK_MIB_MAX = 500
+const PEAK_MIB_MAX = 400
+
+/** A member, with the CA and the token that its clients need, if any. */
+export interface Target {
+  readonly member: MemberProcess
+  readonly ca?: string
+  readonly headers?: { readonly authorization: string }
+}
 
 export async function startSmallMember(http2: string) {
   const flags = [`-client-memory-bytes=${16 * MIB}`, `-client-http2=${http2}`]
@@ -24,13 +33,28 @@ export async function startSmallMember(http2: string) {
   cluster.startAll()
   await cluster.agreedLeader()
   const member = cluster.members[0]!
-  const client = etcdClient(member)
-  for (const key of KEYS) await client.put({ key, value: VALUE })
-  return { member, client }
+  return { member, client: await putLargeValues({ member }) }
 }
 
-export async function budgetMetric({ api }: MemberProcess, name: string): Promise<number> {
-  const text = await (await fetch(`${api}/metrics`)).text()
+export async function putLargeValues(target: Target): Promise<EtcdClient> {
+  const client = etcdClient(target)
+  for (const key of KEYS) await client.put({ key, value: VALUE }, target.headers)
+  return client
+}
+
+function urlOf({ ca }: Target, port: number): string {
+  return `${ca === undefined ? 'http' : 'https'}://127.0.0.1:${port}`
+}
+
+async function restText(target: Target, path: string): Promise<string> {
+  const { member, ca, headers } = target
+  const { status, body } = await get(urlOf(target, member.apiPort) + path, { ca, headers })
+  expect(status, path).toBe(200)
+  return body
+}
+
+export async function budgetMetric(target: Target, name: string): Promise<number> {
+  const text = await restText(target, '/metrics')
   return Number(new RegExp(`^raftbase_budget_${name} (.*)`, 'm').exec(text)![1])
 }
 
@@ -38,32 +62,35 @@ export function times<T>(count: number, make: (i: number) => T): T[] {
   return Array.from({ length: count }, (_, i) => make(i))
 }
 
-function etcdClient({ clientPort }: MemberProcess): EtcdClient {
-  const client = new EtcdClient(`http://127.0.0.1:${clientPort}`)
+export function etcdClient(target: Target): EtcdClient {
+  const client = new EtcdClient(urlOf(target, target.member.clientPort), { ca: target.ca })
   onTestFinished(() => client.close())
   return client
 }
 
-function unreadHttp(port: number, path: string, json?: object): () => void {
+function unreadHttp({ member, ca, headers }: Target, path: string, json?: object): () => void {
+  const port = /^\/(v3|metrics)/.test(path) ? member.clientPort : member.apiPort
+  const login = headers === undefined ? '' : `authorization: ${headers.authorization}\r\n`
   const body = json === undefined ? '' : JSON.stringify(json)
-  const head = `${body === '' ? 'GET' : 'POST'} ${path} HTTP/1.1\r\nhost: x\r\n`
-  const socket = connect(port, '127.0.0.1').pause()
+  const head = `${body === '' ? 'GET' : 'POST'} ${path} HTTP/1.1\r\nhost: x\r\n${login}`
+  const host = '127.0.0.1'
+  const socket = (ca === undefined ? connect(port, host) : connectTls({ port, host, ca })).pause()
   // The member resets this connection.
   socket.on('error', () => undefined)
   socket.write(`${head}content-length: ${body.length}\r\n\r\n${body}`.repeat(40))
   return () => void socket.destroy()
 }
 
-function unreadGrpc(member: MemberProcess, method: 'Range' | 'RangeStream' | 'Watch'): () => void {
-  const client = etcdClient(member)
+function unreadGrpc(target: Target, method: 'Range' | 'RangeStream' | 'Watch'): () => void {
+  const client = etcdClient(target)
   client.grpc.session.settings({ initialWindowSize: 1000 })
   for (let i = 1; i <= 300; i++) {
     if (method === 'Watch') {
-      const watch = client.watch()
+      const watch = client.watch(target.headers)
       watch.call.stream.pause()
       watch.create({ key: 'a', watchId: BigInt(i), startRevision: 1n })
     } else {
-      const call = client.grpc.open(`/etcdserverpb.KV/${method}`)
+      const call = client.grpc.open(`/etcdserverpb.KV/${method}`, target.headers)
       call.stream.pause()
       call.send(encodeRangeRequest(newRangeRequest({ key: bytes('a'), rangeEnd: bytes('z') })))
     }
@@ -71,28 +98,39 @@ function unreadGrpc(member: MemberProcess, method: 'Range' | 'RangeStream' | 'Wa
   return () => client.close()
 }
 
+/** Opens calls with long headers that never send a message. */
+function idleCalls(target: Target): () => void {
+  const client = etcdClient(target)
+  times(400, () => client.keepAlive({ ...target.headers, padding: 'x'.repeat(16_000) }))
+  return () => client.close()
+}
+
 /** Each starts a client that never reads, and returns what ends it. */
-const STALLED_CLIENTS: readonly ((member: MemberProcess) => () => void)[] = [
-  (member) => unreadGrpc(member, 'Range'),
-  (member) => unreadGrpc(member, 'RangeStream'),
-  (member) => unreadGrpc(member, 'Watch'),
-  ({ apiPort }) => unreadHttp(apiPort, '/v1/kv'),
-  ({ apiPort }) => unreadHttp(apiPort, '/v1/kv/a'),
-  ({ apiPort }) => unreadHttp(apiPort, '/v1/watch?since=1'),
-  ({ apiPort }) => unreadHttp(apiPort, '/console/key-editor.js'),
-  ({ clientPort }) => unreadHttp(clientPort, '/metrics'),
-  ({ clientPort }) => unreadHttp(clientPort, '/v3/kv/range', { key: btoa('a') }),
-  ({ clientPort }) => unreadHttp(clientPort, '/v3/watch', { create_request: { key: btoa('a') } }),
+const STALLED_CLIENTS: readonly ((target: Target) => () => void)[] = [
+  idleCalls,
+  (target) => unreadGrpc(target, 'Range'),
+  (target) => unreadGrpc(target, 'RangeStream'),
+  (target) => unreadGrpc(target, 'Watch'),
+  (target) => unreadHttp(target, '/v1/kv'),
+  (target) => unreadHttp(target, '/v1/kv/a'),
+  (target) => unreadHttp(target, '/v1/watch?since=1'),
+  (target) => unreadHttp(target, '/console/key-editor.js'),
+  (target) => unreadHttp(target, '/metrics'),
+  (target) => unreadHttp(target, '/v3/kv/range', { key: btoa('a') }),
+  (target) => unreadHttp(target, '/v3/watch', { create_request: { key: btoa('a') } }),
 ]
 
-export async function expectMixWithinBudget(options: {
-  seed: number
-  http2: string
-  extraCount: number
-}): Promise<void> {
+export async function expectMixWithinBudget(
+  target: Target,
+  options: {
+    seed: number
+    extraCount: number
+  },
+): Promise<void> {
   const prng = new SeededPrng(options.seed)
-  const { member, client } = await startSmallMember(options.http2)
-  const [small, large] = [etcdClient(member).watch(), etcdClient(member).watch()]
+  const { member, headers } = target
+  const client = etcdClient(target)
+  const [small, large] = [etcdClient(target).watch(headers), etcdClient(target).watch(headers)]
   small.create({ key: 'small' })
   large.create({ key: 'a' })
   await Promise.all([small.next(), large.next()])
@@ -100,27 +138,30 @@ export async function expectMixWithinBudget(options: {
   const starts = [...STALLED_CLIENTS, ...extra]
   const ends: (() => void)[] = []
   while (starts.length > 0) {
-    ends.push(starts.splice(prng.next(starts.length), 1)[0]!(member))
-    const { header } = await client.put({ key: 'small', value: 'v' })
+    ends.push(starts.splice(prng.next(starts.length), 1)[0]!(target))
+    const { header } = await client.put({ key: 'small', value: 'v' }, headers)
     expect((await small.next()).events).toMatchObject([{ kv: { modRevision: header!.revision } }])
-    expect(await (await fetch(`${member.api}/v1/kv/small`)).text()).toBe('v')
+    expect(await restText(target, '/v1/kv/small')).toBe('v')
+    await restText(target, '/readyz')
   }
   // These events fit into the client's window, so their reader never counts as stalled.
   const value = VALUE.subarray(0, 20_000)
-  for (let i = 0; i < 3; i++) await client.put({ key: 'a', value })
+  for (let i = 0; i < 3; i++) await client.put({ key: 'a', value }, headers)
   const versions: number[] = []
   while (versions.length < 3)
     versions.push(...(await large.next()).events.map(({ kv }) => kv!.version))
   expect(versions).toEqual([2, 3, 4])
   await eventually(() => member.output.includes('slow client disconnected'))
-  expect(await budgetMetric(member, 'closed_connections_total')).toBeGreaterThan(0)
+  expect(await budgetMetric(target, 'closed_connections_total')).toBeGreaterThan(0)
+  expect(await budgetMetric(target, 'call_bytes')).toBeLessThan(8.1 * MIB)
+  await expect.poll(() => budgetMetric(target, 'refused_requests_total')).toBeGreaterThan(0)
 
   for (const end of ends) end()
   for (const { call } of [small, large]) call.cancel()
-  for (const kind of ['request', 'watcher', 'answer']) {
-    await expect.poll(() => budgetMetric(member, `${kind}_bytes`), { message: kind }).toBe(0)
+  for (const kind of ['call', 'request', 'watcher', 'answer']) {
+    await expect.poll(() => budgetMetric(target, `${kind}_bytes`), { message: kind }).toBe(0)
   }
-  const list = (await (await fetch(`${member.api}/v1/kv`)).json()) as { keys: unknown[] }
+  const list = JSON.parse(await restText(target, '/v1/kv?limit=4')) as { keys: unknown[] }
   expect(list.keys).toHaveLength(KEYS.length + 1)
   expect(member.output).not.toMatch(/(call|request) failed|Warning/)
   expectBoundedPeak(member)

@@ -308,8 +308,8 @@ class OneWatch implements WatchOwner {
     return this.#call.isReady
   }
 
-  admit(bytes: number): boolean {
-    return this.#call.admit(bytes)
+  admit(bytes: number, told: Told): boolean {
+    return this.#call.admit(this.prevKv ? bytes + this.#call.answers.previousBytes(told) : bytes)
   }
 
   whyNotAllowed(): string | undefined {

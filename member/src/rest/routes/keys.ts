@@ -3,8 +3,11 @@
 import { Buffer } from 'node:buffer'
 import { Type } from 'typebox'
 import { defined } from '../../../../lib/defined.ts'
-import { type KeyList, positiveInteger } from '../contract.ts'
-import { entryBytesMax, entryJson } from '../key-json.ts'
+import { bodyOf } from '../../budget/responses.ts'
+import { SLICE_BYTES, slicesOfTexts } from '../../budget/sliced-writer.ts'
+import type { ListResult } from '../../node/key-node.ts'
+import { positiveInteger } from '../contract.ts'
+import { entryBytes, entryJson } from '../key-json.ts'
 import { KeyStreams } from '../key-streams.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { readWithRoom } from '../read-with-room.ts'
@@ -79,16 +82,13 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
       ...defined({ revision: request.query.revision }),
       ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
     }
-    const { revision, kvs, more } = await readWithRoom(request.scope, services, {
+    const list = await readWithRoom(request.scope, services, {
       read: () => node.keys.list(range, request.callOptions()),
-      bytesOf: (list) => list.kvs.reduce((sum, kv) => sum + entryBytesMax(kv), 0),
+      bytesOf: listBytes,
     })
-    const last = more ? kvs.at(-1) : undefined
-    const next = last === undefined ? {} : { next: Buffer.from(last.key).toString('base64url') }
-    const list: KeyList = { revision, keys: kvs.map(entryJson), ...next }
     reply.type('application/json')
-    // A socket would keep both a string and its encoded copy until the client has read it.
-    return Buffer.from(JSON.stringify(list))
+    const slices = slicesOfTexts(listJson(list))
+    return listBytes(list) > SLICE_BYTES ? bodyOf(slices) : Buffer.concat([...slices])
   })
 
   app.get('/v1/watch', { schema: WATCH_KEYS, exposeHeadRoute: false }, (request, reply) => {
@@ -99,4 +99,19 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
     const begin = streams.open({ prefix, ...defined({ since }), caller: request.access.caller })
     begin(reply.hijack().raw)
   })
+}
+
+function listBytes({ kvs }: ListResult): number {
+  return kvs.reduce((sum, kv) => sum + entryBytes(kv), 0)
+}
+
+/** Yields the JSON of a KeyList. */
+function* listJson({ revision, kvs, more }: ListResult): Generator<string, void> {
+  yield `{"revision":${revision},"keys":[`
+  for (const [i, kv] of kvs.entries()) {
+    if (i > 0) yield ','
+    yield* entryJson(kv)
+  }
+  const last = more ? kvs.at(-1) : undefined
+  yield last === undefined ? ']}' : `],"next":"${Buffer.from(last.key).toString('base64url')}"}`
 }

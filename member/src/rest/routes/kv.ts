@@ -6,6 +6,8 @@ import type { FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { bodyOf } from '../../budget/responses.ts'
+import { SLICE_BYTES, slicesOf } from '../../budget/sliced-writer.ts'
 import { conditionFailed, type KeyCondition } from '../../node/key-node.ts'
 import type { KeyValue } from '../../node/types.ts'
 import { parseBodies, receiveBody } from '../body.ts'
@@ -121,8 +123,11 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
       // Fastify gives every HEAD response a length, which must be that of the value.
       if (request.method === 'GET') return reply.send()
     }
-    // The value is copied, because the store may reuse its memory while the socket still sends.
-    return Buffer.from(kv.value)
+    // The value is copied, because a view would keep a whole slab of the store alive.
+    const value = Buffer.from(kv.value)
+    if (value.length <= SLICE_BYTES || request.method === 'HEAD') return value
+    reply.header('content-length', value.length)
+    return bodyOf(slicesOf(value))
   })
 
   app.put<{ Body: Put }>(url, { schema: PUT_KEY, config }, async (request): Promise<PutResult> => {

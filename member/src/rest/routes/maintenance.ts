@@ -7,6 +7,7 @@ import { Type } from 'typebox'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Account } from '../../budget/account.ts'
+import { slicesOf } from '../../budget/sliced-writer.ts'
 import type { SnapshotExport } from '../../node/types.ts'
 import { parseJsonBodies } from '../body.ts'
 import { CompactionRequestSchema, type CompactionResult } from '../contract.ts'
@@ -92,9 +93,11 @@ export async function sendSnapshot(response: ServerResponse, sending: Sending): 
     response.writeHead(200, headersOf(snapshot))
     for await (const chunk of snapshot.chunks()) {
       ended.signal.throwIfAborted()
-      const keepsUp = response.write(chunk)
-      sending.account?.wrote(chunk.length, response)
-      if (!keepsUp) await drained(response, ended.signal, sending)
+      for (const slice of slicesOf(chunk)) {
+        const keepsUp = response.write(slice)
+        sending.account?.wrote(slice.length, response)
+        if (!keepsUp) await drained(response, ended.signal, sending)
+      }
     }
     response.end()
   } catch (error) {

@@ -1,0 +1,46 @@
+// The rows of a long answer cost nothing while the store holds them too. After a compaction the
+// answer may be all that keeps them in memory, so the budget is charged while its client stalls.
+
+import type { TimerHandle, Timers } from '../../../lib/clock.ts'
+import type { Account } from '../budget/account.ts'
+
+const CHECK_MS = 1000
+
+interface PinnedRowsOptions {
+  readonly account: Account
+  readonly stateMachine: { readonly store: { readonly compactRevision: number } }
+  readonly timers: Timers
+  readonly bytes: number
+}
+
+export class PinnedRows {
+  readonly #account: Account
+  readonly #timer: TimerHandle
+  #chargedBytes = 0
+  #hasProgressed = true
+
+  constructor({ account, stateMachine, timers, bytes }: PinnedRowsOptions) {
+    const { compactRevision } = stateMachine.store
+    this.#account = account
+    this.#timer = timers.every(CHECK_MS, () => {
+      const isCompacted = stateMachine.store.compactRevision !== compactRevision
+      this.#charge(isCompacted && !this.#hasProgressed ? bytes : 0)
+      this.#hasProgressed = false
+    })
+  }
+
+  progressed(): void {
+    this.#hasProgressed = true
+  }
+
+  close(): void {
+    this.#timer.cancel()
+    this.#charge(0)
+  }
+
+  #charge(bytes: number): void {
+    this.#account.release(this.#chargedBytes)
+    this.#account.reserve(bytes)
+    this.#chargedBytes = bytes
+  }
+}

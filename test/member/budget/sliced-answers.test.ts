@@ -1,0 +1,50 @@
+// Answers that leave in slices have the same bytes as whole ones, and count until they have left.
+
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { expect, test } from 'vitest'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import {
+  SLICE_BYTES,
+  SlicedWriter,
+  slicesOfTexts,
+} from '../../../member/src/budget/sliced-writer.ts'
+import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
+import { resultLine } from '../../../member/src/client-url/json-pieces.ts'
+import { routeOf } from '../../../member/src/client-url/json-routes.ts'
+import { entryJson } from '../../../member/src/rest/key-json.ts'
+
+test('a stream is given one slice at a time, in order, and the rest is charged', async () => {
+  const [stream, budget] = [new PassThrough(), new ByteBudget()]
+  const writer = new SlicedWriter(stream, budget.accountOf(new PassThrough()))
+  stream.on('drain', () => writer.drained())
+  const long = 'a'.repeat(5 * SLICE_BYTES)
+  writer.write(long)
+  writer.write('b')
+  writer.end('c')
+  writer.write('late')
+  budget.measure()
+  expect(stream.writableLength).toBeLessThanOrEqual(SLICE_BYTES)
+  expect(budget.answerBytes).toBeGreaterThan(long.length)
+  expect(await text(stream)).toBe(`${long}bc`)
+  budget.measure()
+  expect(budget.answerBytes).toBe(0)
+})
+
+test('an entry is cut neither within a character nor within base64', () => {
+  const [key, value] = [Buffer.alloc(20_000, 0xff), '😀\u0001"é\ufeff'.repeat(20_000)]
+  const numbers = { createRevision: 1, modRevision: 2, version: 3 }
+  const slices = slicesOfTexts(entryJson({ key, value: Buffer.from(value), lease: '', ...numbers }))
+  const whole = JSON.stringify({ keyBase64: key.toString('base64'), value, ...numbers })
+  expect(Buffer.concat([...slices]).toString()).toBe(whole)
+})
+
+test('a message of a watch has the same JSON field by field', () => {
+  const { response } = routeOf({ method: 'POST', path: '/v3/watch' })!
+  const kv = { key: 'YQ==', mod_revision: '2' }
+  const events = [{ kv }, { type: 'DELETE', kv, prev_kv: kv }]
+  const fields = { header: { revision: '2' }, watch_id: '7', fragment: true, events }
+  const message = fromJson(response, JSON.stringify(fields))
+  const line = [...resultLine(response, message)].join('')
+  expect(line).toBe(`{"result":${toJson(response, message)}}\n`)
+})
