@@ -12,6 +12,8 @@ import { Account, type Disconnection, type Ledger } from './account.ts'
 
 /** A request of this size is never refused for the memory that others hold. */
 const SMALL_REQUEST_BYTES = 4096
+/** A connection whose calls hold no more than this can always open another. */
+const FIRST_CALLS_BYTES = 8192
 /** A connection's watchers may take this multiple of what they leave to other connections. */
 const WATCHER_SHARE = 7
 /** One answer may wait for each this many bytes of the budget. */
@@ -94,11 +96,11 @@ export class ByteBudget implements Ledger {
 
   /**
    * Charges an open HTTP/2 stream, or returns false. Calls may take a quarter of the budget, and
-   * a second quarter on connections that have few. A connection can always make one call.
+   * a second quarter on connections that have few.
    */
   maybeAddCall(bytes: number, account: Account): boolean {
     const bytesMax = this.limitBytes / (account.callBytes < this.limitBytes / 64 ? 2 : 4)
-    if (account.callBytes > 0 && this.callBytes + bytes > bytesMax) {
+    if (account.callBytes > FIRST_CALLS_BYTES && this.callBytes + bytes > bytesMax) {
       this.refusedCount++
       return false
     }

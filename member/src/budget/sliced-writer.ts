@@ -6,6 +6,8 @@ import type { Writable } from 'node:stream'
 import type { Account, Backlog } from './account.ts'
 
 export const SLICE_BYTES = 64 * 1024
+/** A chunk up to this size is not worth cutting. */
+const WHOLE_BYTES_MAX = 2 * SLICE_BYTES
 /** This estimates the objects behind one queued answer. */
 const QUEUED_BYTES = 256
 
@@ -54,7 +56,7 @@ export class SlicedWriter implements Backlog {
 
   write(chunk: string | Uint8Array): void {
     if (this.#isEnding) return
-    if (this.#isBlocked || chunk.length > SLICE_BYTES) {
+    if (this.#isBlocked || chunk.length > WHOLE_BYTES_MAX) {
       const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : chunk
       this.writeSlices(slicesOf(bytes), bytes.length)
       return
@@ -78,7 +80,7 @@ export class SlicedWriter implements Backlog {
   /** Ends the stream after everything that is queued. */
   end(last = ''): void {
     if (this.#isEnding) return
-    const isDirect = this.#first === undefined && last.length <= SLICE_BYTES
+    const isDirect = this.#first === undefined && last.length <= WHOLE_BYTES_MAX
     if (!isDirect) this.write(last)
     this.#isEnding = true
     if (isDirect) {
