@@ -52,6 +52,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'max-txn-ops': 'amount',
   'max-txn-keys': 'amount',
   'max-concurrent-streams': 'amount',
+  'max-client-connections': 'amount',
   'grpc-keepalive-interval': 'text',
   'grpc-keepalive-timeout': 'text',
   'grpc-keepalive-min-time': 'text',
