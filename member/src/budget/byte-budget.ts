@@ -13,7 +13,7 @@ import { Account, type Disconnection, type Ledger } from './account.ts'
 /** A request of this size is never refused for the memory that others hold. */
 const SMALL_REQUEST_BYTES = 4096
 /** A connection whose calls hold no more than this can always open another. */
-const FIRST_CALLS_BYTES = 8192
+const FIRST_CALLS_BYTES = 24 * 1024
 /** A connection's watchers may take this multiple of what they leave to other connections. */
 const WATCHER_SHARE = 7
 /** One answer may wait for each this many bytes of the budget. */

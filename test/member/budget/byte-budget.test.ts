@@ -8,6 +8,8 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 
 const MIB = 2 ** 20
 
+function idle(): void {}
+
 function scene() {
   const timers = new ManualTimers()
   const reasons: string[] = []
@@ -77,7 +79,6 @@ test('the rows of a long answer count while its client stalls after a compaction
   const store = { compactRevision: 0 }
   const { account } = connect()
   const rows = new PinnedRows({ account, stateMachine: { store }, timers, bytes: MIB })
-  const idle = () => {}
   const compact = () => void store.compactRevision++
   const steps = [idle, idle, compact, () => rows.progressed(), idle, () => rows.close()]
   const charged = steps.map((step) => {

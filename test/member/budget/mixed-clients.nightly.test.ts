@@ -16,6 +16,15 @@ async function lengthOf(url: string, init?: RequestInit): Promise<number> {
   return (await (await fetch(url, init)).bytes()).length
 }
 
+async function readSteadily({ body }: Response): Promise<void> {
+  let bytes = 0
+  for await (const { length } of body as AsyncIterable<Uint8Array>) {
+    bytes += length
+    if (bytes > 20 * VALUE.length) return
+    await setTimeout(length / 5000)
+  }
+}
+
 describe.each(['own', 'node'])('with -client-http2=%s', (http2) => {
   test.each([2, 3])('clients that never read stay within the budget (seed %i)', async (seed) => {
     await expectMixWithinBudget(await startSmallMember(http2), { seed, extraCount: 30 })
@@ -85,14 +94,6 @@ test('a steady reader of an event above the budget stays, also if the member is 
   member.child!.kill('SIGSTOP')
   await setTimeout(3000)
   member.child!.kill('SIGCONT')
-  const read = async ({ body }: Response): Promise<void> => {
-    let bytes = 0
-    for await (const { length } of body as AsyncIterable<Uint8Array>) {
-      bytes += length
-      if (bytes > 20 * VALUE.length) return
-      await setTimeout(length / 5000)
-    }
-  }
-  await Promise.all(responses.map(read))
+  await Promise.all(responses.map(readSteadily))
   expect(await budgetMetric({ member }, 'closed_connections_total')).toBe(0)
 })

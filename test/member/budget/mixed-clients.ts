@@ -49,7 +49,7 @@ function urlOf({ ca }: Target, port: number): string {
 async function restText(target: Target, path: string): Promise<string> {
   const { member, ca, headers } = target
   const { status, body } = await get(urlOf(target, member.apiPort) + path, { ca, headers })
-  expect(status, path).toBe(200)
+  expect([path, status]).toEqual([path, 200])
   return body
 }
 
