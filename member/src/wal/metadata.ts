@@ -15,6 +15,8 @@ export const METADATA_FILE = 'member.json'
 export const TOMBSTONE_FILE = 'removed.json'
 /** No member starts beside this file, whatever it contains. */
 const DIVERGED_FILE = 'diverged.json'
+/** This empty file exists from the installation of a peer's snapshot until a comparison agrees. */
+const COPY_FILE = 'unconfirmed'
 /** Who the member will be whose snapshot is being restored here; becomes RESTORED_FILE when that is there whole. */
 export const RESTORING_FILE = 'restoring.json'
 /** Who the member will be that was restored here and may not have started yet; without meaning beside METADATA_FILE. */
@@ -142,10 +144,23 @@ export async function markDiverged(
   })
 }
 
-/** Rejects with STATE_DIVERGED if the directory is marked. */
-export async function refuseDiverged(fs: FileSystem, directory: string): Promise<void> {
-  const mark = await readText(fs, join(directory, DIVERGED_FILE))
-  if (mark !== undefined) throw divergedError(directory)
+/** Reads what comparisons of states have recorded. Rejects with STATE_DIVERGED if they said so. */
+export async function readMarks(fs: FileSystem, directory: string): Promise<{ isCopy: boolean }> {
+  const names = await fs.readDirectory(directory)
+  if (names.includes(DIVERGED_FILE)) throw divergedError(directory)
+  return { isCopy: names.includes(COPY_FILE) }
+}
+
+/** This is idempotent, and durable when it resolves. */
+export async function markCopy(fs: FileSystem, directory: string): Promise<void> {
+  const path = join(directory, COPY_FILE)
+  if ((await readText(fs, path)) === undefined) await (await fs.open(path, 'create')).close()
+  await flushed(() => fs.flushDirectory(directory))
+}
+
+/** This needs no fsync: a mark that comes back after a power loss costs one more comparison. */
+export function unmarkCopy(fs: FileSystem, directory: string): Promise<void> {
+  return removeIfPresent(fs, join(directory, COPY_FILE))
 }
 
 export function divergedError(directory: string, evidence: object = {}): RaftbaseError {

@@ -56,6 +56,8 @@ export interface DriverOptions {
   readonly proposals: Proposals<ApplyResult>
   readonly reads: Reads
   readonly snapshotter: () => Snapshotter
+  /** A peer's snapshot becomes the newest on this disk only after this has resolved. */
+  readonly beforeInstall: () => Promise<void>
   readonly ticker: Ticker
   readonly clock: Clock
   readonly timers: Timers
@@ -387,6 +389,7 @@ export class Driver implements TransportHandler {
     snapshotter.accept(meta)
     let chunks: AsyncIterable<Uint8Array> | undefined
     this.#persister.enqueue(ready, async () => {
+      await this.#options.beforeInstall()
       chunks = await snapshotter.commitAccepted()
       // failpoint: await snapshotCommitted
     })

@@ -5,12 +5,14 @@ import { join } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { DirectoryLock, FileSystem } from '../../wal/file-system.ts'
 import {
+  markCopy,
   markDiverged,
+  readMarks,
   readMetadata,
   readTombstone,
-  refuseDiverged,
   RESTORED_FILE,
   RESTORING_FILE,
+  unmarkCopy,
   writeMetadata,
   writeTombstone,
 } from '../../wal/metadata.ts'
@@ -29,6 +31,8 @@ export interface DataDirectory {
   readonly isInitialized: boolean
   /** Whether it begins with a snapshot that was restored into it. */
   readonly isRestored: boolean
+  /** Whether it held a peer's snapshot that no comparison had confirmed when it was opened. */
+  readonly isCopy: boolean
   /** Records the identity. The log exists by then, so that an identity without a log is damage and not a first start. */
   initialize(): Promise<void>
   /** Removes a log in which nothing was ever written: the directory may be given to another member. */
@@ -37,12 +41,17 @@ export interface DataDirectory {
   bury(): Promise<void>
   /** From now on opening the directory rejects with STATE_DIVERGED. */
   markDiverged(evidence: object): Promise<void>
+  /** These two set `isCopy` for later starts. Their calls must not overlap. */
+  markCopy(): Promise<void>
+  unmarkCopy(): Promise<void>
   release(): Promise<void>
 }
 
+type Found = FoundDirectory & Pick<DataDirectory, 'isCopy'>
+
 /** A directory that no other process uses. */
 export class LockedDirectory {
-  readonly found: FoundDirectory
+  readonly found: Found
   readonly #fs: FileSystem
   readonly #lock: DirectoryLock
 
@@ -60,17 +69,18 @@ export class LockedDirectory {
     try {
       if (prepare !== undefined) await prepare()
       const identity = await readMetadata(fs, path)
-      await refuseDiverged(fs, path)
+      const { isCopy } = await readMarks(fs, path)
       const isTombstoned = await readTombstone(fs, path)
       const restored = identity === undefined ? await readRestored(fs, path) : undefined
-      return new LockedDirectory({ fs, lock, found: { path, identity, restored, isTombstoned } })
+      const found = { path, identity, restored, isTombstoned, isCopy }
+      return new LockedDirectory({ fs, lock, found })
     } catch (error) {
       await lock.release()
       throw error
     }
   }
 
-  private constructor(options: { fs: FileSystem; lock: DirectoryLock; found: FoundDirectory }) {
+  private constructor(options: { fs: FileSystem; lock: DirectoryLock; found: Found }) {
     this.#fs = options.fs
     this.#lock = options.lock
     this.found = options.found
@@ -78,7 +88,7 @@ export class LockedDirectory {
 
   /** For a member of this identity: the recorded one, or the one to record. */
   use(identity: Identity): DataDirectory {
-    const { path, restored } = this.found
+    const { path, restored, isCopy } = this.found
     const fs = this.#fs
     return {
       path,
@@ -87,10 +97,13 @@ export class LockedDirectory {
       identity,
       isInitialized: this.found.identity !== undefined,
       isRestored: restored !== undefined,
+      isCopy,
       initialize: () => writeMetadata(fs, path, identity),
       clearLog: () => Wal.clear(fs, join(path, 'wal')),
       bury: () => writeTombstone(fs, path, identity.memberId),
       markDiverged: (evidence) => markDiverged(fs, path, evidence),
+      markCopy: () => markCopy(fs, path),
+      unmarkCopy: () => unmarkCopy(fs, path),
       release: () => this.release(),
     }
   }
