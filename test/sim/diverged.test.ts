@@ -71,18 +71,44 @@ test('an absent member raises nothing, until the two others differ', async () =>
   await scenario.until('the alarm', () => isAlarmed(scenario), 40_000)
 })
 
-test('a diverged leader and a copy of it do not outvote the last sound member', async () => {
-  const scenario = await started({ intervalMs: 3_600_000, checksAtStart: false })
-  const [copy, sound] = scenario.followers as [SimMember, SimMember]
+/** Makes a follower install the leader's snapshot, and returns before the next comparison. */
+async function copyLeader(scenario: Scenario, copy: SimMember): Promise<void> {
+  const key = Buffer.from('big')
   copy.crash(undefined)
-  changeByte(scenario.leader)
   for (let i = 0; i < 8; i++) {
-    void scenario.leader.member!.put({ key: Buffer.from('big'), value: Buffer.alloc(50_000) }, CALL)
+    void scenario.leader.member!.put({ key, value: Buffer.alloc(50_000) }, CALL)
     await scenario.pass(50)
   }
   copy.start()
-  await scenario.until('the alarm', () => isAlarmed(scenario), 10_000)
-  expect(sound.state).toBe('running')
+  const isInstalled = () => copy.member?.stateMachine.store.get(key) !== undefined
+  await scenario.until('the snapshot', isInstalled, 900)
+}
+
+test.each([false, true])(
+  'a diverged leader and its copy do not outvote the last sound member (power loss: %s)',
+  async (losesPower) => {
+    const scenario = await started({ intervalMs: 3_600_000, checksAtStart: false })
+    const [copy, sound] = scenario.followers as [SimMember, SimMember]
+    changeByte(scenario.leader)
+    await copyLeader(scenario, copy)
+    if (losesPower) {
+      copy.crash('none')
+      copy.start()
+    }
+    await scenario.until('the alarm', () => isAlarmed(scenario), 10_000)
+    expect(sound.state).toBe('running')
+  },
+)
+
+test('a confirmed copy has a full vote after a restart', async () => {
+  const scenario = await started()
+  const [copy, victim] = scenario.followers as [SimMember, SimMember]
+  await copyLeader(scenario, copy)
+  await scenario.pass(15_000)
+  copy.crash(undefined)
+  changeByte(victim)
+  copy.start()
+  await scenario.until('it stops', () => victim.isLost, 15_000)
 })
 
 test('without a schedule, states are compared when a member starts, after the rest that one asked for', async () => {

@@ -483,6 +483,7 @@ export class Member implements MemberView, ServingMember {
       applier: this.#applier,
       ...this.#queues,
       snapshotter: () => this.#snapshotter,
+      beforeInstall: () => this.stateCheck.markCopy(),
       ticker: this.#ticker,
       onSoftState: (state) => this.#onSoftState(state),
       onHardState: (state) => this.#onHardState(state),

@@ -58,13 +58,15 @@ export class StateCheck {
   #dueAtMs = Infinity
   #restedAtMs = 0
   #wantsRound = false
-  #isCopy = false
+  #isCopy: boolean
+  #unmarking: Promise<void> | undefined
   #disputeCount = 0
   #isStopped = false
   #marking: Promise<void> | undefined
 
   constructor(options: StateCheckOptions) {
     this.#options = options
+    this.#isCopy = options.directory.isCopy
   }
 
   get hasDiverged(): boolean {
@@ -73,7 +75,7 @@ export class StateCheck {
 
   start(): void {
     const { intervalMs, checksAtStart } = this.#options.settings.stateCheck
-    this.#wantsRound ||= checksAtStart
+    this.#wantsRound ||= checksAtStart || (this.#isCopy && intervalMs > 0)
     this.#scheduleNext()
     if (intervalMs > 0 || checksAtStart) this.#keepTicking()
   }
@@ -87,6 +89,7 @@ export class StateCheck {
   /** Resolves when nothing is being written to the data directory. */
   async settled(): Promise<void> {
     await this.#marking
+    await this.#unmarking
   }
 
   /** A peer's snapshot is about to replace the state. */
@@ -94,6 +97,12 @@ export class StateCheck {
     this.#dropRound()
     this.#isCopy = true
     this.#wantsRound ||= this.#options.settings.stateCheck.intervalMs > 0
+  }
+
+  /** Makes `replacing` outlast a restart. It must resolve before the snapshot is committed. */
+  async markCopy(): Promise<void> {
+    await this.#unmarking
+    await this.#options.directory.markCopy()
   }
 
   onMessage(from: MemberId, message: HashReport | HashWanted): void {
@@ -211,10 +220,17 @@ export class StateCheck {
     const isAlarmed = alarms.has('CORRUPT')
     this.#disputeCount = result === 'disputed' && !isAlarmed ? this.#disputeCount + 1 : 0
     if (isAlarmed) return
-    if (result === 'agreed') this.#isCopy = false
+    if (result === 'agreed') this.#confirm()
     else if (result === 'diverged') this.#marking = this.#withdraw({ index: fields.index, hashes })
     else if (this.#disputeCount >= DISPUTES_BEFORE_ALARM) this.#raiseAlarm()
     else if (result === 'disputed') this.#wantsRound = true
+  }
+
+  #confirm(): void {
+    if (!this.#isCopy) return
+    const { directory, onFailure } = this.#options
+    this.#isCopy = false
+    this.#unmarking = directory.unmarkCopy().catch(onFailure)
   }
 
   /** Every member that sees the dispute proposes the alarm; raising it is idempotent. */
