@@ -15,6 +15,7 @@ export const SHARING_SCENARIOS = [
   'bootstrap',
   'deletion',
   'member-lost',
+  'diverged',
   'plugin',
 ] as const
 
