@@ -23,7 +23,10 @@ function placeOf({ moduleId }: TestSpecification): number {
   return SCENARIOS.findIndex((name) => moduleId.includes(`/kind/${name}.`))
 }
 
-const sharing = SHARING_SCENARIOS.map((name) => `test/e2e/kind/${name}.*`)
+/** At night the time to bootstrap is asserted, so no other scenario may kill the operator then. */
+const sharing = SHARING_SCENARIOS.filter((name) => !IS_NIGHTLY || name !== 'bootstrap').map(
+  (name) => `test/e2e/kind/${name}.*`,
+)
 /** A scenario that is asked for by name runs whatever its tier. */
 const leftOut = IS_NIGHTLY || (process.env['E2E_SCENARIOS'] ?? '') !== '' ? [] : NIGHTLY
 
