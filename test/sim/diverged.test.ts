@@ -109,6 +109,7 @@ test('a confirmed copy has a full vote after a restart', async () => {
   changeByte(victim)
   copy.start()
   await scenario.until('it stops', () => victim.isLost, 15_000)
+  expect(isAlarmed(scenario)).toBe(false)
 })
 
 test('without a schedule, states are compared when a member starts, after the rest that one asked for', async () => {
