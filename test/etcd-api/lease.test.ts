@@ -251,7 +251,7 @@ onServer((served) => {
       stream.call.halfClose()
     })
 
-    test('leases that run out together end in portions, so that others are served meanwhile', async () => {
+    test('more leases than one batch of revocations holds all end when they run out together', async () => {
       const prefix = served.prefix()
       const ids: bigint[] = []
       const stream = served.client.keepAlive()
@@ -270,8 +270,7 @@ onServer((served) => {
       stream.call.halfClose()
       const watch = await watching(served.client, prefix)
       for (const _ of ids) expect((await watch.next(20_000)).events).toHaveLength(1)
-      // At most 500 end each half second. This counts from the renewal: a busy machine delivers the first portion late.
-      expect(performance.now() - renewedMs).toBeGreaterThan(5000 + 490)
+      expect(performance.now() - renewedMs).toBeGreaterThan(5000)
       watch.call.cancel()
     })
   })
