@@ -58,9 +58,9 @@ function rolesAt(name: FailpointName): readonly Role[] {
   return ROLES
 }
 
-/** CI visits every fourth failpoint, always the same ones. The nightly run visits all. */
+/** CI visits every eighth failpoint, always the same ones. The nightly run visits all. */
 function chosen(places: readonly FailpointName[]): readonly FailpointName[] {
-  return IS_NIGHTLY ? places : places.filter((_, i) => i % 4 === 0)
+  return IS_NIGHTLY ? places : places.filter((_, i) => i % 8 === 0)
 }
 
 /** Acknowledged operations a second at each visit. */

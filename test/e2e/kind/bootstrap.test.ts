@@ -3,7 +3,7 @@
 
 import { join } from 'node:path'
 import { expect, onTestFailed, test } from 'vitest'
-import { expectAtMostNightly } from '../../support/nightly.ts'
+import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { kubectl } from '../support/kubectl.ts'
@@ -19,8 +19,8 @@ const EXAMPLES = join(import.meta.dirname, '..', '..', '..', 'examples')
  */
 const READY_MS_MAX = 60_000
 
-/** On a cluster that is shared with others only the README's, and the one of `helm test`. */
-const SIZES = RUN.cluster === 'current' ? [3] : [1, 3, 5]
+/** CI and a cluster that is shared with others run only the README's size. */
+const SIZES = IS_NIGHTLY && RUN.cluster === 'kind' ? [1, 3, 5] : [3]
 
 test.each(SIZES)('%d members form one cluster and show their leader', async (replicas) => {
   onTestFailed(() => printDiagnostics(NAMESPACE))

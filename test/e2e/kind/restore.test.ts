@@ -3,6 +3,7 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { VERSION } from '../../../member/src/version.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
@@ -127,6 +128,7 @@ test('an upgrade takes its backup before it changes a pod', LONG, async () => {
 })
 
 test('a cluster moves to another storage class', LONG, async ({ skip }) => {
+  skip(!IS_NIGHTLY, 'nightly-kind runs this step')
   skip(RUN.otherClass === undefined, 'E2E_STORAGE_CLASS names no other class')
   const before = await cluster.hasSize(3)
   await Promise.all([

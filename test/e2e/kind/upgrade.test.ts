@@ -4,7 +4,7 @@
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { VERSION } from '../../../member/src/version.ts'
-import { expectAtMostNightly } from '../../support/nightly.ts'
+import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { asDocumented } from '../support/drills.ts'
@@ -84,7 +84,10 @@ test('a version is rolled out and back, one pod after the other', async () => {
   expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
 })
 
-test('a version that does not start stops at its first pod, and is taken back by hand or by itself', async () => {
+test('a version that does not start stops at its first pod, and is taken back by hand or by itself', async ({
+  skip,
+}) => {
+  skip(!IS_NIGHTLY, 'nightly-kind runs this step')
   onTestFailed(() => printDiagnostics(NAMESPACE))
   // Beside each other: both wait for the same deadline.
   const gapsMs = await Promise.all([takenBackByHand(cluster!), takenBackByItself()])
