@@ -21,6 +21,7 @@ function scene() {
     result: TAKEN,
     disk: 'yes' as 'yes' | 'later' | 'no',
     isConnected: true,
+    leader: SELF as MemberId | undefined,
   }
   const proposed: number[] = []
   const carried: number[][] = []
@@ -31,7 +32,7 @@ function scene() {
     id: SELF,
     origin: ORIGIN,
     raft: {
-      status: () => ({ term: 1, role: 'leader' }) as never,
+      status: () => ({ term: 1, leader: world.leader }) as never,
       propose(batch) {
         if (world.result.accepted) proposed.push(...batch.map(([first]) => first!))
         return world.result
@@ -90,9 +91,11 @@ test.each([
   async (code, trouble) => {
     const { world, carried, proposals, carrier, outcomes, add } = scene()
     add()
+    world.leader = OTHER
     carrier.propose(OTHER)
     expect(carried).toEqual([[1]])
     // The connection is made anew, and this member leads by now.
+    world.leader = SELF
     proposals.sendAgain(1)
     add()
     Object.assign(world, trouble)
@@ -102,9 +105,18 @@ test.each([
   },
 )
 
+test('a request is not forwarded to a leader that the core has just given up', () => {
+  const { world, carried, proposals, carrier, add } = scene()
+  add()
+  world.leader = undefined
+  carrier.propose(OTHER)
+  expect([carried, proposals.hasUnsent]).toEqual([[], true])
+})
+
 test('what cannot be sent to the leader waits, and goes to it later', () => {
   const { world, carried, proposals, carrier, add } = scene()
   for (let i = 0; i < 3; i++) add()
+  world.leader = OTHER
   world.isConnected = false
   carrier.propose(OTHER)
   expect(proposals.hasUnsent).toBe(true)
@@ -121,8 +133,9 @@ test.each([
 ] as const)(
   'a leader that refuses as %s makes it %s; what is for an earlier process makes nothing',
   async (reason, expected) => {
-    const { proposals, carrier, outcomes, add } = scene()
+    const { world, proposals, carrier, outcomes, add } = scene()
     add()
+    world.leader = OTHER
     carrier.propose(OTHER)
     const refusal = { type: 'ForwardRefused', term: 1, sequences: [1], reason } as const
     carrier.onRefused({ ...refusal, origin: '00000000000000bb' })

@@ -37,7 +37,10 @@ export class RequestCarrier {
   propose(leader: MemberId): void {
     const { proposals, batchBytesMax, id, raft } = this.#options
     while (proposals.hasUnsent) {
-      const { term } = raft.status()
+      const { term, leader: current } = raft.status()
+      // The caller learns of a new term with the next Ready. A request sent to the old leader under
+      // that term would wait for its deadline if the old leader stopped without refusing it.
+      if (current !== leader) return
       const batch = proposals.takeUnsent(term, batchBytesMax)
       if (batch.length === 0) return
       const took = leader === id ? this.#proposeHere(batch) : this.#carry(leader, term, batch)
