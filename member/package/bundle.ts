@@ -5,7 +5,7 @@
 
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { build } from 'rolldown'
+import { build, type Plugin } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
 import { readConsoleFiles } from '../src/console/files.ts'
 
@@ -17,7 +17,7 @@ const EXTERNAL = [
   /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request)$/,
 ]
 
-export async function writeBundle(dist: string): Promise<void> {
+export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise<void> {
   const dir = resolve(dist, 'bundle')
   rmSync(dir, { recursive: true, force: true })
   const { output } = await build({
@@ -32,6 +32,7 @@ export async function writeBundle(dist: string): Promise<void> {
     platform: 'node',
     external: EXTERNAL,
     tsconfig: false,
+    plugins,
     checks: { ineffectiveDynamicImport: false },
     transform: { define: { 'import.meta.main': 'false' } },
     output: {

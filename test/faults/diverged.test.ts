@@ -11,7 +11,7 @@ test('a leader with a changed byte in its memory ends, and refuses to start agai
   const until = (what: string, look: () => Promise<true | undefined> | true | undefined) =>
     eventually(what, look, { explain: () => cluster.outputs() })
   for (const member of cluster.members) {
-    member.preload = new URL('support/changed-byte.ts', import.meta.url)
+    member.program = `${import.meta.dirname}/support/changed-byte.ts`
     cluster.start(member, [...cluster.flags(member), '-corrupt-check-time=1s'])
   }
   const victim = await cluster.agreedLeader()

@@ -7,16 +7,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../member/src/cli/dev/members.ts'
+import { BUNDLED_MEMBER } from './bundled-member.ts'
 import { DEADLINE_MS, eventually } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { pollJson } from './poll.ts'
 
 export { freePorts }
-
-const MAIN = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
-const PRELOADED = fileURLToPath(new URL('preloaded-member.js', import.meta.url))
 
 /** Between two questions to a member that does not listen yet: it needs the processor more than the one who asks. */
 const STARTING_MS = 40
@@ -65,7 +62,7 @@ export class ProcessCluster {
   /** Of founders that have moved: the peer port that the cluster was made with. */
   readonly #foundedAt = new Map<MemberProcess, number>()
   /** What the members run. */
-  program = MAIN
+  program = BUNDLED_MEMBER
   /** Of their Node.js: as `raftbase dev` and the image start it. */
   nodeFlags: readonly string[] = NODE_FLAGS
 
@@ -162,9 +159,7 @@ export class ProcessCluster {
 
   /** Starts the member's process without waiting for it to answer. */
   start(member: MemberProcess, flags: readonly string[] = this.flags(member)): ChildProcess {
-    const { preload } = member
-    const main = preload === undefined ? (member.program ?? this.program) : PRELOADED
-    const node = [process.execPath, ...this.nodeFlags, main]
+    const node = [process.execPath, ...this.nodeFlags, member.program ?? this.program]
     const [program, ...args] = [...member.launcher, ...node, ...flags]
     const child = spawn(program!, args, {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
@@ -172,7 +167,7 @@ export class ProcessCluster {
         ...inherited(),
         ...NODE_ENVIRONMENT,
         ...member.environment,
-        TEST_PRELOAD: preload?.href,
+        TEST_PRELOAD: member.preload?.href,
       },
     })
     const keep = (chunk: Buffer): void => {

@@ -6,8 +6,8 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import * as wire from '../../../member/src/wire/cluster.gen.ts'
+import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
 import { eventually } from '../../support/eventually.ts'
 import { freePorts } from '../../support/process-cluster.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
@@ -15,7 +15,6 @@ import { memberList, memberStatus } from './administration-client.ts'
 import { EtcdClient, Refused } from './etcd-client.ts'
 import { ETCD } from './etcd-cluster.ts'
 
-const MAIN = fileURLToPath(new URL('../../../member/raftbase.js', import.meta.url))
 const SERVICE = 'etcdserverpb.Cluster'
 const WAIT_MS = 60_000
 
@@ -24,8 +23,8 @@ const TOKEN = 'only-founders-know'
 export type Program = 'raftbase' | 'raftbase etcd' | 'etcd'
 
 const COMMANDS: Readonly<Record<Program, readonly (string | undefined)[]>> = {
-  raftbase: [process.execPath, MAIN],
-  'raftbase etcd': [process.execPath, MAIN, 'etcd'],
+  raftbase: [process.execPath, BUNDLED_MEMBER],
+  'raftbase etcd': [process.execPath, BUNDLED_MEMBER, 'etcd'],
   etcd: [ETCD],
 }
 

@@ -1,6 +1,6 @@
-// A member that has loaded this module flips one bit of a value in its memory when the test sends
-// it the key.
+// A member that flips one bit of a value in its memory when the test sends it the key.
 
+import { main } from '../../../member/src/main.ts'
 import { MemberHost } from '../../../member/src/node/host.ts'
 
 // oxlint-disable-next-line typescript/unbound-method -- it is called with its object below.
@@ -11,3 +11,5 @@ MemberHost.prototype.attach = function (member) {
     member.stateMachine.store.get(Buffer.from(key))!.value[0]! ^= 1
   })
 }
+
+process.exit(await main(process.argv.slice(2)))

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { onTestFinished, vi } from 'vitest'
 import { main } from '../../../member/src/main.ts'
+import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '../../..')
 export const LAUNCHER = join(REPOSITORY, 'member/raftbase.js')
@@ -17,11 +18,11 @@ export interface Result {
 }
 
 export function raftbase(...argv: string[]): Promise<Result> {
-  return run(process.execPath, [LAUNCHER, ...argv])
+  return run(process.execPath, [BUNDLED_MEMBER, ...argv])
 }
 
 /**
- * The same in this process, which costs a tenth of another one; one at a time. What a process adds, the launcher and the end with
+ * The same in this process, which costs a tenth of another one; one at a time. What a process adds, the start and the end with
  * the exit code, is tested by `raftbase`.
  */
 export async function command(...argv: string[]): Promise<Result> {

@@ -1,10 +1,10 @@
 // The operator as one file, which starts in a fraction of the time that its sources and their packages take. The first
 // test that finds no bundle of the present sources makes it.
 
-import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs'
+import { existsSync, renameSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
+import { sourcesDigest } from '../../support/sources-digest.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const FOLDERS = ['lib/', 'member/src/', 'operator/'].map((folder) => join(ROOT, folder))
@@ -15,20 +15,6 @@ import { flushCompileCache } from 'node:module'
 import { main } from ${JSON.stringify(join(ROOT, 'operator/src/main.ts'))}
 flushCompileCache()
 main(process.argv.slice(2)).then((code) => process.exit(code))`
-
-/** Of whatever changes the bundle. */
-function version(): string {
-  const sources = FOLDERS.flatMap((folder) =>
-    readdirSync(folder, { recursive: true, withFileTypes: true }),
-  )
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name))
-  const digest = createHash('sha256')
-  for (const path of [join(ROOT, 'package-lock.json'), import.meta.filename, ...sources]) {
-    digest.update(path).update(readFileSync(path))
-  }
-  return digest.digest('hex').slice(0, 16)
-}
 
 async function build(path: string): Promise<void> {
   const { rolldown } = await import('rolldown')
@@ -64,7 +50,7 @@ async function build(path: string): Promise<void> {
 
 /** Resolves with the path of the program. */
 export async function bundledOperator(): Promise<string> {
-  const path = join(COMPILE_CACHE, `operator-${version()}.cjs`)
+  const path = join(COMPILE_CACHE, `operator-${sourcesDigest(FOLDERS, import.meta.filename)}.cjs`)
   if (!existsSync(path)) await build(path)
   return path
 }
