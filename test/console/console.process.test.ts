@@ -101,7 +101,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     for (const member of cluster.members) {
       await expectText(
         rowOf(page, member),
-        /\b0 entries\s+0\/s\s+[\d.,]+ \w+ of [\d.,]+ \w+\s+0 B of 2 GiB/,
+        /\b0 entries\s+0\/s\s+[\d.,]+ \w+ of [\d.,]+ \w+\s+0 B of [\d.,]+ [MG]iB/,
       )
     }
     await vi.waitFor(async () => {

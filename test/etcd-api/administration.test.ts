@@ -20,12 +20,14 @@ const urlOf = ({ clientPort }: ServerProcess): string => `http://127.0.0.1:${cli
 
 /** A busy machine is no reason for another leader. */
 const CALM = ['--election-timeout=2000']
+/** The default would depend on the machine's memory limit. */
+const QUOTA = `--quota-backend-bytes=${2 ** 31}`
 
 async function idOf(client: EtcdClient): Promise<bigint> {
   return (await memberStatus(client)).header!.memberId
 }
 
-onCluster({ raftbase: CALM, etcd: CALM }, (running) => {
+onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
   test('every member lists all of them, with names and addresses, in the order of their ids', async () => {
     const { members } = running.cluster
     const expected = members.map(urlOf).toSorted()

@@ -9,6 +9,8 @@ import { ask } from './support/http-client.ts'
 
 /** A busy machine is no reason for another leader. */
 const CALM = '--election-timeout=2000'
+/** The default would depend on the machine's memory limit. */
+const QUOTA = `--quota-backend-bytes=${2 ** 31}`
 const PUT = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
 const WATCH = 'grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"'
 
@@ -52,7 +54,7 @@ function reaches(member: ServerProcess, series: string, least: number): Promise<
   return eventually(`${series} reaches ${least}`, read, { everyMs: 100 })
 }
 
-onCluster({ raftbase: [CALM], etcd: [CALM, '--metrics=extensive'] }, (running) => {
+onCluster({ raftbase: [CALM, QUOTA], etcd: [CALM, '--metrics=extensive'] }, (running) => {
   const idOf = async (member: ServerProcess): Promise<string> =>
     (await memberStatus(running.client(member))).header!.memberId.toString(16)
 
