@@ -96,6 +96,9 @@ async function respond(
   { answer, takeOver, onAnswered, failure, log }: AnsweringOptions,
 ): Promise<void> {
   const { method = '', url = '/' } = request
+  // A pipelined request waits for its turn. Its answer could not leave, and would take the memory
+  // that the answer before it may be waiting for.
+  if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
   try {
     if (takeOver?.(request, response) === true) return
     request.resume()

@@ -66,9 +66,16 @@ test('a connection with more than 64 requests under way is cut', async () => {
     asked++
     return new Promise(() => undefined)
   })
-  const client = new RawClient(port).send('GET / HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(500))
+  const client = new RawClient(port).send('GET / HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(65))
   expect(await client.untilClosed()).toBe('')
-  expect(asked).toBe(64)
+  expect(asked).toBe(1)
+})
+
+test('64 pipelined requests are all answered', async () => {
+  const { port } = await serve(({ path }) => plain(200, path))
+  const requests = Array.from({ length: 64 }, (_, i) => `GET /${i} HTTP/1.1\r\nhost: x\r\n\r\n`)
+  const received = await new RawClient(port).send(requests.join('')).untilReceived(/\/63$/)
+  expect(received.match(/200 OK/g)).toHaveLength(64)
 })
 
 test('a connection may be used for ever, one request after the other', async () => {
