@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { loadMemberConfig, type MemberConfig } from '../../member/src/config/config.ts'
+import { cgroupLimitBytes } from '../../member/src/config/memory-limit.ts'
 
 function accept(argv: readonly string[], given: { memoryLimitBytes: number }): MemberConfig {
   const sources = { argv, environment: {}, readFile: () => '', workingDirectory: '/srv/none' }
@@ -21,4 +22,19 @@ test.each([
   expect(accept([], given)).toMatchObject(expected)
   expect(accept(['-quota-backend-bytes=0'], given)).toMatchObject(expected)
   expect(accept(['-quota-backend-bytes=4Gi'], given).quotaBackendBytes).toBe(2 ** 32)
+})
+
+test.each<[string, Record<string, string>, number]>([
+  ['', {}, Infinity],
+  ['0::/', { 'memory.max': '500\n' }, 500],
+  ['0::/a/b', { 'a/b/memory.max': 'max\n' }, Infinity],
+  ['0::/a/b', { 'a/b/memory.max': '900\n', 'a/memory.max': '500\n' }, 500],
+  ['0::/a/b', { 'a/b/memory.max': 'max\n', 'a/memory.high': '500\n' }, 500],
+  ['4:memory:/a\n0::/', { 'memory/a/memory.stat': 'hierarchical_memory_limit 500\n' }, 500],
+  ['4:memory:/docker/a', { 'memory/memory.stat': 'hierarchical_memory_limit 500\n' }, 500],
+  ['4:memory:/a', { 'memory/a/memory.stat': `hierarchical_memory_limit ${2 ** 63}\n` }, Infinity],
+])('the cgroup %j with %j has the limit %d', (groups, files, limit) => {
+  const read = (path: string): string =>
+    path === '/proc/self/cgroup' ? groups : (files[path.replace('/sys/fs/cgroup/', '')] ?? '')
+  expect(cgroupLimitBytes(read)).toBe(limit)
 })

@@ -9,6 +9,7 @@ import {
   CLIENT_MEMORY_BYTES_MIN,
   QUOTA_BACKEND_BYTES_MAX,
 } from './limits.ts'
+import { asLimit, cgroupLimitBytes } from './memory-limit.ts'
 import { bytesIn, type SettingsReader } from './setting-values.ts'
 
 export interface MemoryConfig {
@@ -20,11 +21,9 @@ export interface MemoryConfig {
   readonly clientMemoryBytes: number
 }
 
-/** The memory limit of this process's cgroup, or Infinity if it has none. */
+/** The memory limit of this process, or Infinity if it has none. */
 export function systemMemoryLimitBytes(): number {
-  // Without a limit Node.js returns 0 or a number near 2^64, depending on the system.
-  const bytes = process.constrainedMemory()
-  return bytes > 0 && Number.isSafeInteger(bytes) ? bytes : Number.POSITIVE_INFINITY
+  return Math.min(asLimit(process.constrainedMemory()), cgroupLimitBytes())
 }
 
 export function readMemory(
