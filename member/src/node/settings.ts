@@ -31,7 +31,10 @@ export interface NodeSettings {
   readonly txnKeysMax: number
   readonly snapshotLogBytes: number
   readonly segmentBytes: number
-  /** A follower takes no entries while more bytes than this wait to be applied. */
+  /**
+   * A follower takes no entries while more bytes than this wait to be applied, and a leader
+   * proposes none while more wait for its disk.
+   */
   readonly unappliedBytesMax: number
   /** Exports of different states may pin this many bytes together. */
   readonly exportedBytesMax: number

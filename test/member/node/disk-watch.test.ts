@@ -57,7 +57,13 @@ function watchOf(situation: Situation): DiskWatch {
     fullMs: () => situation.fullMs,
   } as unknown as Persister
   const raft = raftOf(situation)
-  return new DiskWatch({ persister, raft, flushSlowMs: SLOW_MS, flushHungMs: HUNG_MS })
+  return new DiskWatch({
+    persister,
+    raft,
+    flushSlowMs: SLOW_MS,
+    flushHungMs: HUNG_MS,
+    unstoredBytesMax: Infinity,
+  })
 }
 
 const SLOW = { stalledMs: SLOW_MS + 1 }

@@ -90,3 +90,18 @@ test('a follower takes few entries while it installs a snapshot, and the rest la
   const { applied } = cluster.leader.member!.status()
   await cluster.until('the rest', () => follower.member!.status().applied === applied)
 })
+
+test('a leader whose disk lags delays its own and forwarded writes until it has caught up', async () => {
+  const cluster = await MemberCluster.started({ count: 3, settings: { unappliedBytesMax: 25_000 } })
+  const disk = Promise.withResolvers<void>()
+  cluster.leader.fs.delay = () => disk.promise
+  for (let i = 0; i < 3; i++) await propose(cluster, PUT)
+  const delayed = [cluster.leader, cluster.followers[0]!].map(({ member }) =>
+    watch(member!.requests.propose(PUT, { timeoutMs: 5000 }, () => 0)),
+  )
+  await cluster.pass(100)
+  expect(delayed.map(({ outcome }) => outcome)).toEqual(['pending', 'pending'])
+  disk.resolve()
+  await cluster.pass(200)
+  expect(delayed.map(({ outcome }) => outcome)).toEqual(['done', 'done'])
+})

@@ -4,6 +4,7 @@
 
 import type { MemberId } from '../../raft/types.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
+import type { Ready } from '../../raft/ready.ts'
 import type { Persister } from './persister.ts'
 import { fasterSuccessor, storingSuccessor } from '../cluster/successor.ts'
 
@@ -17,6 +18,8 @@ interface DiskWatchOptions {
   readonly flushSlowMs: number
   /** A flush that takes longer costs the life of the process. */
   readonly flushHungMs: number
+  /** Followers can commit without the leader's disk, so nothing else bounds what waits for it. */
+  readonly unstoredBytesMax: number
 }
 
 type DiskVerdict =
@@ -28,9 +31,26 @@ const FINE = { kind: 'fine' } as const
 
 export class DiskWatch {
   readonly #options: DiskWatchOptions
+  readonly #unstored: { readonly number: number; readonly bytes: number }[] = []
+  #unstoredBytes = 0
 
   constructor(options: DiskWatchOptions) {
     this.#options = options
+  }
+
+  /** Counts the entries of a Ready until `persisted` covers its number. */
+  enqueued({ number, entries }: Ready): void {
+    if (entries.length === 0 || this.#options.unstoredBytesMax === Infinity) return
+    let bytes = 0
+    for (const entry of entries) bytes += 'data' in entry ? entry.data.length : 0
+    this.#unstored.push({ number, bytes })
+    this.#unstoredBytes += bytes
+  }
+
+  persisted(number: number): void {
+    while (this.#unstored.length > 0 && this.#unstored[0]!.number <= number) {
+      this.#unstoredBytes -= this.#unstored.shift()!.bytes
+    }
   }
 
   judge(nowMs: number): DiskVerdict {
@@ -48,9 +68,9 @@ export class DiskWatch {
 
   /** Whether a leader may propose: not while it cannot store, first because somebody may take over, then for good. */
   mayPropose(nowMs: number): 'yes' | 'later' | 'no' {
-    const { persister, raft } = this.#options
+    const { persister, raft, unstoredBytesMax } = this.#options
     const fullMs = persister.fullMs(nowMs)
-    if (fullMs === undefined) return 'yes'
+    if (fullMs === undefined) return this.#unstoredBytes > unstoredBytesMax ? 'later' : 'yes'
     return fullMs < HAND_OVER_GRACE_MS && raft.confState.voters.length > 1 ? 'later' : 'no'
   }
 }

@@ -112,9 +112,9 @@ export class Driver implements TransportHandler {
       onSpace: (isFull) => this.#guard(() => this.#onSpace(isFull)),
       onFailure: (error) => this.#fail(error),
     })
-    const { flushSlowMs, flushHungMs } = options
+    const { flushSlowMs, flushHungMs, unappliedBytesMax: unstoredBytesMax } = options
     const [persister, raft] = [this.#persister, this.#raft]
-    this.#disk = new DiskWatch({ persister, raft, flushSlowMs, flushHungMs })
+    this.#disk = new DiskWatch({ persister, raft, flushSlowMs, flushHungMs, unstoredBytesMax })
     this.#requests = new RequestCarrier({ ...options, disk: this.#disk })
   }
 
@@ -337,6 +337,7 @@ export class Driver implements TransportHandler {
       applier.pause()
       this.#install(ready, ready.snapshot)
     } else {
+      this.#disk.enqueued(ready)
       // The own flush runs beside the sends to followers.
       this.#persister.enqueue(ready)
     }
@@ -376,6 +377,7 @@ export class Driver implements TransportHandler {
 
   #onPersisted(number: number, messages: readonly PeerMessage[]): void {
     this.#raft.advance({ persisted: number })
+    this.#disk.persisted(number)
     // failpoint: beforeSendAsFollower if this.#raft.role === 'follower' && messages.length > 0
     if (!this.#stopped) this.#options.transport.send(messages)
     if (this.#persistWaiters.length > 0) {
