@@ -43,6 +43,7 @@ export interface Ledger {
   readonly isOverdrawn: boolean
   wrote(bytes: number): void
   paused(): void
+  chargeConnection(socket: Duplex, bytes: number): void
   disconnected(disconnection: Disconnection): void
 }
 
@@ -61,6 +62,8 @@ export class Account {
   bufferedBytes: (() => number) | undefined
   watcherBytes = 0
   callBytes = 0
+  /** The memory of calls that were admitted although the budget was full. */
+  overdraftBytes = 0
   answerBytes = 0
   unreadBytes = 0
   stalledPolls = 0
@@ -131,6 +134,11 @@ export class Account {
     this.#largestBytes = Math.max(this.#largestBytes, bytes)
     this.#update(this.unreadBytes + heldBytes)
     this.#ledger.wrote(heldBytes)
+  }
+
+  /** Adds to, or subtracts from, the memory of the connection itself, which the listener bounds. */
+  chargeConnection(bytes: number): void {
+    this.#ledger.chargeConnection(this.#socket, bytes)
   }
 
   disconnect(reason: Disconnection['reason']): void {

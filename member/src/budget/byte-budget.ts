@@ -18,6 +18,8 @@ const FIRST_CALLS_BYTES = 24 * 1024
 const WATCHER_SHARE = 7
 /** One answer may wait for each this many bytes of the budget. */
 const WAITER_BYTES = 1024
+/** This holds the JSON of any value within the default request limit. */
+const SHARED_BYTES_MAX = 10 * 1024 * 1024
 
 /** Time is counted in polls, so that a pause of the member does not count against its clients. */
 export const POLL_MS = 10
@@ -26,6 +28,7 @@ const STARVED_POLLS = 2000
 
 interface BudgetOptions {
   readonly timers?: Timers
+  readonly chargeConnection?: Ledger['chargeConnection']
   readonly onDisconnect?: (disconnection: Disconnection) => void
 }
 
@@ -53,6 +56,11 @@ export class ByteBudget implements Ledger {
   constructor(limitBytes = CLIENT_MEMORY_BYTES_DEFAULT, options: BudgetOptions = {}) {
     this.limitBytes = limitBytes
     this.#options = options
+  }
+
+  /** Events up to this size share their JSON. Longer JSON is never held whole. */
+  get sharedBytesMax(): number {
+    return Math.min(this.limitBytes / 8, SHARED_BYTES_MAX)
   }
 
   /** Returns the account of a connection, which lasts until the socket closes. */
@@ -100,9 +108,13 @@ export class ByteBudget implements Ledger {
    */
   maybeAddCall(bytes: number, account: Account): boolean {
     const bytesMax = this.limitBytes / (account.callBytes < this.limitBytes / 64 ? 2 : 4)
-    if (account.callBytes > FIRST_CALLS_BYTES && this.callBytes + bytes > bytesMax) {
-      this.refusedCount++
-      return false
+    if (this.callBytes + bytes > bytesMax) {
+      if (account.callBytes > FIRST_CALLS_BYTES) {
+        this.refusedCount++
+        return false
+      }
+      account.overdraftBytes += bytes
+      account.chargeConnection(bytes)
     }
     this.callBytes += bytes
     account.callBytes += bytes
@@ -112,6 +124,10 @@ export class ByteBudget implements Ledger {
   removeCall(bytes: number, account: Account): void {
     this.callBytes -= bytes
     account.callBytes -= bytes
+    if (account.overdraftBytes === 0) return
+    const repaidBytes = Math.min(bytes, account.overdraftBytes)
+    account.overdraftBytes -= repaidBytes
+    account.chargeConnection(-repaidBytes)
   }
 
   /** Subtracts what clients have read since the last measurement. */
@@ -149,6 +165,10 @@ export class ByteBudget implements Ledger {
       greediest!.disconnect('overdrawn')
     }
     this.#schedule()
+  }
+
+  chargeConnection(socket: Duplex, bytes: number): void {
+    this.#options.chargeConnection?.(socket, bytes)
   }
 
   disconnected(disconnection: Disconnection): void {

@@ -34,6 +34,15 @@ export function* slicesOfTexts(texts: Iterable<string>): Generator<Uint8Array, v
   yield* slicesOf(Buffer.from(joined))
 }
 
+/** Lets many readers go through the same slices. The fastest reader has each one encoded. */
+export function shareSlices(slices: Iterator<Uint8Array>): () => Iterator<Uint8Array> {
+  const results: IteratorResult<Uint8Array>[] = []
+  return () => {
+    let at = 0
+    return { next: () => (results[at++] ??= slices.next()) }
+  }
+}
+
 /** The owner calls `drained` on the stream's `drain` event. Writes after `end` are dropped. */
 export class SlicedWriter implements Backlog {
   readonly #stream: Writable
@@ -78,7 +87,7 @@ export class SlicedWriter implements Backlog {
   }
 
   /** Ends the stream after everything that is queued. */
-  end(last = ''): void {
+  end(last: string | Uint8Array = ''): void {
     if (this.#isEnding) return
     const isDirect = this.#first === undefined && last.length <= WHOLE_BYTES_MAX
     if (!isDirect) this.write(last)

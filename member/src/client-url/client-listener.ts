@@ -54,7 +54,7 @@ const ONLY_GRPC = problem(
 
 /** Returns the servers of one client URL, for a `Listener`. */
 export function createClientServer(given: ClientServerOptions): Service {
-  const options = { ...given, lines: new WeakMap<Uint8Array, Buffer>() }
+  const options: ClientServerOptions = { ...given, lines: new WeakMap() }
   const { log, healthTimeoutMs, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const http = answeringServer({

@@ -6,7 +6,7 @@ import type { Readable, Writable } from 'node:stream'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Account } from '../budget/account.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
-import { SlicedWriter, slicesOfTexts } from '../budget/sliced-writer.ts'
+import { shareSlices, SlicedWriter, slicesOfTexts } from '../budget/sliced-writer.ts'
 import type { Accept, Call, CallHandler } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import {
@@ -36,13 +36,16 @@ export interface Exchange {
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
 }
 
+/** The JSON of messages, whole or in slices. */
+export type SharedLines = WeakMap<Uint8Array, Buffer | (() => Iterator<Uint8Array>)>
+
 interface JsonCallOptions {
   readonly accept: Accept
   /** The largest message taken from a client. */
   readonly messageBytesMax: number
   readonly budget: ByteBudget
   /** Watchers that are sent the same message share its line of JSON through this. */
-  readonly lines?: WeakMap<Uint8Array, Buffer> | undefined
+  readonly lines?: SharedLines | undefined
   readonly log: Pick<Logger, 'error'>
 }
 
@@ -71,8 +74,8 @@ const METADATA = 'grpc-metadata-'
 const LOCALIZED_MESSAGE = 'type.googleapis.com/google.rpc.LocalizedMessage'
 /** Of protobuf: at most a few milliseconds of work. */
 const PIECE_BYTES = 32 * 1024
-/** The JSON of a longer message is never held whole, but encoded as the client reads. */
-const SHARED_BYTES_MAX = 2 * 1024 * 1024
+/** The JSON of a longer message is encoded as the client reads. */
+const WHOLE_BYTES_MAX = 2 * 1024 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Answers a request that nothing serves. */
@@ -146,14 +149,16 @@ class JsonCall implements Call {
 
   send(message: Uint8Array): boolean {
     if (this.#hasEnded) return true
-    if (message.length > SHARED_BYTES_MAX) {
-      const texts = resultLine(this.#route.response, message.subarray(PREFIX_BYTES))
-      this.#begin(200)
-      this.#writer.writeSlices(slicesOfTexts(texts), message.length)
-      return !this.#writer.isBlocked
-    }
-    const { lines } = this.#options
+    const { lines, budget } = this.#options
     let line = lines?.get(message)
+    if (line === undefined && message.length > WHOLE_BYTES_MAX) {
+      const slices = slicesOfTexts(resultLine(this.#route.response, message.subarray(PREFIX_BYTES)))
+      if (message.length > budget.sharedBytesMax) return this.#writeSlices(slices, message.length)
+      line = shareSlices(slices)
+      lines?.set(message, line)
+    }
+    // Shared slices stay in memory beside their message.
+    if (typeof line === 'function') return this.#writeSlices(line(), 2 * message.length)
     if (line === undefined) {
       const text = this.#jsonOf(message)
       if (text === undefined) return true
@@ -230,6 +235,12 @@ class JsonCall implements Call {
 
   #write(bytes: Buffer): boolean {
     this.#writer.write(bytes)
+    return !this.#writer.isBlocked
+  }
+
+  #writeSlices(slices: Iterator<Uint8Array>, heldBytes: number): boolean {
+    this.#begin(200)
+    this.#writer.writeSlices(slices, heldBytes)
     return !this.#writer.isBlocked
   }
 

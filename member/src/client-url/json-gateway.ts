@@ -4,7 +4,7 @@ import { hasCode } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import { status } from '../grpc/status.ts'
-import { answerError, type Exchange, serveJson } from './json-call.ts'
+import { answerError, type Exchange, serveJson, type SharedLines } from './json-call.ts'
 import { isJsonPath, type JsonTarget, refusalOf, routeOf } from './json-routes.ts'
 import type { Pages } from './pages.ts'
 
@@ -13,7 +13,7 @@ export interface JsonGatewayOptions {
   readonly log: Pick<Logger, 'error'>
   readonly pages: Pages
   /** This caches the JSON of messages that several calls are sent. */
-  readonly lines?: WeakMap<Uint8Array, Buffer>
+  readonly lines?: SharedLines
 }
 
 const COMMON_NAME_IGNORED =

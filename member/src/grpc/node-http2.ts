@@ -12,6 +12,7 @@ import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Account } from '../budget/account.ts'
+import { SlicedWriter } from '../budget/sliced-writer.ts'
 import { FloodGuard } from '../http2/flood-guard.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
@@ -271,6 +272,7 @@ class Http2Call implements Call {
   readonly #stream: ServerHttp2Stream
   readonly #headers: IncomingHttpHeaders
   readonly #options: CallOptions
+  readonly #writer: SlicedWriter
   #reader: MessageReader | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
@@ -282,6 +284,7 @@ class Http2Call implements Call {
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, options: CallOptions) {
     this.#stream = stream
+    this.#writer = new SlicedWriter(stream, options.account)
     this.#headers = headers
     this.#options = options
     this.#meter = options.meters?.get(this.path)
@@ -315,9 +318,8 @@ class Http2Call implements Call {
     if (this.#hasEnded || this.#stream.destroyed || this.#stream.closed) return true
     if (!this.#stream.headersSent) this.#stream.respond(HEADERS, WITH_TRAILERS)
     this.#meter?.sent(bytes.length)
-    const keepsUp = this.#stream.write(bytes)
-    this.account.wrote(bytes.length, this.#stream)
-    return keepsUp
+    this.#writer.write(bytes)
+    return !this.#writer.isBlocked
   }
 
   end(ending: Status, message?: Uint8Array): void {
@@ -329,16 +331,12 @@ class Http2Call implements Call {
     if (stream.destroyed || stream.closed) return
     if (message !== undefined) this.#meter?.sent(message.length)
     if (ending !== OK) this.trailers = trailersOf(ending)
-    if (stream.headersSent) {
-      if (message === undefined) stream.end()
-      else stream.end(prefixed(message))
-    } else if (message === undefined) {
+    if (!stream.headersSent && message === undefined) {
       stream.respond({ ...HEADERS, ...this.trailers }, WITHOUT_BODY)
     } else {
-      stream.respond(HEADERS, WITH_TRAILERS)
-      stream.end(prefixed(message))
+      if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS)
+      this.#writer.end(message === undefined ? undefined : prefixed(message))
     }
-    if (message !== undefined) this.account.wrote(message.length, stream)
     // What the client still sends is of no use to anybody.
     stream.resume()
   }
@@ -378,7 +376,8 @@ class Http2Call implements Call {
   }
 
   drained(): void {
-    if (this.#hasEnded) return
+    this.#writer.drained()
+    if (this.#hasEnded || this.#writer.isBlocked) return
     try {
       this.#handler.ready()
     } catch (err) {

@@ -15,10 +15,8 @@ import { deletionJson, entryBytes, entryJson } from './key-json.ts'
 
 /** This estimates the memory of a watcher and its open request. */
 const STREAM_BYTES = 4096
-/** Longer JSON is never held whole: each stream encodes it from the store as its client reads. */
-const SHARED_BYTES_MAX = 2 * 1024 * 1024
 
-/** Undefined means that the events are too long to share. */
+/** Undefined means that the events are too long to share: each stream encodes them itself. */
 type Shared = readonly Uint8Array[] | undefined
 type Encode = (changes: readonly KeyChange[]) => Shared
 
@@ -82,7 +80,7 @@ export class KeyStreams {
   #encode(changes: readonly KeyChange[]): Shared {
     if (this.#last === undefined) this.#options.timers.endOfTurn(() => (this.#last = undefined))
     else if (areSame(this.#last.changes, changes)) return this.#last.events
-    const events = sharedEvents(changes)
+    const events = sharedEvents(changes, this.#options.budget?.sharedBytesMax ?? Infinity)
     this.#last = { changes, events }
     return events
   }
@@ -174,12 +172,12 @@ function areSame(a: readonly KeyChange[], b: readonly KeyChange[]): boolean {
   )
 }
 
-function sharedEvents(changes: readonly KeyChange[]): Shared {
+function sharedEvents(changes: readonly KeyChange[], bytesMax: number): Shared {
   const slices: Uint8Array[] = []
   let bytes = 0
   for (const slice of slicesOfTexts(eventTexts(changes))) {
     bytes += slice.length
-    if (bytes > SHARED_BYTES_MAX) return undefined
+    if (bytes > bytesMax) return undefined
     slices.push(slice)
   }
   return slices

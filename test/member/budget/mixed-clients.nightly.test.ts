@@ -1,10 +1,12 @@
 // A member with the smallest budget closes clients that do not read, and serves all that do.
 
-import { connect } from 'node:net'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import {
   budgetMetric,
+  etcdClient,
   expectBoundedPeak,
   expectMixWithinBudget,
   startSmallMember,
@@ -96,4 +98,50 @@ test('a steady reader of an event above the budget stays, also if the member is 
   member.child!.kill('SIGCONT')
   await Promise.all(responses.map(readSteadily))
   expect(await budgetMetric({ member }, 'closed_connections_total')).toBe(0)
+})
+
+test('a reader of pipelined gateway ranges gets all of them', async () => {
+  const { member } = await startSmallMember('own')
+  const socket = connect(member.clientPort, '127.0.0.1')
+  // The later reads are serializable, so their answers would be ready before the first.
+  const requests = times(60, (i) => {
+    const body = JSON.stringify({ key: btoa('a'), serializable: i > 0 })
+    const head = `host: x\r\ncontent-length: ${body.length}${i === 59 ? '\r\nconnection: close' : ''}`
+    return `POST /v3/kv/range HTTP/1.1\r\n${head}\r\n\r\n${body}`
+  })
+  socket.write(requests.join(''))
+  let bytes = 0
+  for await (const { length } of socket as AsyncIterable<Buffer>) bytes += length
+  expect(bytes).toBeGreaterThan(80 * VALUE.length)
+})
+
+test("a steady reader with large windows stays on Node.js' HTTP/2", async () => {
+  const { member, client } = await startSmallMember('node')
+  for (let i = 0; i < 20; i++) await client.put({ key: `x${i}`, value: VALUE })
+  // This link carries 4 MB a second.
+  const link = createServer((near) => {
+    const far = connect(member.clientPort, '127.0.0.1')
+    for (const end of [near, far])
+      end.on('error', () => near.destroy()).on('close', () => near.destroy())
+    near.pipe(far).on('data', (chunk: Buffer) => {
+      near.write(chunk)
+      far.pause()
+      void setTimeout(chunk.length / 4000).then(() => far.resume())
+    })
+  })
+  onTestFinished(() => void link.close())
+  await once(link.listen(0, '127.0.0.1'), 'listening')
+  const slow = etcdClient({
+    member: { ...member, clientPort: (link.address() as AddressInfo).port },
+  })
+  await slow.range({ key: 'none' })
+  slow.grpc.session.settings({ initialWindowSize: 2 ** 30 })
+  slow.grpc.session.setLocalWindowSize(2 ** 30)
+  const watch = slow.watch()
+  watch.create({ key: 'x', rangeEnd: 'y', prevKv: true })
+  await watch.next()
+  await client.delete({ key: 'x', rangeEnd: 'y' })
+  await client.range({ key: 'a' })
+  expect(await budgetMetric({ member }, 'closed_connections_total')).toBe(0)
+  expect((await watch.next()).events).toHaveLength(20)
 })

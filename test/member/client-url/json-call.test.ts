@@ -1,8 +1,9 @@
 // A call as JSON whose client reads slowly, or stops half-way.
 
-import { PassThrough } from 'node:stream'
+import { PassThrough, Writable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
+import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 
@@ -57,4 +58,35 @@ test('half objects share one budget, and give it back however their calls end (X
   // A small one is taken although the budget is full.
   const taken = [first, second, begin(10_000), begin(100)]
   expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
+})
+
+test('watchers share the JSON of an event of 3 MiB', () => {
+  const route = routeOf({ method: 'POST', path: '/v3/watch' })!
+  const events = Array.from({ length: 32 }, () => ({ kv: { value: 'AAAA'.repeat(2 ** 15) } }))
+  const encoded = fromJson(route.response, JSON.stringify({ events }))
+  const message = Buffer.concat([Buffer.alloc(5), encoded])
+  const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
+  const options = {
+    messageBytesMax: 1,
+    budget: new ByteBudget(),
+    lines: new WeakMap(),
+    log: { error() {} },
+  }
+  const read = (): Buffer[] => {
+    const slices: Buffer[] = []
+    const answer = Object.assign(new Writable(), {
+      write: (slice: Buffer) => slices.push(slice) > 0,
+    })
+    serveJson({ headers: {}, body: new PassThrough(), answer, begin() {} }, route, {
+      ...options,
+      accept(call) {
+        call.send(message)
+        return handler
+      },
+    })
+    return slices
+  }
+  const [first, second] = [read(), read()]
+  expect(second.every((slice, i) => slice === first[i])).toBe(true)
+  expect(second.join('') === `{"result":${toJson(route.response, encoded)}}\n`).toBe(true)
 })
