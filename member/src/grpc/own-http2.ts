@@ -96,6 +96,12 @@ export class OwnConnection {
       },
       onClose: () => onClose(this),
     })
+    let chargedBytes = 0
+    socket.on('data', () => {
+      const bytes = this.#connection.unfinishedBytes
+      if (bytes !== chargedBytes) this.account.chargeConnection(bytes - chargedBytes)
+      chargedBytes = bytes
+    })
   }
 
   ping(): void {

@@ -116,6 +116,11 @@ export class ServerConnection {
     return this.#writer.waitingBytes
   }
 
+  /** The memory of frames and headers whose end has not come. */
+  get unfinishedBytes(): number {
+    return this.#frames.heldBytes + (this.#headers?.heldBytes ?? 0)
+  }
+
   *users(): Generator<StreamUser, void> {
     for (const { user } of this.#streams.values()) yield user
   }

@@ -32,6 +32,10 @@ export class FrameReader {
     return this.#partial[3] === HEADERS
   }
 
+  get heldBytes(): number {
+    return this.#partial.length
+  }
+
   /** Throws a Failure, and whatever `onFrame` throws. */
   push(chunk: Buffer): void {
     const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk])

@@ -4,6 +4,9 @@ import { Buffer } from 'node:buffer'
 import { Failure } from './failure.ts'
 import { ENHANCE_YOUR_CALM } from './frames.ts'
 
+/** This estimates the objects behind one part. */
+const PART_BYTES = 128
+
 export class HeaderBlock {
   readonly stream: number
   /** Of its first frame. */
@@ -16,6 +19,10 @@ export class HeaderBlock {
     this.flags = flags
     this.#parts = [Buffer.from(first)]
     this.#bytes = first.length
+  }
+
+  get heldBytes(): number {
+    return this.#bytes + PART_BYTES * this.#parts.length
   }
 
   /** Keeps a copy. Throws a Failure once the headers are too large. */

@@ -7,8 +7,10 @@ import type { Clock } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
 import type { Counter, Family, Registry } from '../../../lib/metrics.ts'
 import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
+import { ConnectionMemory } from './connection-memory.ts'
 
 const LOG_PERIOD_MS = 60_000
+const MEMORY_CURE = 'give the member more memory, or set --max-client-connections'
 const PORT_CURE = 'close connections to this port, which has a limit of its own'
 
 interface ConnectionLimitOptions {
@@ -21,12 +23,13 @@ interface ConnectionLimitOptions {
 }
 
 export class ConnectionLimit {
+  readonly memory: ConnectionMemory
   readonly #options: ConnectionLimitOptions
   readonly #refused: Family<Counter>
   #openCount = 0
 
   constructor(options: ConnectionLimitOptions) {
-    const { registry, clientsMax } = options
+    const { registry, clientsMax, clock, log } = options
     this.#options = options
     registry.gaugeFrom(
       { name: 'raftbase_listener_open_connections', help: 'Connections of clients and probes.' },
@@ -41,12 +44,32 @@ export class ConnectionLimit {
       help: 'Connections closed at once because a limit was reached.',
       labelNames: ['listener'],
     })
+    registry.gaugeFrom(
+      { name: 'raftbase_listener_memory_bytes', help: 'Estimated memory of client connections.' },
+      () => this.memory.usedBytes,
+    )
+    registry.gaugeFrom(
+      { name: 'raftbase_listener_max_memory_bytes', help: 'The memory that they may take now.' },
+      () => this.memory.roomBytes,
+    )
+    const closed = registry.counter({
+      name: 'raftbase_listener_closed_connections_total',
+      help: 'Open connections closed for lack of memory.',
+    })
+    let loggedAtMs = Number.NEGATIVE_INFINITY
+    this.memory = new ConnectionMemory(({ remoteAddress }) => {
+      closed.increment()
+      if (clock.monotonicMs() - loggedAtMs < LOG_PERIOD_MS) return
+      loggedAtMs = clock.monotonicMs()
+      const fields = { remoteAddress, closedCount: closed.value, cure: MEMORY_CURE }
+      log.warn(fields, 'closed a connection: connections take too much memory')
+    })
   }
 
   /** Returns whether a port that holds `portCount` connections may add one, and counts it if so. */
   take(portCount: number): boolean {
-    if (this.#openCount >= this.#options.clientsMax && portCount >= PORT_CONNECTIONS_MIN)
-      return false
+    const isFull = this.#openCount >= this.#options.clientsMax || this.memory.isFull
+    if (isFull && portCount >= PORT_CONNECTIONS_MIN) return false
     this.#openCount++
     return true
   }
@@ -64,8 +87,12 @@ export class ConnectionLimit {
       refused.increment()
       if (clock.monotonicMs() - loggedAtMs < LOG_PERIOD_MS) return
       loggedAtMs = clock.monotonicMs()
+      const shared =
+        this.#openCount < clientsMax
+          ? { limit: this.#openCount, cure: MEMORY_CURE }
+          : { limit: clientsMax, cure }
       const reached = dropped?.isOverSharedLimit
-        ? { limit: clientsMax, cure }
+        ? shared
         : { limit: http.maxConnections, cure: PORT_CURE }
       log.warn(
         { field, remoteAddress: dropped?.remoteAddress, refusedCount: refused.value, ...reached },

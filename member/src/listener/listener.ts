@@ -12,6 +12,7 @@ import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.
 import { listenError, listenHost, socketError } from '../../../lib/listen.ts'
 import type { SecureServer } from '../tls/secure-server.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
+import { HANDSHAKE_BYTES, PREFACE_BYTES, SOCKET_BYTES, TLS_BYTES } from './connection-memory.ts'
 import { detectProtocol, type Protocol } from './first-bytes.ts'
 
 /** What a port serves. */
@@ -20,6 +21,8 @@ export interface Service {
   readonly http: HttpServer
   /** Takes the connections that speak HTTP/2. Without it, `http` gets them and refuses them. */
   readonly serveHttp2?: (socket: Socket) => void
+  /** What `serveHttp2` adds to the memory of an idle connection. */
+  readonly http2Bytes?: number
   /** The time from accepting a connection to the end of its TLS handshake and HTTP/2 preface. */
   readonly handshakeTimeoutMs?: number
   readonly timers?: Timers
@@ -60,6 +63,7 @@ export class Listener {
   constructor(options: ListenerOptions) {
     this.#options = options
     options.connections?.reportDrops(options.http, options.field)
+    options.connections?.memory.follow(options.http)
   }
 
   /** Adds an address. Rejects with ADDRESS_IN_USE or CONFIG_INVALID. */
@@ -128,17 +132,27 @@ export class Listener {
   #settle(accepted: Socket): void {
     this.#pending.get(accepted)?.cancel()
     this.#pending.delete(accepted)
+    this.#options.connections?.memory.remove(accepted)
   }
 
   #accept(accepted: Socket): void {
-    const { tls, serveHttp2, allowsPlain = false } = this.#options
+    const { tls, serveHttp2, connections, http2Bytes = 0, allowsPlain = false } = this.#options
     const { handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS, timers = systemTimers } = this.#options
     const deadline = timers.after(handshakeTimeoutMs, () => accepted.destroy())
     this.#pending.set(accepted, deadline)
     const serve = (socket: Socket, protocol: Protocol): void => {
       this.#settle(accepted)
-      this.#serve(socket, protocol)
+      const tlsBytes = socket === accepted ? 0 : TLS_BYTES
+      const idleBytes = SOCKET_BYTES + tlsBytes + (protocol === 'h2' ? http2Bytes : 0)
+      if (!socket.destroyed) connections?.memory.add(socket, idleBytes)
+      // Adding the socket may have closed it.
+      if (!socket.destroyed) this.#serve(socket, protocol)
     }
+    // None of this counts as idle, so that silent connections make way for new ones.
+    const openingBytes = tls === undefined ? PREFACE_BYTES : TLS_BYTES + HANDSHAKE_BYTES
+    connections?.memory.add(accepted, 0)
+    connections?.memory.charge(accepted, SOCKET_BYTES + openingBytes)
+    if (accepted.destroyed) return
     const pickVersion = (socket: Socket): void => {
       if (serveHttp2 === undefined) serve(socket, 'http/1.1')
       else detectProtocol(socket, (protocol) => serve(socket, protocol))
@@ -156,9 +170,12 @@ export class Listener {
   }
 
   #serve(socket: Socket, protocol: Protocol): void {
-    const { http, serveHttp2 } = this.#options
+    const { http, serveHttp2, connections } = this.#options
     this.#served.add(socket)
-    socket.on('close', () => this.#served.delete(socket))
+    socket.on('close', () => {
+      this.#served.delete(socket)
+      connections?.memory.remove(socket)
+    })
     if (protocol === 'h2' && serveHttp2 !== undefined) {
       // HTTP/2 has no half-closed connections.
       socket.allowHalfOpen = false
