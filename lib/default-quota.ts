@@ -6,7 +6,7 @@ export const QUOTA_BACKEND_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024
 export const QUOTA_BACKEND_BYTES_MIN = 1024 * 1024
 
 /** Node.js and the garbage between two collections need this much, whatever the state holds. */
-const RUNTIME_BYTES = 160 * 1024 * 1024
+export const RUNTIME_BYTES = 160 * 1024 * 1024
 /** Installing a snapshot takes two states. The other shares are for indexes, log and clients. */
 const SHARES = 4
 

@@ -11,6 +11,7 @@ import * as leases from '../../member/src/wire/lease.gen.ts'
 import { eventually } from '../support/eventually.ts'
 import { pollJson } from '../support/poll.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
+import { checkOutRelease } from '../support/released.ts'
 import { sleep } from './support/duration.ts'
 import { createMemoryCgroup } from './support/memory-cgroup.ts'
 
@@ -130,7 +131,13 @@ async function limitedCluster(count: number, limitMib: number): Promise<ProcessC
     member.launcher = group.launcher
     return group
   })
+  let peakBytes = 0
+  const sampler = systemTimers.every(10, () => {
+    peakBytes = Math.max(peakBytes, ...groups.map((group) => group.anonymousBytes()))
+  })
   onTestFinished(async () => {
+    sampler.cancel()
+    console.log(`anonymous memory reached ${Math.round(peakBytes / MIB)} of ${limitMib} MiB`)
     await cluster.destroy()
     for (const group of groups) group.remove()
   })
@@ -189,7 +196,11 @@ test.each([
   console.log(`${kind}, ${limitMib} MiB, ${load}: ${JSON.stringify({ ...peaks, restart })}`)
 })
 
-test('a store above the default quota opens whole, and the log says what to set', async () => {
+test('a store of 0.2.0 above the default quota opens whole, and the log says what to set', async ({
+  skip,
+}) => {
+  const released = (await checkOutRelease('0.2.0')) ?? skip()
+  onTestFinished(() => released.remove())
   const cluster = await limitedCluster(1, 256)
   const member = cluster.members[0]!
   const { launcher, dataDir, clientPort, peerPort, apiPort } = member
@@ -211,12 +222,17 @@ test('a store above the default quota opens whole, and the log says what to set'
     return new Client(member)
   }
   member.launcher = []
+  member.program = released.program
   const unlimited = await start()
   for (let n = 0; n < 60; n++) await unlimited.put(`k${n}`, { value })
 
   member.launcher = launcher
+  member.program = undefined
   const limited = await start()
   await expect.poll(() => statusOf(member)).toMatchObject({ keyCount: 60, quotaBytes: 24 * MIB })
+  for (let n = 0; n < 60; n++) {
+    expect(value.equals(await (await fetch(`${member.api}/v1/kv/k${n}`)).bytes())).toBe(true)
+  }
   expect(await limited.put('more', {})).toBe(false)
   await logged(member, 'state is too large for the memory limit')
 

@@ -1,10 +1,12 @@
-// Divides the file descriptors of the process among files, peers and clients, and fits the default
-// limit on client connections to the memory. docs/configuration.md#connections has the rules.
+// Divides the file descriptors of the process among files, peers and clients, and decides how
+// much memory connections may take. docs/configuration.md#connections has the rules.
 
 import { totalmem } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
+import { RUNTIME_BYTES } from '../../../lib/default-quota.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
+import { IDLE_SHARE, SOCKET_BYTES, TLS_BYTES } from '../listener/connection-memory.ts'
 import { descriptorsMax } from '../metrics/descriptors.ts'
 import { DEFAULT_TRANSPORT_LIMITS } from '../transport/peer-transport.ts'
 
@@ -15,18 +17,17 @@ const DESCRIPTORS_ASSUMED = 10_240
 const PEER_CONNECTIONS_MIN = 32
 /** An embedded member shares the process with its program and perhaps with other members. */
 const EMBEDDED_SHARE = 1 / 4
-/** Even a small container admits more connections than the 1,000 that clients of 0.2.0 rely on. */
-const MEMORY_BYTES_MIN = 160 * 1024 * 1024
-
-/** An idle connection costs the sum of what applies. docs/performance.md has the measurements. */
-const CONNECTION_BYTES = 8 * 1024
-const TLS_BYTES = 64 * 1024
-const NODE_HTTP2_BYTES = 16 * 1024
+/** Without a memory limit, a member counts on this share of the machine. */
+const MACHINE_SHARE = 3 / 4
+/** The store needs this multiple of its size: two states during a snapshot, and their indexes. */
+const STORE_FACTOR = 3
+/** Connections keep this share of the memory however large the store is. */
+const ROOM_SHARE_MIN = 1 / 12
+/** A session of node:http2 takes 16 KiB, and the rest is for unfinished headers, which it hides. */
+const NODE_HTTP2_BYTES = 64 * 1024
 
 export interface Resources {
   readonly descriptors: number
-  /** The memory that idle connections may take. */
-  readonly memoryBytes: number
 }
 
 export interface ConnectionPlan {
@@ -42,16 +43,12 @@ export interface ConnectionPlan {
 
 export function systemResources(): Resources {
   const share = isMainThread ? 1 : EMBEDDED_SHARE
-  const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem())
-  return {
-    descriptors: Math.floor(share * (descriptorsMax() ?? DESCRIPTORS_ASSUMED)),
-    memoryBytes: Math.max(MEMORY_BYTES_MIN, memoryBytes / 8),
-  }
+  return { descriptors: Math.floor(share * (descriptorsMax() ?? DESCRIPTORS_ASSUMED)) }
 }
 
 export function planConnections(config: MemberConfig, resources: Resources): ConnectionPlan {
   const { listenClient, listenClientHttp, listenMetrics, listenPeer, apiListen } = config
-  const { descriptors, memoryBytes } = resources
+  const { descriptors } = resources
   const peersMax = Math.min(
     DEFAULT_TRANSPORT_LIMITS.maxConnections,
     Math.max(PEER_CONNECTIONS_MIN, Math.floor(descriptors / 8)),
@@ -60,7 +57,7 @@ export function planConnections(config: MemberConfig, resources: Resources): Con
   // When one port has reached the limit, each of the others can still add its minimum.
   const beyondLimit = (ports.length - 1) * PORT_CONNECTIONS_MIN
   const possible = descriptors - DESCRIPTORS_RESERVED - listenPeer.length * peersMax - beyondLimit
-  const wanted = config.clientConnectionsMax ?? Math.floor(memoryBytes / connectionBytes(config))
+  const wanted = config.clientConnectionsMax ?? Infinity
   const clientsMax = Math.max(PORT_CONNECTIONS_MIN, Math.min(possible, wanted))
   // Thousands of clients may reconnect at once, but silent ones must not fill the whole limit.
   const handshakesMax = Math.ceil(clientsMax / 2 / Math.max(1, ports.length))
@@ -68,13 +65,20 @@ export function planConnections(config: MemberConfig, resources: Resources): Con
   if (possible < wanted) {
     return { ...limits, cure: 'raise the limit on open files (ulimit -n, LimitNOFILE=)' }
   }
-  if (config.clientConnectionsMax === undefined) {
-    return { ...limits, cure: 'give the member more memory, or set --max-client-connections' }
-  }
   return { ...limits, cure: 'raise --max-client-connections' }
 }
 
-function connectionBytes({ tls, clientHttp2 }: MemberConfig): number {
-  const tlsBytes = tls.client === undefined ? 0 : TLS_BYTES
-  return CONNECTION_BYTES + tlsBytes + (clientHttp2 === 'node' ? NODE_HTTP2_BYTES : 0)
+/** Returns the memory that connections may take beside a store of this size. */
+export function connectionRoomBytes(config: MemberConfig, storeBytes: number): number {
+  const { memoryLimitBytes, clientMemoryBytes, clientConnectionsMax = 0, tls } = config
+  const limitBytes = Math.min(memoryLimitBytes, MACHINE_SHARE * totalmem())
+  const freeBytes = limitBytes - RUNTIME_BYTES - clientMemoryBytes - STORE_FACTOR * storeBytes
+  const idleBytes = SOCKET_BYTES + (tls.client === undefined ? 0 : TLS_BYTES) + http2Bytes(config)
+  const wantedBytes = (clientConnectionsMax * idleBytes) / IDLE_SHARE
+  return Math.ceil(Math.max(freeBytes, ROOM_SHARE_MIN * limitBytes, wantedBytes))
+}
+
+/** Returns what HTTP/2 adds to the memory of an idle connection. */
+export function http2Bytes({ clientHttp2 }: MemberConfig): number {
+  return clientHttp2 === 'node' ? NODE_HTTP2_BYTES : 0
 }

@@ -18,6 +18,7 @@ import type { ClusterView } from '../console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
 import type { ConnectionLimit } from '../listener/connection-limit.ts'
 import type { Listener } from '../listener/listener.ts'
+import { http2Bytes } from './connection-plan.ts'
 import { listening, listenOnAllOfLocalhost } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from '../node/host.ts'
@@ -44,10 +45,12 @@ export function createBudget({
   config,
   log,
   registry,
-}: Pick<ClientOptions, 'config' | 'log' | 'registry'>): ByteBudget {
+  connections,
+}: Pick<ClientOptions, 'config' | 'log' | 'registry' | 'connections'>): ByteBudget {
   const limitBytes = config.clientMemoryBytes
   let loggedAtMs = Number.NEGATIVE_INFINITY
   const budget: ByteBudget = new ByteBudget(limitBytes, {
+    chargeConnection: (socket, bytes) => connections.memory.charge(socket, bytes),
     onDisconnect(disconnection) {
       if (systemClock.monotonicMs() - loggedAtMs < DISCONNECTION_LOG_MS) return
       loggedAtMs = systemClock.monotonicMs()
@@ -198,7 +201,8 @@ function openClient(
   const allowsPlain = (isHttp ? listenClientHttp : listenClient).some((one) =>
     areTwins(one, address),
   )
-  return listening({ ...service, tls, allowsPlain, connections: options.connections }, address, {
+  const bounds = { connections: options.connections, http2Bytes: http2Bytes(config) }
+  return listening({ ...service, ...bounds, tls, allowsPlain }, address, {
     field: isHttp ? 'listen-client-http-urls' : 'client-url',
     log,
   })

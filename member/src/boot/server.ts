@@ -24,7 +24,7 @@ import type { Accept } from '../grpc/connection.ts'
 import { LastContact } from './last-contact.ts'
 import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
 import type { ConnectionLimit } from '../listener/connection-limit.ts'
-import { planConnections, systemResources } from './connection-plan.ts'
+import { connectionRoomBytes, planConnections, systemResources } from './connection-plan.ts'
 import { limitConnections, removeAbandoned, reportingDrops } from './listening.ts'
 import { warnOfOpenWrites } from './open-writes.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
@@ -136,7 +136,6 @@ async function openAll(
   announceServing(host, options)
   if (live !== undefined) await followConfig(live, host, lifecycle)
   await followDisk(config, host, lifecycle)
-  await followMemory(options, host)
   const metrics = new NodeMetrics(registry)
   metrics.observe(host)
   logAlarms(host, log)
@@ -148,9 +147,10 @@ async function openAll(
   if (security.status !== undefined) host.reportTls(security.status)
   const logins = await startLogins(config, lifecycle)
   const connections = limitConnections(config, { log, registry })
+  await followMemory(options, host, connections)
   const starter = createStarter({ ...options, host, metrics, security, logins, view, connections })
   const probeMetrics = registerProbeMetrics(registry)
-  const budget = createBudget({ config, log, registry })
+  const budget = createBudget({ config, log, registry, connections })
   const bounds = { budget, connections }
   const opening = { config, live, host, log, registry, security, probeMetrics, view, ...bounds }
   for (const address of config.listenMetrics) {
@@ -245,12 +245,18 @@ function followDisk(
 async function followMemory(
   { config, log, lifecycle }: OpenOptions,
   host: MemberHost,
+  { memory }: ConnectionLimit,
 ): Promise<void> {
-  if (config.memoryLimitBytes === Infinity) return
   const check = memoryCheck(config.memoryLimitBytes, log)
+  const follow = (): void => {
+    const status = host.status()
+    check(status)
+    memory.resize(connectionRoomBytes(config, status.quotaUsedBytes))
+  }
+  memory.resize(connectionRoomBytes(config, 0))
   await lifecycle.start({
     name: 'memory check',
-    open: async () => systemTimers.every(MEMORY_CHECK_MS, () => check(host.status())),
+    open: async () => systemTimers.every(MEMORY_CHECK_MS, follow),
     close: async (timer) => timer.cancel(),
   })
 }
