@@ -135,8 +135,11 @@ async function limitedCluster(count: number, limitMib: number): Promise<ProcessC
   const sampler = systemTimers.every(10, () => {
     peakBytes = Math.max(peakBytes, ...groups.map((group) => group.anonymousBytes()))
   })
-  onTestFinished(async () => {
+  onTestFinished(async ({ task }) => {
     sampler.cancel()
+    if (task.result?.state === 'fail') {
+      for (const { name, output } of cluster.members) console.log(name, output.slice(-4000))
+    }
     console.log(`anonymous memory reached ${Math.round(peakBytes / MIB)} of ${limitMib} MiB`)
     await cluster.destroy()
     for (const group of groups) group.remove()

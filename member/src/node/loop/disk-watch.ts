@@ -42,7 +42,7 @@ export class DiskWatch {
   enqueued({ number, entries }: Ready): void {
     if (entries.length === 0 || this.#options.unstoredBytesMax === Infinity) return
     let bytes = 0
-    for (const entry of entries) bytes += 'data' in entry ? entry.data.length : 0
+    for (const { data } of entries) bytes += data.length
     this.#unstored.push({ number, bytes })
     this.#unstoredBytes += bytes
   }
