@@ -110,7 +110,8 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.snapshotLogBytes
     },
     segmentBytes: 64 * MIB,
-    unappliedBytesMax: queueBytes,
+    // What waits for one fsync becomes one record of the log, which holds at most 512 MiB.
+    unappliedBytesMax: Math.min(256 * MIB, queueBytes),
     exportedBytesMax: memoryLimitBytes / 8,
     get quotaBytes() {
       return user.quotaBytes

@@ -40,7 +40,7 @@ export class DiskWatch {
 
   /** Counts the entries of a Ready until `persisted` covers its number. */
   enqueued({ number, entries }: Ready): void {
-    if (entries.length === 0 || this.#options.unstoredBytesMax === Infinity) return
+    if (entries.length === 0) return
     let bytes = 0
     for (const { data } of entries) bytes += data.length
     this.#unstored.push({ number, bytes })
