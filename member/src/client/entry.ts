@@ -4,6 +4,9 @@ import { Buffer } from 'node:buffer'
 import { inspect, types } from 'node:util'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
+import { jsonText } from './json-value.ts'
+
+export { jsonText }
 
 export type Json =
   | string
@@ -28,44 +31,15 @@ export function keyBytes(key: Key, field = 'key'): Uint8Array {
   })
 }
 
+/** Throws INVALID_ARGUMENT for a value that would not be stored whole. */
 export function valueBytes(value: Value): Uint8Array {
-  if (typeof value === 'string') return Buffer.from(value)
   if (types.isUint8Array(value)) return value
-  return Buffer.from(jsonText(value, 'value'))
-}
-
-/** Throws INVALID_ARGUMENT for what JSON would make something else of. */
-export function jsonText(value: unknown, field: string): string {
-  const accepted = 'text, a finite number, true, false, null, a list or a plain object'
-  const refusal = (cause?: unknown): RaftbaseError =>
-    new RaftbaseError('INVALID_ARGUMENT', `${field} is not JSON: it takes ${accepted}`, {
-      details: { field, accepted },
-      cause,
-    })
-  if (!isJson(value)) throw refusal()
-  try {
-    const text = JSON.stringify(value) as string | undefined
-    if (text !== undefined) return text
-  } catch (error) {
-    // Something in it: a bigint, or the object itself.
-    throw refusal(error)
-  }
-  throw refusal()
-}
-
-/** Whether JSON keeps it: it would make nothing of a Map, and null of what is no number. */
-function isJson(value: unknown): boolean {
-  if (typeof value === 'number') return Number.isFinite(value)
-  if (typeof value !== 'object' || value === null) {
-    return value === null || ['string', 'boolean'].includes(typeof value)
-  }
-  return Array.isArray(value) || isPlain(value) || 'toJSON' in value
-}
-
-/** Also one of another realm, as test runners make them. */
-function isPlain(value: object): boolean {
-  const prototype = Object.getPrototypeOf(value) as object | null
-  return prototype === null || Object.getPrototypeOf(prototype) === null
+  if (typeof value !== 'string') return Buffer.from(jsonText(value, 'value'))
+  if (value.isWellFormed()) return Buffer.from(value)
+  const message = 'value has a lone surrogate, which UTF-8 cannot store: call toWellFormed() on it'
+  throw new RaftbaseError('INVALID_ARGUMENT', message, {
+    details: { field: 'value', path: 'value' },
+  })
 }
 
 /** A key that exists, as it was at one revision of the store. */

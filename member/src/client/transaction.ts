@@ -1,4 +1,5 @@
 // One attempt of a transaction: what it read, and what it would write. Every read is of the same moment.
+// Keys and values are copied, because the program may reuse a buffer before they are sent.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import {
@@ -30,7 +31,7 @@ export class Transaction {
   /** As it was before this transaction: its own writes are not seen. */
   async get(key: Key): Promise<Entry | Missing> {
     this.#mustGoOn()
-    const bytes = keyBytes(key)
+    const bytes = Buffer.from(keyBytes(key))
     const { entry } = await this.#readWithOthers(bytes)
     this.#compares.set(nameOf(bytes), unchanged(bytes, entry.revision))
     return entry
@@ -38,13 +39,16 @@ export class Transaction {
 
   put(key: Key, value: Value): void {
     this.#mustGoOn()
-    const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value) })
+    const put = newPutRequest({
+      key: Buffer.from(keyBytes(key)),
+      value: Buffer.from(valueBytes(value)),
+    })
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 
   delete(key: Key): void {
     this.#mustGoOn()
-    const value = newDeleteRangeRequest({ key: keyBytes(key) })
+    const value = newDeleteRangeRequest({ key: Buffer.from(keyBytes(key)) })
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }
 
