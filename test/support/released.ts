@@ -18,6 +18,8 @@ export interface Released {
   readonly version: string
   /** What `raftbase` runs. */
   readonly program: string
+  /** The source of what `import … from 'raftbase'` gives, from 0.2.0 on. */
+  readonly library: string
   remove(): Promise<void>
 }
 
@@ -41,6 +43,7 @@ export async function checkOutRelease(
   return {
     version,
     program: await bundle(directory),
+    library: join(directory, 'member/src/embed/index.ts'),
     remove: () => rm(directory, { recursive: true, force: true }),
   }
 }

@@ -169,10 +169,7 @@ export class StateCheck {
       slices: hashState(applier.stateMachine),
       clock,
       timers,
-      isUrgent: () => {
-        const { store } = applier.stateMachine
-        return store.sweptRevision < store.compactRevision
-      },
+      isUrgent: () => !applier.stateMachine.store.isSwept,
       onHash: (hash) => {
         this.#wantsRound = false
         this.#report(round, hash)
