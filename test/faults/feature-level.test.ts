@@ -69,39 +69,39 @@ test('the feature level is raised once all run the version that knows it; the ve
     }
     // What all of them understand is in force by itself, unless the newer version was there first.
     await vi.waitFor(
-      async () => expect(await finalize(n1, { level: 1 })).toMatchObject({ status: 200 }),
+      async () => expect(await finalize(n1, { level: 2 })).toMatchObject({ status: 200 }),
       {
         timeout: PATIENCE_MS,
       },
     )
-    await agreed(run, { inForce: 1, known: [2, 2, 1] })
+    await agreed(run, { inForce: 2, known: [3, 3, 2] })
     // Through the older one as well: who does not understand it stands in the way by name.
     for (const via of [n1, n3]) {
       const refused = { status: 409, code: 'LEVEL_UNSUPPORTED', members: ['n3'] }
-      expect(await finalize(via, { level: 2 })).toMatchObject(refused)
+      expect(await finalize(via, { level: 3 })).toMatchObject(refused)
     }
     if (IS_NIGHTLY) {
       await exchange(run, n2, { version: THIS, signal: 'SIGKILL' })
-      await agreed(run, { inForce: 1, known: [2, 1, 1] })
+      await agreed(run, { inForce: 2, known: [3, 2, 2] })
       await exchange(run, n2, { version: NEXT, signal: 'SIGKILL' })
     }
     await exchange(run, n3, { version: NEXT, signal: 'SIGKILL' })
-    await agreed(run, { inForce: 1, known: [2, 2, 2] })
+    await agreed(run, { inForce: 2, known: [3, 3, 3] })
 
-    expect(await finalize(n2, {})).toMatchObject({ status: 200, featureLevel: 2 })
-    expect(await finalize(n3, { level: 2 })).toMatchObject({ status: 200, featureLevel: 2 })
-    await agreed(run, { inForce: 2, known: [2, 2, 2] })
+    expect(await finalize(n2, {})).toMatchObject({ status: 200, featureLevel: 3 })
+    expect(await finalize(n3, { level: 3 })).toMatchObject({ status: 200, featureLevel: 3 })
+    await agreed(run, { inForce: 3, known: [3, 3, 3] })
 
     expect(await run.cluster.kill(n3, 'SIGTERM')).toBe(0)
     const from = n3.output.length
     n3.environment = THIS
     const ended = new Promise((resolve) => run.cluster.start(n3).once('exit', resolve))
     expect(await ended).toBe(1)
-    expect(n3.output.slice(from)).toMatch(/"code":"PROTOCOL_MISMATCH".*"level":2,"known":1/)
+    expect(n3.output.slice(from)).toMatch(/"code":"PROTOCOL_MISMATCH".*"level":3,"known":2/)
     await run.acknowledges(50)
     n3.environment = NEXT
     run.cluster.start(n3)
     await run.ready(n3)
-    await agreed(run, { inForce: 2, known: [2, 2, 2] })
+    await agreed(run, { inForce: 3, known: [3, 3, 3] })
   })
 })

@@ -23,6 +23,7 @@ const DATA_REQUESTS: ReadonlySet<string> = new Set([
   'deleteRange',
   'txn',
   'compaction',
+  'trimHistory',
   'raiseRevision',
   'leaseGrant',
   'leaseRevoke',

@@ -2,6 +2,7 @@
 // are applied, and reads by the state that they read.
 
 import { unreachable } from '../../../lib/assert.ts'
+import { prefixEnd } from '../../../lib/bytes.ts'
 import type { AuthRefusal, AuthStore, Caller, KeyRange, Rights } from '../auth/auth-store.ts'
 import { ENTRY_RULES } from '../auth/permission-table.ts'
 import type { PutRequest, Store, TxnOp, TxnRequest } from '../mvcc/store.ts'
@@ -66,6 +67,8 @@ function needOfContent(request: RequestBody): Need | undefined {
       return needOfOne({ type: 'delete', delete: request })
     case 'txn':
       return { type: 'txn', txn: request }
+    case 'trimHistory':
+      return { type: 'write', key: request.prefix, rangeEnd: prefixEnd(request.prefix) }
     case 'leaseRevoke':
       return { type: 'leases', use: 'write', ids: [request.id] }
     case 'alarm':

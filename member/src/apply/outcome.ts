@@ -41,6 +41,7 @@ export type ApplyOutcome =
   /** The store's revision, which a compaction leaves alone. */
   | { readonly type: 'compaction'; readonly revision: number }
   /** The store's revision afterwards. */
+  | { readonly type: 'trimHistory'; readonly revision: number }
   | { readonly type: 'raiseRevision'; readonly revision: number }
   | { readonly type: 'memberAttributes' }
   /** The feature level afterwards. */

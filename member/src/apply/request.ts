@@ -24,7 +24,7 @@ export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
  * happens by a request of its own (finalize) and never while the record of a member is below it. A file format that an older
  * version cannot read is written from such a level on, and not before.
  */
-export const FEATURE_LEVEL = 1
+export const FEATURE_LEVEL = 2
 
 /** What leases need, and puts that hang on one. */
 export const LEASE_LEVEL = 1
@@ -34,6 +34,8 @@ export const ALARM_LEVEL = 1
 export const AUTH_LEVEL = 1
 
 export const RAISE_LEVEL = 1
+
+export const TRIM_LEVEL = 2
 
 /** Half of the safe integers: the other half is left for writes. */
 export const RAISED_REVISION_MAX = 2 ** 52
@@ -87,6 +89,7 @@ export type RequestBody =
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
   | TxnBody
   | ({ readonly type: 'compaction' } & CompactionRequest)
+  | { readonly type: 'trimHistory'; readonly prefix: Uint8Array; readonly revision: number }
   | { readonly type: 'raiseRevision'; readonly revision: number }
   | ({ readonly type: 'memberAttributes' } & MemberRecord)
   | ({ readonly type: 'finalize' } & FinalizeRequest)
@@ -227,6 +230,8 @@ export function levelOf(body: RequestBody): number {
       return putsWithLease(body) ? LEASE_LEVEL : 0
     case 'raiseRevision':
       return RAISE_LEVEL
+    case 'trimHistory':
+      return TRIM_LEVEL
     case 'leaseGrant':
     case 'leaseRevoke':
       return LEASE_LEVEL
@@ -342,6 +347,8 @@ function toWire(body: RequestBody): wire.Request['op'] {
       }
     case 'raiseRevision':
       return { type: 'raiseRevision', value: body }
+    case 'trimHistory':
+      return { type: 'trimHistory', value: body }
     case 'finalize': {
       const { level, epoch } = body
       return {
@@ -388,6 +395,8 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined 
       return { type: 'compaction', revision: toSafe(op.value.revision) }
     case 'raiseRevision':
       return { type: 'raiseRevision', ...op.value }
+    case 'trimHistory':
+      return { type: 'trimHistory', ...op.value }
     case 'finalize': {
       const { level, hasEpoch, epoch } = op.value
       return { type: 'finalize', level, epoch: hasEpoch ? epoch : undefined }

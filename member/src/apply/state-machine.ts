@@ -172,7 +172,7 @@ export class StateMachine {
 
   /**
    * Whether this one has applied every entry of its cluster, and no member in them was of an older version. No part of the
-   * replicated state: only the leader asks, before it raises the level.
+   * replicated state: it only tells whether the level will rise by itself.
    */
   get isNew(): boolean {
     return this.#isNew
@@ -186,7 +186,7 @@ export class StateMachine {
   /** To read; only `apply…` changes it. */
   get store(): Omit<
     Store,
-    'put' | 'delete' | 'deleteLeased' | 'txn' | 'begin' | 'compact' | 'raiseRevision'
+    'put' | 'delete' | 'deleteLeased' | 'txn' | 'begin' | 'compact' | 'maybeTrim' | 'raiseRevision'
   > {
     return this.#store
   }
@@ -361,6 +361,10 @@ export class StateMachine {
         const { revision } = store
         return compacted.ok ? { type: 'compaction', revision } : this.#refusedBy(compacted)
       }
+      case 'trimHistory':
+        if (request.prefix.length === 0) return this.#refused('keyNotProvided')
+        if (!store.maybeTrim(request.prefix, request.revision)) return this.#refused('noSpace')
+        return { type: 'trimHistory', revision: store.revision }
       case 'raiseRevision':
         if (request.revision > RAISED_REVISION_MAX) return this.#refused('future')
         store.raiseRevision(Math.max(0, request.revision - store.revision))

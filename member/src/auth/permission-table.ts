@@ -57,6 +57,11 @@ const TABLE = [
     methods: kv('Put', 'DeleteRange', 'Txn'),
     entries: ['put', 'deleteRange', 'txn'],
   },
+  {
+    needs: 'writeKey',
+    methods: service('raftbase.Machines')('TrimHistory'),
+    entries: ['trimHistory'],
+  },
   { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive'), entries: ['leaseRevoke'] },
   { needs: 'writeKey', methods: service('v3lockpb.Lock')('Lock', 'Unlock') },
   {

@@ -19,6 +19,7 @@ import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from './service
 import { lock, unlock } from './services/lock.ts'
 import { defragment, memberStatus, moveLeader } from './services/maintenance.ts'
 import { raiseRevision } from './services/raise-revision.ts'
+import { trimHistory } from './services/trim-history.ts'
 import { rangeStream } from './services/range-stream.ts'
 import { snapshot } from './services/snapshot.ts'
 import { watch } from './services/watch.ts'
@@ -61,6 +62,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/v3electionpb.Election/Leader', leader],
   ['/v3electionpb.Election/Observe', observe],
   ['/v3electionpb.Election/Resign', resign],
+  ['/raftbase.Machines/TrimHistory', trimHistory],
   ['/raftbase.Migration/RaiseRevision', raiseRevision],
   ['/grpc.health.v1.Health/Check', check],
   ['/grpc.health.v1.Health/Watch', watchHealth],

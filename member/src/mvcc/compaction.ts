@@ -4,11 +4,12 @@
 // dead, and joined with the one before if both are small. Nothing visible depends on how far the steps have come. Deletions of
 // the compact revision itself are kept, so that a watch from there misses nothing.
 
-import { HashTask, WORDS_PER_RECORD } from './hash.ts'
+import { type HashScope, HashTask, WORDS_PER_RECORD } from './hash.ts'
 import { type Refusal, refuse } from './refusal.ts'
-import { Slab, SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from './slab.ts'
+import { isRetained, Slab, SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from './slab.ts'
 import type { Slices } from './sliced-read.ts'
-import { isRetained, type State } from './state.ts'
+import type { State } from './state.ts'
+import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Compactions whose hash is remembered. */
 export const REMEMBERED_MAX = 10
@@ -35,10 +36,17 @@ export interface Remembered {
   readonly previousCompactRevision: number
   /** Undefined until a step or a reader has computed it; nothing is removed before. */
   hash: number | undefined
+  /** The prefixes that were trimmed at the time. */
+  readonly trimmed: TrimmedPrefixes
 }
 
-interface Sweep {
+/** How far history is removed: for all keys, and for those below the trimmed prefixes. */
+interface Horizon {
   readonly revision: number
+  readonly trimmed: TrimmedPrefixes
+}
+
+interface Sweep extends Horizon {
   /** The next record: position of its slab, and its own there. */
   position: number
   record: number
@@ -55,12 +63,14 @@ export class Compactor {
   #sweep: Sweep | undefined
   /** Of the last sweep that came to its end. Invariant: at most the compact revision. */
   #sweptRevision: number
+  #sweptTrimmed: TrimmedPrefixes
   /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
-  readonly #pins: number[] = []
+  readonly #pins: Horizon[] = []
 
   constructor(state: State, remembered: readonly Remembered[] = []) {
     this.#state = state
     this.#sweptRevision = state.compactRevision
+    this.#sweptTrimmed = state.trimmed
     this.#remembered = remembered.map((entry) => ({ ...entry }))
   }
 
@@ -73,13 +83,19 @@ export class Compactor {
     return this.#sweptRevision
   }
 
+  get isSwept(): boolean {
+    const { compactRevision, trimmed } = this.#state
+    return this.#sweptRevision >= compactRevision && this.#sweptTrimmed === trimmed
+  }
+
   /** Keeps the versions of `revision`, which is not compacted yet, for as long as `work` lasts. */
   *keeping<Result>(revision: number, work: Slices<Result>): Slices<Result> {
-    this.#pins.push(revision)
+    const pin = { revision, trimmed: this.#state.trimmed }
+    this.#pins.push(pin)
     try {
       return yield* work
     } finally {
-      this.#pins.splice(this.#pins.indexOf(revision), 1)
+      this.#pins.splice(this.#pins.indexOf(pin), 1)
     }
   }
 
@@ -87,8 +103,8 @@ export class Compactor {
     const state = this.#state
     if (revision <= state.compactRevision) return refuse('compacted', state)
     if (revision > state.revision) return refuse('future', state)
-    const previousCompactRevision = state.compactRevision
-    this.#remembered.push({ revision, previousCompactRevision, hash: undefined })
+    const { compactRevision: previousCompactRevision, trimmed } = state
+    this.#remembered.push({ revision, previousCompactRevision, hash: undefined, trimmed })
     if (this.#remembered.length > REMEMBERED_MAX) this.#remembered.shift()
     state.compactRevision = revision
     this.#sweep = undefined
@@ -108,21 +124,19 @@ export class Compactor {
   }
 
   /** The hash if it is known, why there is none, or what it has to be computed from, all of which is there at this moment. */
-  hashAt(
-    asked: number,
-  ): HashResult | Refusal | { readonly revision: number; readonly compactRevision: number } {
+  hashAt(asked: number): HashResult | Refusal | HashScope {
     const state = this.#state
     const { revision, compactRevision } = state
     const hashRevision = asked <= 0 ? revision : asked
     const remembered = this.#remembered.find((entry) => entry.revision === hashRevision)
     if (remembered !== undefined) {
-      const { hash, previousCompactRevision: point } = remembered
-      if (hash === undefined) return { revision: hashRevision, compactRevision: point }
+      const { hash, previousCompactRevision: point, trimmed } = remembered
+      if (hash === undefined) return { revision: hashRevision, compactRevision: point, trimmed }
       return { ok: true, hash, hashRevision, compactRevision: point, revision }
     }
     if (hashRevision > revision) return refuse('future', state)
     if (hashRevision < compactRevision) return refuse('compacted', state)
-    return { revision: hashRevision, compactRevision }
+    return { revision: hashRevision, compactRevision, trimmed: state.trimmed }
   }
 
   /** Does part of the physical work, about `maxRecords` records of ordinary size. Returns whether more is left. */
@@ -134,18 +148,23 @@ export class Compactor {
       left = this.#stepHash(pending, left)
       if (left <= 0) return true
     }
-    while (this.#sweptRevision < this.#state.compactRevision) {
-      const revision = Math.min(this.#state.compactRevision, ...this.#pins)
-      if (left <= 0 || revision <= this.#sweptRevision) return true
-      this.#sweep ??= { revision, position: 0, record: 0, deadWords: 0, deadCount: 0 }
+    while (!this.isSwept) {
+      const pinned = this.#pins.map((pin) => pin.revision)
+      const revision = Math.min(this.#state.compactRevision, ...pinned)
+      const { trimmed } = this.#pins[0] ?? this.#state
+      const isHeldBack = revision <= this.#sweptRevision && trimmed === this.#sweptTrimmed
+      if (left <= 0 || isHeldBack) return true
+      this.#sweep ??= { revision, trimmed, position: 0, record: 0, deadWords: 0, deadCount: 0 }
       left = this.#stepSweep(this.#sweep, left)
     }
     return false
   }
 
   #stepHash(pending: Remembered, budget: number): number {
-    const { revision, previousCompactRevision: compactRevision } = pending
-    if (this.#task?.revision !== revision) this.#task = new HashTask({ revision, compactRevision })
+    const { revision, previousCompactRevision: compactRevision, trimmed } = pending
+    if (this.#task?.revision !== revision) {
+      this.#task = new HashTask({ revision, compactRevision, trimmed })
+    }
     const { left, isDone } = this.#task.step(this.#state.log.slabs, budget)
     if (isDone) {
       pending.hash = this.#task.value
@@ -157,7 +176,8 @@ export class Compactor {
   /** Looks at records of one slab, and finishes the slab if that was the last one. Returns the budget left. */
   #stepSweep(sweep: Sweep, budget: number): number {
     const slab = this.#state.log.slabs[sweep.position]
-    if (slab === undefined || slab.firstMain >= sweep.revision) {
+    if (slab === undefined || slab.firstMain >= Math.max(sweep.revision, sweep.trimmed.revision)) {
+      this.#sweptTrimmed = sweep.trimmed
       this.#sweptRevision = sweep.revision
       this.#sweep = undefined
       return budget
@@ -175,7 +195,7 @@ export class Compactor {
 
   #lookAt(slab: Slab, sweep: Sweep): void {
     const word = slab.offsetAt(sweep.record)
-    if (isRetained(slab, word, sweep.revision)) return
+    if (isKept(slab, word, sweep)) return
     sweep.deadCount++
     sweep.deadWords += slab.sizeWords(word)
     if (!slab.isTombstone(word) || slab.supersededBy(word) !== Infinity) return
@@ -206,7 +226,7 @@ export class Compactor {
       ? position - 1
       : position
     const sources = log.slabs.slice(first, position + 1)
-    const { slab: copy, work } = copyRetained(sources, sweep.revision)
+    const { slab: copy, work } = copyRetained(sources, sweep)
     log.replace(first, sources.length, copy)
     sweep.position = first + 1
     return work
@@ -223,10 +243,14 @@ export class Compactor {
   }
 }
 
+function isKept(slab: Slab, word: number, { revision, trimmed }: Horizon): boolean {
+  return isRetained(slab, word, revision) && !trimmed.drops(slab, word)
+}
+
 /** A new slab with the records of `sources` that compaction keeps; there is at least one. */
 function copyRetained(
   sources: readonly Slab[],
-  revision: number,
+  horizon: Horizon,
 ): { readonly slab: Slab; readonly work: number } {
   let words = 0
   let count = 0
@@ -234,7 +258,7 @@ function copyRetained(
   for (const source of sources) {
     for (let record = 0; record < source.count; record++) {
       const word = source.offsetAt(record)
-      if (!isRetained(source, word, revision)) continue
+      if (!isKept(source, word, horizon)) continue
       if (count === 0) firstSequence = source.sequenceAt(record)
       words += source.sizeWords(word)
       count++
@@ -244,7 +268,7 @@ function copyRetained(
   for (const source of sources) {
     for (let record = 0; record < source.count; record++) {
       const word = source.offsetAt(record)
-      if (isRetained(source, word, revision)) slab.adopt(source, word, source.sequenceAt(record))
+      if (isKept(source, word, horizon)) slab.adopt(source, word, source.sequenceAt(record))
     }
   }
   return { slab, work: Math.ceil(count / COPIES_PER_RECORD + words / WORDS_PER_RECORD / 4) }

@@ -12,8 +12,8 @@ import type { State } from './state.ts'
  * compact revision of that moment.
  */
 export function* fingerprintOf(state: State, sliceRecords: number): Slices<string> {
-  const { revision, compactRevision, keyCount, liveBytes } = state
-  const task = new HashTask({ revision, compactRevision })
+  const { revision, compactRevision, keyCount, liveBytes, trimmed } = state
+  const task = new HashTask({ revision, compactRevision, trimmed, includesTrimmed: true })
   const cursor: Cursor = { sequence: 0, unindexedCount: 0 }
   do yield
   while (readSlice(state, { task, cursor, sliceRecords }))

@@ -3,6 +3,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import { CHAINED, FIXED_WORDS, type Slab } from './slab.ts'
+import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Words hashed that count as one more record of work. */
 export const WORDS_PER_RECORD = 128
@@ -38,17 +39,30 @@ export class WordHash {
   }
 }
 
+export interface HashScope {
+  readonly revision: number
+  readonly compactRevision: number
+  /** Keys below these prefixes are left out, so that a trim does not change a revision's hash. */
+  readonly trimmed: TrimmedPrefixes
+  /** Includes what is left of those keys. Such hashes are comparable only at the same log index. */
+  readonly includesTrimmed?: true
+}
+
 /** The hash at a revision, computed a bounded number of records at a time. */
 export class HashTask {
   readonly revision: number
   readonly compactRevision: number
+  readonly trimmed: TrimmedPrefixes
+  readonly #includesTrimmed: boolean
   readonly #hash = new WordHash()
   #position = 0
   #record = 0
   #lastMain = 0
 
   /** Of the records with a main revision up to `revision` that compaction at `compactRevision` leaves visible. */
-  constructor(options: { readonly revision: number; readonly compactRevision: number }) {
+  constructor(options: HashScope) {
+    this.trimmed = options.trimmed
+    this.#includesTrimmed = options.includesTrimmed === true
     this.revision = options.revision
     this.compactRevision = options.compactRevision
   }
@@ -79,6 +93,8 @@ export class HashTask {
     invariant(main >= this.#lastMain, 'records hashed out of order', { main })
     this.#lastMain = main
     if (main > this.revision) return
+    const { trimmed } = this
+    if (this.#includesTrimmed ? trimmed.drops(slab, word) : trimmed.covers(slab, word)) return
     const isVisible =
       main > this.compactRevision ||
       (!slab.isTombstone(word) && slab.supersededBy(word) > this.compactRevision)

@@ -25,9 +25,12 @@ export class Hashing {
   step(maxRecords: number): HashResult | Refusal | undefined {
     const found = this.#compactor.hashAt(this.#revision)
     if ('ok' in found) return found
-    const { revision, compactRevision } = found
-    if (this.#task?.compactRevision !== compactRevision) {
-      this.#task = new HashTask({ revision, compactRevision })
+    const { revision, compactRevision, trimmed } = found
+    if (
+      this.#task?.compactRevision !== compactRevision ||
+      this.#task.trimmed.prefixes !== trimmed.prefixes
+    ) {
+      this.#task = new HashTask(found)
       this.#from = 0
     }
     if (!this.#read(this.#task, maxRecords)) return undefined

@@ -7,6 +7,9 @@ import { type Refusal, refuse } from './refusal.ts'
 import { type Interval, intervalKind, type RangeQuery, type SortTarget } from './requests.ts'
 import type { State } from './state.ts'
 
+/** What decides whether a revision can be read. */
+export type Readable = Pick<State, 'revision' | 'compactRevision' | 'trimmed'>
+
 export interface RangeResult {
   readonly ok: true
   /** The store's revision at evaluation, not the one read at. */
@@ -27,13 +30,15 @@ export function placesOf(state: State, interval: Interval): { from: Place; to: P
   return { from, to: kind === 'from' ? index.end : index.seek(interval.rangeEnd!) }
 }
 
-/** Why a read at `revision` is refused, if it is; the future is checked first. */
-export function refuseRevision(
-  revision: number | undefined,
-  at: { readonly revision: number; readonly compactRevision: number },
-): Refusal | undefined {
+/** Why the revision of a read is refused, if it is; the future is checked first. */
+export function refuseRevision(query: RangeQuery, at: Readable): Refusal | undefined {
+  const { revision } = query
   if (revision === undefined || revision <= 0) return undefined
   if (revision > at.revision) return refuse('future', at)
+  if (at.trimmed.hides(query, revision)) {
+    const compactRevision = Math.max(at.compactRevision, at.trimmed.revision)
+    return refuse('compacted', { revision: at.revision, compactRevision })
+  }
   return revision < at.compactRevision ? refuse('compacted', at) : undefined
 }
 

@@ -5,12 +5,21 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { REMEMBERED_MAX, type Remembered } from './compaction.ts'
 import { WordHash } from './hash.ts'
 import { KEY_BYTES_MASK, LEASED, REWRITTEN, TOMBSTONE, VALUE_BYTES_MAX } from './slab.ts'
-import { SNAPSHOT_END, SNAPSHOT_FILLER, SNAPSHOT_FORMAT, SNAPSHOT_MAGIC } from './snapshot.ts'
+import {
+  SNAPSHOT_END,
+  SNAPSHOT_FILLER,
+  SNAPSHOT_FORMAT,
+  SNAPSHOT_FORMAT_TRIMMED,
+  SNAPSHOT_MAGIC,
+} from './snapshot.ts'
 import { State } from './state.ts'
 import { Store } from './store.ts'
+import { PREFIXES_BYTES_MAX, TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 const HIGH = 2 ** 32
 const HEADER_WORDS = 6
+/** These are the trimmed revision (long) and the count of prefixes. */
+const TRIMMED_WORDS_MIN = 3
 /** Of a record in the stream: flags and key length, value length, main (long), sub. */
 const RECORD_WORDS_MIN = 5
 /** END, number of records, number of compactions. */
@@ -28,7 +37,7 @@ export class StoreRestorer {
   #start = 0
   #end = 0
   #offset = 0
-  #stage: 'header' | 'records' | 'done' = 'header'
+  #stage: 'header' | 'trimmed' | 'records' | 'done' = 'header'
   #revision = 0
   #compactRevision = -1
   #count = 0
@@ -59,6 +68,7 @@ export class StoreRestorer {
       return false
     }
     if (this.#stage === 'header') return available >= HEADER_WORDS && this.#readHeader()
+    if (this.#stage === 'trimmed') return this.#maybeReadTrimmed(available)
     if (available === 0) return false
     const first = this.#word(0)
     if (first === SNAPSHOT_FILLER) {
@@ -73,17 +83,38 @@ export class StoreRestorer {
   #readHeader(): boolean {
     this.#check(this.#word(0) === SNAPSHOT_MAGIC, 'not a snapshot')
     const format = this.#word(1)
-    if (format > SNAPSHOT_FORMAT) {
+    if (format > SNAPSHOT_FORMAT_TRIMMED) {
       throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {
-        details: { formatVersion: format, formatVersionMax: SNAPSHOT_FORMAT },
+        details: { formatVersion: format, formatVersionMax: SNAPSHOT_FORMAT_TRIMMED },
       })
     }
-    this.#check(format === SNAPSHOT_FORMAT, 'unknown snapshot format')
+    this.#check(format >= SNAPSHOT_FORMAT, 'unknown snapshot format')
     this.#revision = this.#long(2)
     this.#compactRevision = this.#long(4) - 1
     this.#check(this.#revision >= 1, 'snapshot revision out of range')
     this.#check(this.#compactRevision <= this.#revision, 'compact revision above the revision')
     this.#consume(HEADER_WORDS)
+    this.#stage = format === SNAPSHOT_FORMAT ? 'records' : 'trimmed'
+    return true
+  }
+
+  #maybeReadTrimmed(available: number): boolean {
+    if (available < TRIMMED_WORDS_MIN) return false
+    this.#check(this.#long(0) <= this.#revision, 'trimmed revision above the revision')
+    const prefixes: Uint8Array[] = []
+    let at = TRIMMED_WORDS_MIN
+    for (let bytes = 0; prefixes.length < this.#word(2); ) {
+      if (available <= at) return false
+      const length = this.#word(at++)
+      bytes += length
+      this.#check(length > 0 && bytes <= PREFIXES_BYTES_MAX, 'prefix length out of range')
+      if (available < at + length) return false
+      const first = this.#start / 4 + at
+      prefixes.push(Uint8Array.from(this.#words.subarray(first, first + length)))
+      at += length
+    }
+    this.#state.trimmed = new TrimmedPrefixes(prefixes, this.#long(0))
+    this.#consume(at)
     this.#stage = 'records'
     return true
   }
@@ -146,6 +177,7 @@ export class StoreRestorer {
         revision: this.#long(at),
         previousCompactRevision: this.#long(at + 2) - 1,
         hash: this.#word(at + 4),
+        trimmed: this.#state.trimmed,
       })
     }
     this.#consume(words)

@@ -347,6 +347,15 @@ export class Slab {
   }
 }
 
+/**
+ * Whether compaction at `compactRevision` keeps this record: everything of that revision and after, and of what is older
+ * the version that still existed then. Kept records of a key are always its newest ones, without a gap.
+ */
+export function isRetained(slab: Slab, word: number, compactRevision: number): boolean {
+  if (slab.main(word) >= compactRevision) return true
+  return !slab.isTombstone(word) && slab.supersededBy(word) > compactRevision
+}
+
 /** Up to this length a loop is faster than the call into the runtime. */
 const LOOP_BYTES_MAX = 24
 

@@ -11,6 +11,7 @@ import {
   planOf,
   pushAt,
   type RangeResult,
+  type Readable,
   refuseRevision,
 } from './range.ts'
 import type { Location } from './record-log.ts'
@@ -34,13 +35,14 @@ export const PLACES_PER_KEY = 1024
 export class SlicedRead {
   readonly #state: State
   /** Where the store stood at the beginning. */
-  readonly #at: { readonly revision: number; readonly compactRevision: number }
+  readonly #at: Readable
   readonly #sliceKeys: number
   #spent = 0
 
   constructor(state: State, sliceKeys: number) {
     this.#state = state
-    this.#at = { revision: state.revision, compactRevision: state.compactRevision }
+    const { revision, compactRevision, trimmed } = state
+    this.#at = { revision, compactRevision, trimmed }
     this.#sliceKeys = sliceKeys
   }
 
@@ -79,9 +81,7 @@ export class SlicedRead {
 
   #refusalOf(query: RangeQuery): Refusal | undefined {
     const reason = checkRange(query)
-    return reason === undefined
-      ? refuseRevision(query.revision, this.#at)
-      : refuse(reason, this.#at)
+    return reason === undefined ? refuseRevision(query, this.#at) : refuse(reason, this.#at)
   }
 
   #mainOf({ revision = 0 }: RangeQuery): number {

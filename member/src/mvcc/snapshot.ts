@@ -5,6 +5,7 @@
 // Format, in 32-bit little-endian words; longs are two words, low half first:
 //
 //   magic, format version, revision (long), compactRevision + 1 (long)
+//   only in format 2: trimmed revision (long), count of prefixes, per prefix: its length, then a word for each byte
 //   per record in revision order: as in slab.ts, without the words for newer and older versions of the key
 //   (a filler word may stand between records)
 //   END, number of records (long), count of compactions, per compaction: revision (long), the one before + 1 (long), hash
@@ -13,11 +14,14 @@
 import { invariant } from '../../../lib/assert.ts'
 import type { Remembered } from './compaction.ts'
 import { HashTask, WORDS_PER_RECORD, WordHash } from './hash.ts'
-import { CHAINED, FIXED_WORDS, type Slab } from './slab.ts'
-import { isRetained, type State } from './state.ts'
+import { CHAINED, FIXED_WORDS, isRetained, type Slab } from './slab.ts'
+import type { State } from './state.ts'
+import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 export const SNAPSHOT_MAGIC = 0x53_56_42_52
 export const SNAPSHOT_FORMAT = 1
+/** This format is written only for a store with trimmed prefixes, which needs feature level 2. */
+export const SNAPSHOT_FORMAT_TRIMMED = 2
 /** In place of a record's first word, which never has all bits set. */
 export const SNAPSHOT_END = 0xffff_ffff
 /** A word without meaning between records, which keeps a step short where there is nothing to write. */
@@ -38,6 +42,7 @@ interface Pinned {
 export class StoreSnapshot {
   readonly revision: number
   readonly compactRevision: number
+  readonly trimmed: TrimmedPrefixes
   /** Memory pinned, in bytes: an upper bound of what chunks() yields, headers aside. */
   readonly bytes: number
   #pinned: Pinned | undefined
@@ -46,6 +51,7 @@ export class StoreSnapshot {
     const slabs = state.log.slabs.slice()
     this.revision = state.revision
     this.compactRevision = state.compactRevision
+    this.trimmed = state.trimmed
     this.bytes = state.log.usedBytes
     this.#pinned = { slabs, lastCount: slabs.at(-1)?.count ?? 0, remembered }
   }
@@ -64,7 +70,7 @@ export class StoreSnapshot {
       for (let record = 0; record < end; record++) {
         const word = slab.offsetAt(record)
         for (const task of tasks) task.add(slab, word)
-        if (isRetained(slab, word, this.compactRevision)) {
+        if (isRetained(slab, word, this.compactRevision) && !this.trimmed.drops(slab, word)) {
           out.addRecord(slab, word)
           count++
         }
@@ -95,6 +101,7 @@ function taskOf(entry: Remembered): HashTask {
   return new HashTask({
     revision: entry.revision,
     compactRevision: entry.previousCompactRevision,
+    trimmed: entry.trimmed,
   })
 }
 
@@ -129,11 +136,19 @@ class WordStream {
     if (this.#used > 0) this.#complete()
   }
 
-  addHeader(of: { readonly revision: number; readonly compactRevision: number }): void {
+  addHeader(of: StoreSnapshot): void {
+    const { prefixes, revision } = of.trimmed
     this.#add(SNAPSHOT_MAGIC)
-    this.#add(SNAPSHOT_FORMAT)
+    this.#add(prefixes.length === 0 ? SNAPSHOT_FORMAT : SNAPSHOT_FORMAT_TRIMMED)
     this.#addLong(of.revision)
     this.#addLong(of.compactRevision + 1)
+    if (prefixes.length === 0) return
+    this.#addLong(revision)
+    this.#add(prefixes.length)
+    for (const prefix of prefixes) {
+      this.#add(prefix.length)
+      for (const byte of prefix) this.#add(byte)
+    }
   }
 
   /** Everything but the references to and from other records. */

@@ -6,7 +6,8 @@ import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { KeyIndex, type Place } from './key-index.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { type Location, RecordLog } from './record-log.ts'
-import type { NewRecord, Slab } from './slab.ts'
+import type { NewRecord } from './slab.ts'
+import { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Main revision of a store that was never written to. */
 const FIRST_REVISION = 1
@@ -26,6 +27,7 @@ export class State {
   revision = FIRST_REVISION
   /** -1: never compacted. Invariant: compactRevision <= revision. */
   compactRevision = -1
+  trimmed = new TrimmedPrefixes()
   /** Keys that exist at the latest revision, and the bytes of these keys and their values. */
   keyCount = 0
   readonly leased = new LeasedKeys()
@@ -213,13 +215,4 @@ function chained(
     jump,
     depth,
   }
-}
-
-/**
- * Whether compaction at `compactRevision` keeps this record: everything of that revision and after, and of what is older
- * the version that still existed then. Kept records of a key are always its newest ones, without a gap.
- */
-export function isRetained(slab: Slab, word: number, compactRevision: number): boolean {
-  if (slab.main(word) >= compactRevision) return true
-  return !slab.isTombstone(word) && slab.supersededBy(word) > compactRevision
 }

@@ -5,11 +5,12 @@
 // steps, captures and reads come between. Refusals are results. A change copies its key and value.
 
 import { invariant } from '../../../lib/assert.ts'
+import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Compactor, type HashResult, type Remembered } from './compaction.ts'
 import { fingerprintOf } from './fingerprint.ts'
 import { Hashing } from './hashing.ts'
-import { evaluateRange, pushAt, type RangeResult, refuseRevision } from './range.ts'
+import { evaluateRange, placesOf, pushAt, type RangeResult, refuseRevision } from './range.ts'
 import { type KeyValue, Records } from './records.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import { type ChangesResult, readChanges } from './history.ts'
@@ -21,6 +22,7 @@ import { SLICE_KEYS, SlicedRead, type Slices } from './sliced-read.ts'
 import { SlicedTxn } from './sliced-txn.ts'
 import { StoreSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
+import { PREFIXES_BYTES_MAX, TrimmedPrefixes } from './trimmed-prefixes.ts'
 import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
 import { TxnWork } from './txn-work.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
@@ -74,6 +76,15 @@ export class Store {
     return this.#compactor.sweptRevision
   }
 
+  /** Whether {@link compactStep} has nothing left to remove. It differs between members. */
+  get isSwept(): boolean {
+    return this.#compactor.isSwept
+  }
+
+  get trimmed(): TrimmedPrefixes {
+    return this.#state.trimmed
+  }
+
   /** Keys that exist at the latest revision. */
   get keyCount(): number {
     return this.#state.keyCount
@@ -112,7 +123,7 @@ export class Store {
     this.#checkIdle()
     const reason = checkRange(query)
     if (reason !== undefined) return refuse(reason, this.#state)
-    const refusal = refuseRevision(query.revision, this.#state)
+    const refusal = refuseRevision(query, this.#state)
     return refusal ?? evaluateRange(this.#state, query, this.#state.revision)
   }
 
@@ -133,6 +144,7 @@ export class Store {
   get(key: Uint8Array, revision?: number): KeyValue | undefined {
     this.#checkIdle()
     if (revision !== undefined && revision < this.#state.compactRevision) return undefined
+    if (revision !== undefined && this.trimmed.hides({ key }, revision)) return undefined
     return this.#recordAt(this.#state.locateLive(key, revision ?? Infinity))
   }
 
@@ -222,6 +234,38 @@ export class Store {
   compact(revision: number): { readonly ok: true } | Refusal {
     this.#checkIdle()
     return this.#compactor.compact(revision)
+  }
+
+  /**
+   * Adds `prefix` to the trimmed prefixes, and compacts all of them to `revision`, so that an idle
+   * one gives its history back too. Returns false if there is no room for another prefix.
+   */
+  maybeTrim(prefix: Uint8Array, revision: number): boolean {
+    this.#checkIdle()
+    const state = this.#state
+    const goal = Math.min(revision, state.revision)
+    let trimmed = state.trimmed.with(prefix, goal)
+    if (trimmed.bytes > PREFIXES_BYTES_MAX && state.trimmed.revision <= state.compactRevision) {
+      // A compaction of all keys has overtaken the trims, so prefixes without keys can be forgotten.
+      const used = state.trimmed.prefixes.filter((key) => {
+        const { from, to } = placesOf(state, { key, rangeEnd: prefixEnd(key) })
+        return state.index.liveCount(from, to) > 0
+      })
+      trimmed = new TrimmedPrefixes(used, state.trimmed.revision).with(prefix, goal)
+    }
+    if (trimmed.bytes > PREFIXES_BYTES_MAX) return false
+    state.trimmed = trimmed
+    return true
+  }
+
+  /** The revision after which about `bytes` of records follow, or 0. It differs between members. */
+  revisionBefore(bytes: number): number {
+    let followingBytes = 0
+    for (const slab of this.#state.log.slabs.toReversed()) {
+      if (followingBytes >= bytes) return slab.lastMain
+      followingBytes += slab.usedWords * 4
+    }
+    return 0
   }
 
   /**

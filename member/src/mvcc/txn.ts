@@ -108,7 +108,7 @@ function precheckOp(
 ): Refusal | undefined {
   switch (op.type) {
     case 'range':
-      return refuseShape(state, checkRange(op.range)) ?? refuseRevision(op.range.revision, state)
+      return refuseShape(state, checkRange(op.range)) ?? refuseRevision(op.range, state)
     case 'put':
       return refuseShape(state, checkPut(op.put)) ?? refusePut(state, op.put, options)
     case 'delete':

@@ -9,6 +9,7 @@ import { IntervalIndex } from './interval-index.ts'
 import type { KeyValue, Records } from './records.ts'
 import type { Refusal } from './refusal.ts'
 import type { Interval } from './requests.ts'
+import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Changes that one watcher has asked for. */
 export interface Told {
@@ -68,6 +69,7 @@ function bytesOf(records: Records, rows: readonly number[]): number {
 interface ReadStore {
   readonly revision: number
   readonly compactRevision: number
+  readonly trimmed: TrimmedPrefixes
   changes(from: number, maxCount: number, maxBytes: number): ChangesResult | Refusal
   news(from: number, maxCount: number): ChangesResult
   before(key: Uint8Array, main: number): KeyValue | undefined
@@ -150,6 +152,7 @@ export class Watchers {
 
   /** Leads those behind through a part of history. Returns whether there is more to do. */
   catchUp(slice: HistorySlice): boolean {
+    this.#endTrimmed()
     let lowest = Infinity
     for (const watcher of this.#allBehind) lowest = Math.min(lowest, watcher.nextRevision)
     if (lowest === Infinity) return false
@@ -260,6 +263,15 @@ export class Watchers {
     for (const watcher of this.#inStep.all()) {
       watcher.nextRevision = Math.max(watcher.nextRevision, told)
       this.#place(watcher)
+    }
+  }
+
+  #endTrimmed(): void {
+    const { trimmed, compactRevision } = this.#store
+    for (const watcher of this.#allBehind) {
+      if (!trimmed.hides(watcher.request, watcher.nextRevision)) continue
+      this.remove(watcher)
+      watcher.owner.compacted(Math.max(compactRevision, trimmed.revision))
     }
   }
 

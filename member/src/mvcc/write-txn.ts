@@ -84,7 +84,7 @@ export class WriteTxn {
     this.#checkOpen()
     const reason = checkRange(query)
     if (reason !== undefined) return refuse(reason, this.#state)
-    const refusal = refuseRevision(query.revision, this.#state)
+    const refusal = refuseRevision(query, this.#state)
     return refusal ?? evaluateRange(this.#state, query, this.revision)
   }
 

@@ -71,7 +71,10 @@ export interface ServingMember {
   /** How long this member has not heard a leader. It is 0 while a leader is known. */
   readonly leaderSilenceMs: number
   readonly isLearner: boolean
-  readonly stateMachine: Pick<StateMachine, 'store' | 'leases' | 'level' | 'alarms' | 'auth'>
+  readonly stateMachine: Pick<
+    StateMachine,
+    'store' | 'leases' | 'level' | 'isNew' | 'alarms' | 'auth'
+  >
   readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
   status(): NodeStatus

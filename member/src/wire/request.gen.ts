@@ -42,6 +42,7 @@ export interface Request {
     | { readonly type: 'auth'; readonly value: AuthChange }
     | { readonly type: 'raiseRevision'; readonly value: RaiseRevision }
     | { readonly type: 'login'; readonly value: Login }
+    | { readonly type: 'trimHistory'; readonly value: TrimHistory }
     | undefined
   /** Left out until the cluster has had a user or a role. */
   readonly caller: Caller | undefined
@@ -161,6 +162,13 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'trimHistory': {
+      w.uint32(146)
+      const mark = w.begin()
+      writeTrimHistory(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
   if (m.caller !== undefined) {
@@ -261,6 +269,12 @@ export function readRequest(r: Reader): Request {
       case 130: {
         const outerEnd = r.enter()
         op = { type: 'login', value: readLogin(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 146: {
+        const outerEnd = r.enter()
+        op = { type: 'trimHistory', value: readTrimHistory(r) }
         r.leave(outerEnd)
         break
       }
@@ -487,6 +501,59 @@ export function encodeRaiseRevision(m: RaiseRevision): Uint8Array {
 
 export function decodeRaiseRevision(bytes: Uint8Array): RaiseRevision {
   return readRaiseRevision(new Reader(bytes))
+}
+
+/** Compacts the keys below this prefix, and below those of earlier such requests. */
+export interface TrimHistory {
+  readonly prefix: Uint8Array
+  readonly revision: number
+}
+
+/** A TrimHistory with every field that `fields` does not name at its default. */
+export function newTrimHistory(fields: Partial<TrimHistory> = {}): TrimHistory {
+  return {
+    prefix: fields.prefix ?? EMPTY_BYTES,
+    revision: fields.revision ?? 0,
+  }
+}
+
+export function writeTrimHistory(w: Writer, m: TrimHistory): void {
+  if (m.prefix.length > 0) {
+    w.byte(10)
+    w.bytes(m.prefix)
+  }
+  if (m.revision !== 0) {
+    w.byte(16)
+    w.safeUint(m.revision)
+  }
+}
+
+export function readTrimHistory(r: Reader): TrimHistory {
+  let prefix: Uint8Array = EMPTY_BYTES
+  let revision = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10:
+        prefix = r.bytes()
+        break
+      case 16:
+        revision = r.safeUint()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { prefix, revision }
+}
+
+export function encodeTrimHistory(m: TrimHistory): Uint8Array {
+  const w = new Writer()
+  writeTrimHistory(w, m)
+  return w.finish()
+}
+
+export function decodeTrimHistory(bytes: Uint8Array): TrimHistory {
+  return readTrimHistory(new Reader(bytes))
 }
 
 export interface RaisedAlarm {

@@ -78,6 +78,19 @@ test.each<[string, readonly AuthChange[]]>([
   ])
 })
 
+test('a trim needs feature level 2, and the right to write its whole prefix', () => {
+  const { machine, app } = enabled()
+  const trim = { type: 'trimHistory', prefix: PUT.key, revision: 1 } as const
+  expect(apply(machine, trim, ROOT)).toBe('unsupported')
+  apply(machine, { type: 'memberAttributes', ...MEMBER, level: 2 })
+  apply(machine, { type: 'finalize', level: 2, epoch: undefined }, ROOT)
+  expect(apply(machine, trim, app)).toBe('permissionDenied')
+  const permission = { ...PERMISSION, rangeEnd: Buffer.from('l') }
+  change(machine, { action: 'grantPermission', role: 'app', permission })
+  expect(apply(machine, trim, app)).toBe('done')
+  expect(machine.store.trimmed.prefixes).toEqual([Uint8Array.from(PUT.key)])
+})
+
 test('administration is refused to nobody and to users, and allowed to the member itself', () => {
   const { machine, app } = enabled()
   const requests: RequestBody[] = [

@@ -30,6 +30,7 @@ interface ExporterOptions {
 interface Pin {
   readonly store: WeakRef<StateMachine['store']>
   readonly sweptRevision: number
+  readonly trimmedRevision: number
   readonly bytes: number
 }
 
@@ -58,7 +59,12 @@ export class Exporter {
     const { meta } = capture
     const pace = { ...this.#options, signal: this.#abort.signal }
     const { sweptRevision } = store
-    const pin = { store: new WeakRef(store), sweptRevision, bytes: capture.bytes }
+    const pin = {
+      store: new WeakRef(store),
+      sweptRevision,
+      trimmedRevision: store.trimmed.revision,
+      bytes: capture.bytes,
+    }
     this.#pins.add(pin)
     return {
       clusterId,
@@ -122,7 +128,10 @@ export class Exporter {
     const { stateMachine, settings } = this.#options
     const { store } = stateMachine()
     for (const pin of this.#pins) {
-      const isShared = pin.store.deref() === store && pin.sweptRevision === store.compactRevision
+      const isShared =
+        pin.store.deref() === store &&
+        pin.sweptRevision === store.compactRevision &&
+        pin.trimmedRevision === store.trimmed.revision
       if (isShared || pin.bytes + store.usedBytes <= (settings?.exportedBytesMax ?? Infinity))
         continue
       throw new RaftbaseError('OVERLOADED', 'too many clients read the whole state', {

@@ -128,7 +128,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
  * the whole state, so a start puts it off for as long as the history fits.
  */
 function mustSweep({ store, footprintBytes }: StateMachine, { quotaBytes }: NodeSettings): boolean {
-  return footprintBytes > quotaBytes && store.sweptRevision < store.compactRevision
+  return footprintBytes > quotaBytes && !store.isSwept
 }
 
 async function sweep(stateMachine: StateMachine, yielder: Yielder): Promise<void> {
