@@ -1,9 +1,19 @@
 // What an application says about its state machine, judged before anything is applied.
 
-import { isDeepStrictEqual, types } from 'node:util'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { types } from 'node:util'
 import type { Json } from './entry.ts'
 import { checkArgument, checkOptions, FUNCTION, isWhole, type Kind, type Kinds } from './options.ts'
+
+/** What `apply` may use in place of the clock, `Math.random` and `setTimeout`, while it runs. */
+export interface MachineContext<Command> {
+  /** Milliseconds since the Unix epoch. It is the same in every program, and never decreases. */
+  readonly now: number
+  /** Returns a number in [0, 1) that is the same in every program. It is not fit for secrets. */
+  readonly random: () => number
+  /** Applies `command` once, at `now + delayMs` or later. It replaces a timer of the same name. */
+  readonly setTimer: (name: string, delayMs: number, command: Command) => void
+  readonly clearTimer: (name: string) => void
+}
 
 export interface MachineDefinition<State, Command, Result> {
   /** The same in every program. */
@@ -15,11 +25,16 @@ export interface MachineDefinition<State, Command, Result> {
   readonly version: number
   readonly initial: () => State
   /**
-   * Changes the state and returns what `propose` resolves with; what it throws, `propose` rejects with. Deterministic: no clock, no
-   * randomness, nothing from outside. `version` is that of the rules in force.
+   * Changes the state and returns what `propose` resolves with; what it throws, `propose` rejects with. It must be deterministic:
+   * time and randomness come from `context`. `version` is that of the rules in force.
    */
-  readonly apply: (state: State, command: Command, version: number) => Result
-  /** The state as JSON, for others to begin from; itself, unless these two say otherwise. */
+  readonly apply: (
+    state: State,
+    command: Command,
+    version: number,
+    context: MachineContext<Command>,
+  ) => Result
+  /** These two convert a state that holds instances of your own classes to JSON and back. */
   readonly snapshot?: (state: State) => Json
   readonly restore?: (snapshot: Json) => State
 }
@@ -59,7 +74,6 @@ export function checkDefinition<State, Command, Result>(
   for (const name of ['name', 'version', 'initial', 'apply'] as const) {
     checkArgument(CALL, name, definition[name], NEEDED[name])
   }
-  mustBeKept(definition)
 }
 
 export function isPromise(value: unknown): value is PromiseLike<unknown> {
@@ -69,24 +83,4 @@ export function isPromise(value: unknown): value is PromiseLike<unknown> {
     'then' in value &&
     typeof value.then === 'function'
   )
-}
-
-/** A state that JSON changes would be another one in the next program. */
-function mustBeKept<State, Command, Result>(
-  definition: MachineDefinition<State, Command, Result>,
-): void {
-  if (definition.snapshot !== undefined && definition.restore !== undefined) return
-  if (isKept(definition.initial())) return
-  throw new RaftbaseError('INVALID_ARGUMENT', 'the state is not JSON: give snapshot and restore', {
-    details: { field: 'initial' },
-  })
-}
-
-function isKept(state: unknown): boolean {
-  try {
-    return isDeepStrictEqual(JSON.parse(JSON.stringify(state) ?? 'null'), state)
-  } catch {
-    // A bigint, or an object that holds itself.
-    return false
-  }
 }

@@ -1,64 +1,63 @@
-// A state machine of the application's own: commands that every program applies in one order, each once. What a command does is
-// decided by every program for itself, so `apply` depends on nothing but the state and the command.
+// A state machine of the application's own: commands that every program applies in one order, each
+// once. This class is what the program sees. It connects the parts in machine/: the proposer writes
+// entries, the follower reads them, the replica applies them, and checkpoints bound the log.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { setMaxListeners } from 'node:events'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, closedError } from './caller.ts'
-import { changesOf } from './changes.ts'
 import type { CallOptions } from './channel.ts'
-import { jsonText, type Json } from './entry.ts'
 import type { Keys } from './keys.ts'
-import { checkDefinition, isPromise, type MachineDefinition } from './machine-definition.ts'
-import { type MachineEntry, MachineLog, type PlacedEntry } from './machine-log.ts'
+import { Checkpoints } from './machine/checkpoints.ts'
+import { Follower } from './machine/follower.ts'
+import { detach, lookAt } from './machine/isolation.ts'
+import { type Head, type Item, Layout, type LogEntry, type OldHead } from './machine/layout.ts'
+import { Alarm, Pacer } from './machine/pacing.ts'
+import { Proposer } from './machine/proposer.ts'
+import { commandLine, type Outcome, Replica } from './machine/replica.ts'
+import { Storage } from './machine/storage.ts'
+import {
+  type AppliedCommand,
+  type SubscribeOptions,
+  Subscription,
+} from './machine/subscriptions.ts'
+import { checkDefinition, type MachineDefinition } from './machine-definition.ts'
 import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from './options.ts'
 
-interface Proposal<Result> {
-  readonly resolve: (result: Result) => void
-  readonly reject: (error: unknown) => void
-}
-
-interface Reader {
-  readonly revision: number
-  readonly wake: () => void
-}
-
-/** Proposals of one program that wait for their results. */
-const PROPOSALS_MAX = 10_000
-/** Entries after which whoever proposed the last of them leaves a snapshot. */
-const SNAPSHOT_EVERY = 1000
-/** For what has been committed to arrive here. */
-const ARRIVAL_MS = 10_000
+/** A program that could not fire a timer tries again after so long. */
+const TICK_RETRY_MS = 1000
+const UPGRADE_MS = 60_000
 
 export class Machine<State, Command, Result> {
-  readonly #definition: MachineDefinition<State, Command, Result>
+  readonly #knownVersion: number
   readonly #caller: Caller
-  readonly #keys: Keys
-  readonly #log: MachineLog
+  readonly #storage: Storage
+  readonly #replica: Replica<State, Command, Result>
+  readonly #pacer: Pacer
+  readonly #follower: Follower
+  readonly #checkpoints: Checkpoints
+  readonly #proposer: Proposer
+  readonly #subscriptions = new Set<Subscription<AppliedCommand<Command, Result>>>()
   readonly #aborter = new AbortController()
-  /** By the id of their entry. */
-  readonly #proposals = new Map<string, Proposal<Result>>()
-  #readers: Reader[] = []
   readonly #ended = Promise.withResolvers<void>()
-  #state: State
-  #version = 1
-  /** Place of the last entry that was applied. */
-  #applied = 0
-  #count = 0
-  #snapshotEvery = SNAPSHOT_EVERY
-  #failure: { readonly error: unknown } | undefined
+  readonly #timerAlarm: Alarm
+  readonly #quietAlarm: Alarm
+  /** The machine's time minus the monotonic clock. Time goes on if a wall clock has run ahead. */
+  #timeOffsetMs = -Infinity
+  #mayTick = false
 
   /** @internal Resolves once everything that had been committed before has been applied. */
   static async open<State, Command, Result>(
     caller: Caller,
     keys: Keys,
     definition: MachineDefinition<State, Command, Result>,
-    snapshotEvery = SNAPSHOT_EVERY,
+    snapshotEvery?: number,
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
-    const machine = new Machine(caller, keys, definition)
-    machine.#snapshotEvery = snapshotEvery
-    const since = await machine.#load()
-    if (machine.#failure !== undefined) throw machine.#failure.error
-    void machine.#follow(since)
+    const machine = new Machine(caller, keys, definition, snapshotEvery)
+    await machine.#follower.start()
+    // The program gets its turn to subscribe before an overdue timer fires.
+    machine.#mayTick = true
+    machine.#scheduleTick()
     return machine
   }
 
@@ -66,12 +65,35 @@ export class Machine<State, Command, Result> {
     caller: Caller,
     keys: Keys,
     definition: MachineDefinition<State, Command, Result>,
+    entriesMax: number | undefined,
   ) {
-    this.#definition = definition
+    const { signal } = this.#aborter
+    // Every request under way listens to it, and the proposer bounds their number.
+    setMaxListeners(0, signal)
+    const storage = new Storage(caller, new Layout(definition.name), signal)
+    const parts = { caller, keys, storage, signal, fail: (error: unknown) => this.#end({ error }) }
+    const [replica, pacer] = [new Replica(definition), new Pacer(caller, signal)]
+    const follower = new Follower(parts, {
+      restore: (head, pieces) => this.#restore(head, pieces),
+      apply: (entry, isLive) => this.#apply(entry, isLive),
+      pieceWritten: () => this.#checkpoints.pieceWritten(),
+      headWritten: (head) => this.#checkpoints.compare(head),
+    })
+    const checkpoints = new Checkpoints({ ...parts, follower, replica, pacer, entriesMax })
+    this.#knownVersion = definition.version
     this.#caller = caller
-    this.#keys = keys
-    this.#log = new MachineLog(caller, keys, definition.name)
-    this.#state = definition.initial()
+    this.#storage = storage
+    this.#replica = replica
+    this.#pacer = pacer
+    this.#follower = follower
+    this.#checkpoints = checkpoints
+    this.#proposer = new Proposer({ ...parts, follower, checkpoints, now: () => this.#now() })
+    this.#timerAlarm = new Alarm(caller, () => void this.#tick())
+    // If it fails, the next command sets the alarm again.
+    this.#quietAlarm = new Alarm(
+      caller,
+      () => void this.#proposer.checkpoint().catch(() => undefined),
+    )
     // `propose` and `read` tell as well.
     this.closed.catch(() => undefined)
   }
@@ -81,32 +103,79 @@ export class Machine<State, Command, Result> {
     return this.#ended.promise
   }
 
-  /** Of the rules in force. */
+  /** The version of the rules in force. */
   get version(): number {
-    return this.#version
+    return this.#replica.version
   }
 
-  /** Every program applies the command, once; resolves with what it gives here. */
+  /** How the machine is stored: 1 is the format of raftbase 0.2.0. An empty machine has none. */
+  get format(): 1 | 2 | undefined {
+    return this.#follower.ledger.format
+  }
+
+  /** Every program applies the command once. Resolves with a copy of what `apply` returns here. */
   async propose(command: Command, options: CallOptions = {}): Promise<Result> {
     checkOptions('propose', options, CALL_KINDS)
-    if (command !== undefined) jsonText(command, 'command')
-    return this.#propose({ command }, options)
+    return (await this.#proposer.propose(commandLine(command), options)) as Result
   }
 
-  /** The state has every command whose result anybody was told. `look` must not change it, nor keep it. */
+  /**
+   * Resolves with a copy of what `look` returns. `look` gets a read-only view of a state that has
+   * every command whose result anybody was told.
+   */
   async read<T>(look: (state: State) => T, options: CallOptions = {}): Promise<T> {
     checkArgument('read', 'look', look, FUNCTION)
     checkOptions('read', options, CALL_KINDS)
-    this.#mustFollow()
-    const revision = await this.#log.lastRevision(options)
-    await this.#arrival(revision)
-    return look(this.#state)
+    await this.#follower.catchUp(options)
+    return lookAt(this.#replica.state, look)
+  }
+
+  /**
+   * Yields the commands that this program applies from this call on, in order, until `close`. It
+   * throws OVERLOADED or REVISION_COMPACTED rather than skip one.
+   */
+  subscribe(
+    options: SubscribeOptions = {},
+  ): AsyncIterableIterator<AppliedCommand<Command, Result>> {
+    checkOptions('subscribe', options, { signal: CALL_KINDS.signal })
+    this.#aborter.signal.throwIfAborted()
+    const { signal } = options
+    const onAbort = (): void => subscription.cancel({ error: signal?.reason })
+    const subscription = new Subscription<AppliedCommand<Command, Result>>(() => {
+      this.#subscriptions.delete(subscription)
+      signal?.removeEventListener('abort', onAbort)
+    })
+    this.#subscriptions.add(subscription)
+    signal?.addEventListener('abort', onAbort)
+    if (signal?.aborted === true) onAbort()
+    return subscription
   }
 
   /** Puts the newest rules that this program knows in force. */
   async activate(options: CallOptions = {}): Promise<void> {
-    const { version } = this.#definition
-    if (version > this.#version) await this.#propose({ version }, options)
+    checkOptions('activate', options, CALL_KINDS)
+    const version = this.#knownVersion
+    if (version > this.version) await this.#proposer.propose(JSON.stringify({ version }), options)
+  }
+
+  /**
+   * Moves the machine to format 2, for good. Programs that use raftbase 0.2.0 stop with
+   * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at its start.
+   */
+  async upgrade(options: CallOptions = {}): Promise<void> {
+    checkOptions('upgrade', options, CALL_KINDS)
+    this.#aborter.signal.throwIfAborted()
+    const { clock } = this.#caller
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
+    if (this.format !== 2) await this.#checkpoints.withRoom(() => this.#beginFormat2(options))
+    await this.#follower.catchUp(options)
+    while (this.#follower.ledger.needsOldKeys) {
+      options.signal?.throwIfAborted()
+      if (clock.monotonicMs() >= deadlineMs) {
+        throw new RaftbaseError('OUTCOME_UNKNOWN', 'no snapshot of format 2 was stored in time')
+      }
+      await this.#proposer.checkpoint()
+    }
   }
 
   close(): void {
@@ -117,192 +186,96 @@ export class Machine<State, Command, Result> {
     this.close()
   }
 
-  async #propose(entry: MachineEntry, options: CallOptions): Promise<Result> {
-    this.#mustFollow()
-    if (this.#proposals.size >= PROPOSALS_MAX) {
-      throw new RaftbaseError('OVERLOADED', 'too many commands wait for their results')
-    }
-    const id = this.#caller.newId()
-    const { promise, ...proposal } = Promise.withResolvers<Result>()
-    // Heard of below, unless the entry could not be written.
-    promise.catch(() => undefined)
-    this.#proposals.set(id, proposal)
+  async #beginFormat2(options: CallOptions): Promise<void> {
     try {
-      const revision = await this.#log.append(id, entry, options)
-      await this.#arrival(revision)
-      if (this.#proposals.has(id)) throw resultLost()
-      return await promise
-    } finally {
-      this.#proposals.delete(id)
-    }
-  }
-
-  #mustFollow(): void {
-    if (this.#failure !== undefined) throw this.#failure.error
-  }
-
-  /** Resolves once what is at `revision` has been applied here. */
-  async #arrival(revision: number): Promise<void> {
-    this.#mustFollow()
-    if (this.#applied >= revision) return
-    const late = new AbortController()
-    const arrived = new Promise<void>((resolve) => {
-      this.#readers.push({ revision, wake: resolve })
-    })
-    await Promise.race([arrived, this.#caller.pause(ARRIVAL_MS, late.signal)])
-    late.abort()
-    this.#mustFollow()
-    if (this.#applied < revision) {
-      throw new RaftbaseError('OUTCOME_UNKNOWN', 'what was committed has not arrived here in time')
-    }
-  }
-
-  /** Begins, or catches up with what can no longer be followed; returns the revision up to which the state is complete. */
-  async #load(): Promise<number> {
-    const { snapshot, entries, revision } = await this.#log.load()
-    if (snapshot !== undefined && snapshot.revision > this.#applied) {
-      if (!this.#knows(snapshot.version)) return revision
-      const definition = this.#definition
-      this.#state =
-        definition.restore === undefined
-          ? (snapshot.state as State)
-          : definition.restore(snapshot.state)
-      this.#version = snapshot.version
-      this.#arrived(snapshot.revision)
-    }
-    for (const entry of entries) this.#apply(entry)
-    return revision
-  }
-
-  async #follow(from: number): Promise<void> {
-    const { signal } = this.#aborter
-    for (let since = from; this.#failure === undefined; ) {
-      try {
-        const options = { prefix: this.#log.prefix, since, signal }
-        for await (const change of changesOf(this.#caller, this.#keys, options)) {
-          if (change.type === 'put') this.#apply(this.#log.placed(change.entry.raw))
-        }
-      } catch (error) {
-        const isBehind = error instanceof RaftbaseError && error.code === 'REVISION_COMPACTED'
-        if (isBehind) since = await this.#reload()
-        else this.#end({ error })
-      }
-    }
-  }
-
-  async #reload(): Promise<number> {
-    try {
-      return await this.#load()
+      await this.#storage.beginFormat2('always', options)
     } catch (error) {
-      this.#end({ error })
-      return 0
+      // Covered commands were kept only for 0.2.0 programs, and the caller says that none is left.
+      const { coveredRevision } = this.#follower.ledger
+      if (hasCode(error, 'NO_SPACE')) await this.#storage.dropEntries('oldEntry', coveredRevision)
+      throw error
     }
   }
 
-  #apply({ id, revision, entry }: PlacedEntry): void {
-    if (revision <= this.#applied || this.#failure !== undefined) return
-    const { command, version } = entry
-    if (version !== undefined && !this.#knows(version)) return
-    const proposal = this.#proposals.get(id)
-    if (version !== undefined) this.#version = Math.max(this.#version, version)
-    else if (!this.#run(command as Command, proposal)) return
-    if (version !== undefined) proposal?.resolve(undefined as Result)
-    this.#proposals.delete(id)
-    this.#arrived(revision)
-    if (++this.#count % this.#snapshotEvery === 0 && proposal !== undefined) void this.#save()
-  }
-
-  /** The state has everything up to here. */
-  #arrived(revision: number): void {
-    this.#applied = revision
-    const ready = this.#readers.filter((reader) => reader.revision <= revision)
-    if (ready.length === 0) return
-    this.#readers = this.#readers.filter((reader) => reader.revision > revision)
-    for (const { wake } of ready) wake()
-  }
-
-  /** Returns whether the state can be trusted after it. */
-  #run(command: Command, proposal: Proposal<Result> | undefined): boolean {
-    try {
-      const result = this.#definition.apply(this.#state, command, this.#version)
-      if (isPromise(result)) {
-        // It goes on by itself, and what it still does must not end the program.
-        result.then(undefined, () => undefined)
-        this.#end({ error: lateResult(this.#definition.name) })
-        return false
-      }
-      proposal?.resolve(result)
-    } catch (error) {
-      // The same everywhere: it is what the command gives.
-      proposal?.reject(error)
+  async #restore(head: Head | OldHead, pieces: readonly Uint8Array[]): Promise<void> {
+    if ('index' in head) await this.#pacer.run(this.#replica.restore(head, pieces))
+    else this.#replica.restoreOld(head, pieces)
+    this.#checkpoints.restored()
+    this.#scheduleTick()
+    const message =
+      'this program fell behind and went on from a snapshot: subscribe again, then read the state'
+    for (const subscription of this.#subscriptions) {
+      subscription.end({ error: new RaftbaseError('REVISION_COMPACTED', message) })
     }
-    return true
   }
 
-  /** Whoever does not know the rules in force would come to another state than the others. */
-  #knows(version: number): boolean {
-    const { name, version: known } = this.#definition
-    if (version <= known) return true
-    const error = new RaftbaseError(
-      'LEVEL_UNSUPPORTED',
-      `the machine ${name} follows version ${version} of its rules, and this program knows ${known}`,
-      { details: { machine: name, version, known } },
-    )
-    this.#end({ error })
-    return false
+  async #apply(entry: LogEntry, isLive: boolean): Promise<void> {
+    const [replica, checkpoints] = [this.#replica, this.#checkpoints]
+    const batch = this.#proposer.claim(entry.key)
+    const { commandCount } = replica
+    let position = 0
+    const tell = (outcome: Outcome): void => {
+      const proposal = outcome.timer === undefined ? batch?.[position++] : undefined
+      if (outcome.hasThrown) proposal?.reject(detach(outcome.value))
+      else proposal?.resolve(detach(outcome.value))
+      this.#publish(outcome)
+    }
+    await this.#pacer.run(replica.apply(entry, tell))
+    const isOwn = batch !== undefined
+    await checkpoints.applied(entry, { isOwn, isLive })
+    this.#aborter.signal.throwIfAborted()
+    this.#scheduleTick()
+    if (checkpoints.lastIndex === replica.index) this.#quietAlarm.clear()
+    else if (isOwn && replica.commandCount > commandCount && this.#quietAlarm.atMs === Infinity) {
+      this.#quietAlarm.set(this.#caller.clock.monotonicMs() + checkpoints.quietMs)
+    }
   }
 
-  async #save(): Promise<void> {
-    // Before anything waits: the state goes on.
-    const copy = this.#copyOfState()
-    if (copy === undefined) return
+  #publish({ line, timer, hasThrown, value }: Outcome): void {
+    if (line === undefined) return
+    const { now, version, commandCount: number } = this.#replica
+    for (const subscription of this.#subscriptions) {
+      // The command that `apply` was given may have become part of the state.
+      const command = (JSON.parse(line) as Item).command as Command
+      const result = hasThrown ? undefined : (detach(value) as Result)
+      const error = hasThrown ? detach(value) : undefined
+      subscription.push({ command, result, error, now, number, version, timer }, line.length)
+    }
+  }
+
+  #now(): number {
+    const { clock } = this.#caller
+    return Math.floor(Math.max(clock.wallMs(), clock.monotonicMs() + this.#timeOffsetMs))
+  }
+
+  #scheduleTick(): void {
+    const { now, nextTimerMs } = this.#replica
+    const monotonicMs = this.#caller.clock.monotonicMs()
+    this.#timeOffsetMs = Math.max(this.#timeOffsetMs, now - monotonicMs)
+    if (!this.#mayTick || this.#aborter.signal.aborted) return
+    this.#timerAlarm.set(monotonicMs + nextTimerMs - this.#now())
+  }
+
+  /** Any entry fires the timers that are due by its time, so an empty one is enough. */
+  async #tick(): Promise<void> {
+    this.#mayTick = false
     try {
-      await this.#log.save({ revision: this.#applied, version: this.#version, ...copy })
+      if (this.#replica.nextTimerMs <= this.#now()) await this.#proposer.propose('', {})
     } catch {
-      // Another program was quicker, or the next snapshot replaces it.
+      // The timer stays in the state until an entry of this program or of another gets through.
+      await this.#caller.pause(TICK_RETRY_MS, this.#aborter.signal)
     }
-  }
-
-  /** A state that cannot be kept ends the machine, whose log would grow for ever, and not the program. */
-  #copyOfState(): { readonly state: Json } | undefined {
-    const definition = this.#definition
-    try {
-      const state =
-        definition.snapshot === undefined ? (this.#state as Json) : definition.snapshot(this.#state)
-      return { state: structuredClone(state) }
-    } catch (cause) {
-      this.#end({ error: noSnapshot(definition.name, cause) })
-      return undefined
-    }
+    this.#mayTick = true
+    this.#scheduleTick()
   }
 
   #end(failure: { readonly error: unknown } | undefined): void {
-    if (this.#failure !== undefined) return
-    this.#failure = failure ?? { error: closedError() }
-    this.#aborter.abort()
-    const { error } = this.#failure
-    for (const { reject } of this.#proposals.values()) reject(error)
-    for (const { wake } of this.#readers.splice(0)) wake()
+    if (this.#aborter.signal.aborted) return
+    this.#aborter.abort(failure?.error ?? closedError())
+    this.#timerAlarm.clear()
+    this.#quietAlarm.clear()
+    for (const subscription of this.#subscriptions) subscription.end(failure)
     if (failure === undefined) this.#ended.resolve()
-    else this.#ended.reject(error)
+    else this.#ended.reject(failure.error)
   }
-}
-
-/** This program was so far behind that it went on from a snapshot of another, which has the command in it. */
-function resultLost(): RaftbaseError {
-  const message = 'the command has been applied, and its result is known to other programs only'
-  return new RaftbaseError('OUTCOME_UNKNOWN', message)
-}
-
-function noSnapshot(machine: string, cause: unknown): RaftbaseError {
-  const message =
-    'the state cannot be copied for a snapshot: let snapshot return JSON, and throw nothing'
-  return new RaftbaseError('INTERNAL', message, { details: { field: 'snapshot', machine }, cause })
-}
-
-/** The command stands in the log, and every program applies it once its `apply` can. */
-function lateResult(machine: string): RaftbaseError {
-  const message =
-    'apply has returned a promise, and what comes later has no place in the order of commands: let it return its result'
-  return new RaftbaseError('INTERNAL', message, { details: { field: 'apply', machine } })
 }

@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import type { Caller } from '../client/caller.ts'
-import { MACHINES_PREFIX } from '../client/machine-log.ts'
+import { MACHINES_PREFIX } from '../client/machine/layout.ts'
 import { RANGE } from '../client/methods.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
 

@@ -13,7 +13,7 @@ export const PLACE_KEY = Buffer.from('raftbase-migrate/place')
 
 export const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } as const
 
-/** Where client/machine-log.ts keeps state machines. */
+/** Where client/machine/layout.ts keeps state machines. */
 export const MACHINE_PREFIX = Buffer.from('machine/')
 
 export function isBookkeeping(key: Uint8Array): boolean {
@@ -44,7 +44,7 @@ export function mustBeCopyable({ key, value }: KeyValue): void {
   if (isOfMachine) {
     throw new RaftbaseError(
       'CONDITION_FAILED',
-      `the source holds a state machine (key ${quoteKey(key)}), whose commands are ordered by revisions, and a copy gives keys new revisions: move this cluster with "raftbase snapshot save" and "raftbase snapshot restore"`,
+      `the source holds a state machine (key ${quoteKey(key)}), whose commands are ordered by revisions, and a copy gives keys new revisions: call upgrade() on the machine first, or move this cluster with "raftbase snapshot save" and "raftbase snapshot restore"`,
     )
   }
 }

@@ -9,6 +9,7 @@ import { decodeOwner, decodeCheckpoint } from './bookkeeping.ts'
 import { Copy, mustNotBeBehind } from './copy.ts'
 import { isBookkeeping, MACHINE_PREFIX, mustBeCopyable, OWNER_KEY } from './keys.ts'
 import { listLeases } from './leases.ts'
+import { isSameCounter } from './machine-logs.ts'
 import { RAISE_REVISION } from './methods.ts'
 import { countKeys, currentRevision, pagesOf, pairsOf, readRange } from './pages.ts'
 import type { Report } from './progress.ts'
@@ -107,6 +108,7 @@ async function earlierSwitch(source: Side, target: Side): Promise<Switched | und
   for await (const pairs of pairsOf({ source, target }, { revision: sourceRevision })) {
     for (const { source: left, target: right } of pairs) {
       if (left === undefined || right === undefined) return undefined
+      if (isSameCounter(left, right)) continue
       if (left.lease !== right.lease || !equalBytes(left.value, right.value)) return undefined
     }
   }

@@ -7,6 +7,7 @@ import type { Copy } from './copy.ts'
 import { quoteKey } from './keys.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { KeptLeases, leaseRanOut, readGrants } from './leases.ts'
+import { MachineLogs } from './machine-logs.ts'
 import { countKeys, isCopied, pairsOf } from './pages.ts'
 
 const LOOK_MS = 100
@@ -27,12 +28,14 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
     if (copy.writeCount !== writeCount) throw stillWritten(copy)
   }
   await target.seal()
-  const leased = await compare(copy)
+  const machines = new MachineLogs()
+  const leased = await compare(copy, machines)
   const grants = await readGrants(source, leased.leases)
   report({ type: 'leasing', leases: grants.size, keys: leased.count })
   // Each lease that runs out in the source takes one more revision there, which a watcher may still see.
   await target.raise(source.revision + grants.size + 2)
   await target.moveTo({ ...target.place, stage: 'switch' })
+  for (const changes of machines.writes(target.place)) await target.write(changes)
   const leases = new KeptLeases(target.side, grants)
   try {
     await leases.grant()
@@ -76,7 +79,10 @@ async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
 }
 
 /** Throws unless the target has the keys and values of the source, and no others. */
-async function compare({ source, target, report }: Copy): Promise<LeasedKeys> {
+async function compare(
+  { source, target, report }: Copy,
+  machines: MachineLogs,
+): Promise<LeasedKeys> {
   const { revision } = target.place
   const leased = new LeasedKeys()
   const total = await countKeys(source, { revision: BigInt(revision) })
@@ -88,6 +94,7 @@ async function compare({ source, target, report }: Copy): Promise<LeasedKeys> {
         throw changedByOthers(pair.key)
       }
       leased.add(pair.source!)
+      machines.add(pair.source!)
     }
     keys += pairs.length
     report({ type: 'comparing', keys, total })

@@ -221,8 +221,13 @@ test('what could not be kept, or not be logged, is refused at once', async () =>
     const put = member.kv.put('a', value as never)
     await expect(put).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   }
-  const jobs = { name: 'jobs', version: 1, initial: () => new Map(), apply: () => undefined }
-  await expect(member.machine(jobs)).rejects.toThrow(/give snapshot and restore/)
+  const jobs = {
+    name: 'jobs',
+    version: 1,
+    initial: () => ({ seen: new WeakSet() }),
+    apply: () => undefined,
+  }
+  await expect(member.machine(jobs)).rejects.toThrow(/state\.seen is an instance of WeakSet/)
   const [settings] = await settingsOf(1)
   const logger = { info() {} } as never
   await expect(startMember({ ...settings, logger })).rejects.toThrow(/logger has no debug, warn/)

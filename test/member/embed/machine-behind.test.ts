@@ -56,16 +56,17 @@ test('it says that the result of its command is lost, and has the state that eve
   const [other] = await open()
   expect(await behind.propose(1)).toBe(1)
   channel.isDeaf = true
+  const applied = behind.subscribe()
   const lost = behind.propose(2)
   lost.catch(() => undefined)
   await expect.poll(() => other.read(({ sum }) => sum), WITHIN).toBe(3)
-  const { revision: before } = await member.kv.put('now', '')
-  expect(await other.propose(4)).toBe(7)
-  const snapshotRevision = async (): Promise<number> => {
-    const { value } = await member.kv.get('machine/sum/snapshot')
-    return (JSON.parse(value ?? '{}') as { readonly revision: number }).revision
+  const coveredCount = async (): Promise<number> => {
+    await other.propose(0)
+    const { value = '' } = await member.kv.get('machine/sum/v2/head')
+    return Number(/"index":(\d+)/.exec(value)?.[1])
   }
-  await expect.poll(snapshotRevision, WITHIN).toBeGreaterThan(before)
+  expect(await other.propose(4)).toBe(7)
+  await expect.poll(coveredCount, WITHIN).toBeGreaterThan(2)
   const { revision } = await member.kv.put('now', '')
   const compacted = await fetch(`http://${settings!.apiAddr}/v1/compaction`, {
     method: 'POST',
@@ -75,6 +76,7 @@ test('it says that the result of its command is lost, and has the state that eve
   expect(compacted.status).toBe(200)
   channel.hearAgain()
   await expect(lost).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await expect(applied.next()).rejects.toMatchObject({ code: 'REVISION_COMPACTED' })
   expect(await behind.read(({ sum }) => sum)).toBe(7)
   expect(await behind.propose(1)).toBe(8)
 })

@@ -56,16 +56,16 @@ test('a program that comes later begins from a snapshot and what came after it',
   const { member } = await emptied()
   const machine = await member.machine(stock(5000))
   for (let i = 0; i < 12; i++) {
-    const orders = Array.from({ length: 100 }, (_, n) => machine.propose({ buyer: `${i}/${n}` }))
+    const orders = Array.from({ length: 100 }, (_, n) =>
+      machine.propose({ buyer: `${i}/${n}`, note: 'x'.repeat(1000) }),
+    )
     await Promise.all(orders)
   }
-  await expect.poll(() => member.kv.get('machine/stock/snapshot')).toMatchObject({ version: 1 })
-  const { revision } = await member.kv.put('now', '')
+  await expect.poll(() => member.kv.get('machine/stock/v2/head')).toMatchObject({ version: 1 })
   const later = await member.machine(stock(0))
   expect(await later.read((state) => state.buyers)).toEqual(
     await machine.read((state) => state.buyers),
   )
-  expect(revision).toBeGreaterThan(1200)
   machine.close()
   later.close()
   await expect(machine.propose({ buyer: 'x' })).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })

@@ -1,0 +1,215 @@
+// Keeps a machine in bounded space and its replicas equal. An entry may ask for a checkpoint: every
+// program then digests its state, the proposer stores it as the snapshot, and the others compare.
+// A checkpoint is due when the log has grown in proportion to the state, so its cost per command is
+// constant.
+
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { Follower, MachineParts } from './follower.ts'
+import type { Head, LogEntry } from './layout.ts'
+import { OldSnapshots } from './old-snapshots.ts'
+import type { Pacer } from './pacing.ts'
+import type { Replica } from './replica.ts'
+
+const LOG_BYTES_MIN = 1024 * 1024
+const LOG_PER_STATE = 2
+const OLD_SNAPSHOT_ENTRIES = 1000
+/** The writer of a snapshot counts as gone when no piece has come for so long. */
+const PATIENCE_MS = 2000
+/** A quiet machine has a checkpoint after so long, or after a millisecond per byte of its state. */
+const QUIET_MS_MIN = 5000
+const DIGESTS_MAX = 16
+/** A program asks for a trim of the history whenever it has appended so much. */
+const TRIM_EVERY_BYTES = 512 * 1024
+/** A member needs a moment to free the memory of trimmed history. */
+const SWEEP_MS = 50
+const RECLAIMS_MAX = 4
+
+interface CheckpointsOptions extends MachineParts {
+  readonly follower: Follower
+  readonly pacer: Pacer
+  readonly replica: Pick<
+    Replica<never, never, never>,
+    'encode' | 'encodeOld' | 'index' | 'commandCount' | 'version'
+  >
+  /** Tests and simulations ask for a checkpoint after so many entries. */
+  readonly entriesMax: number | undefined
+}
+
+export class Checkpoints {
+  readonly #options: CheckpointsOptions
+  readonly #old: OldSnapshots
+  /** This program's digests that wait for a snapshot to be compared with, by index. */
+  readonly #digests = new Map<number, { readonly digest: string; readonly commandCount: number }>()
+  /** Up to this command the state is known to equal a snapshot. */
+  #agreedCount = 0
+  #oldCount = 0
+  #sinceBytes = 0
+  #untrimmedBytes = 0
+  #awaitedUntilMs = -Infinity
+  #reclaiming: Promise<void> | undefined
+  /** The index of the last checkpoint, whether its snapshot was stored or not. */
+  lastIndex = 0
+  /** The last snapshot that this program has begun to store. */
+  saving: Promise<void> = Promise.resolve()
+
+  constructor(options: CheckpointsOptions) {
+    this.#options = options
+    this.#old = new OldSnapshots(options.keys, options.storage, options.caller.clock)
+  }
+
+  get isDue(): boolean {
+    const { replica, entriesMax = Infinity } = this.#options
+    const hasGrown =
+      this.#sinceBytes >= this.#logBytesMax || replica.index + 1 - this.lastIndex >= entriesMax
+    return hasGrown && this.awaitedMs === 0
+  }
+
+  /** Whether commands must wait for a snapshot. This backpressure is what bounds the log. */
+  get isOverdue(): boolean {
+    const { uncoveredBytes, format } = this.#options.follower.ledger
+    return format === 2 && uncoveredBytes >= 1.5 * this.#logBytesMax + LOG_BYTES_MIN
+  }
+
+  /** How much longer the snapshot of the last checkpoint is waited for, or 0. */
+  get awaitedMs(): number {
+    if (this.lastIndex <= this.storedIndex) return 0
+    return Math.max(0, this.#awaitedUntilMs - this.#options.caller.clock.monotonicMs())
+  }
+
+  get storedIndex(): number {
+    return this.#options.follower.ledger.head?.index ?? 0
+  }
+
+  get quietMs(): number {
+    return Math.max(QUIET_MS_MIN, this.#stateBytes)
+  }
+
+  get #stateBytes(): number {
+    return this.#options.follower.ledger.head?.bytes ?? 0
+  }
+
+  get #logBytesMax(): number {
+    return Math.max(LOG_BYTES_MIN, LOG_PER_STATE * this.#stateBytes)
+  }
+
+  restored(): void {
+    const { index, commandCount } = this.#options.replica
+    this.lastIndex = index
+    this.#agreedCount = commandCount
+    this.#sinceBytes = 0
+  }
+
+  /** No further entry may be applied until this has resolved. */
+  async applied(
+    entry: LogEntry,
+    { isOwn, isLive }: Record<'isOwn' | 'isLive', boolean>,
+  ): Promise<void> {
+    const { replica, pacer, caller, entriesMax = OLD_SNAPSHOT_ENTRIES } = this.#options
+    if (isOwn) this.#appended(entry.bytes)
+    if (entry.header === undefined) {
+      if (++this.#oldCount % entriesMax !== 0 || !isOwn) return
+      const place = { revision: entry.revision, version: replica.version }
+      // Another program may be quicker, and the next snapshot makes up for one that has failed.
+      this.#old.save(place, replica.encodeOld()).catch(() => undefined)
+      return
+    }
+    this.#sinceBytes += entry.bytes
+    if (entry.header.checkpointAfter !== this.lastIndex) return
+    const { index, commandCount } = replica
+    this.lastIndex = index
+    this.#sinceBytes = 0
+    const startMs = caller.clock.monotonicMs()
+    if (isLive || isOwn) {
+      this.#awaitedUntilMs = Infinity
+      const blocks = isOwn ? [] : undefined
+      const encoded = await pacer.run(replica.encode(blocks))
+      this.#digests.set(index, { digest: encoded.digest, commandCount })
+      if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))
+      if (blocks !== undefined) {
+        this.saving = this.#save({ ...encoded, index, lastKey: entry.key }, blocks, entry.revision)
+        // If snapshots go on failing, one becomes overdue, and `propose` rejects with its error.
+        this.saving.catch(() => undefined)
+      }
+    }
+    // The writer may need longer to encode the state than this program did.
+    const nowMs = caller.clock.monotonicMs()
+    this.#awaitedUntilMs = nowMs + (nowMs - startMs) + PATIENCE_MS
+  }
+
+  pieceWritten(): void {
+    this.#awaitedUntilMs = this.#options.caller.clock.monotonicMs() + PATIENCE_MS
+  }
+
+  /** Throws MACHINE_DIVERGED if this program had another state at the snapshot's checkpoint. */
+  compare({ index, digest }: Head): void {
+    const own = this.#digests.get(index)
+    if (own === undefined) return
+    if (own.digest === digest) {
+      this.#agreedCount = own.commandCount
+      return
+    }
+    const machine = this.#options.storage.layout.name
+    const details = { machine, afterCommand: this.#agreedCount, untilCommand: own.commandCount }
+    const message = `the state of the machine ${machine} came to differ from another program's after command ${details.afterCommand} and up to command ${details.untilCommand}: make initial and apply deterministic, then open the machine again`
+    throw new RaftbaseError('MACHINE_DIVERGED', message, { details })
+  }
+
+  /** Runs `write`, and again after freeing what the machine no longer needs if the store is full. */
+  async withRoom<T>(write: () => Promise<T>): Promise<T> {
+    const { caller, signal } = this.#options
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await write()
+      } catch (error) {
+        if (!hasCode(error, 'NO_SPACE') || attempt === RECLAIMS_MAX) throw error
+      }
+      this.#reclaiming ??= this.#reclaim().finally(() => (this.#reclaiming = undefined))
+      await this.#reclaiming
+      await caller.pause(SWEEP_MS * 2 ** attempt, signal)
+    }
+  }
+
+  async #save(head: Omit<Head, 'pieces'>, blocks: Uint8Array[], revision: number): Promise<void> {
+    const { storage, follower } = this.#options
+    const stored = { after: this.storedIndex, headRevision: follower.ledger.headRevision }
+    await storage.dropPieces({ ...stored, until: head.index - 1 })
+    try {
+      if (
+        !(await storage.maybeSave(head, blocks, {
+          ...stored,
+          withRoom: (write) => this.withRoom(write),
+        }))
+      )
+        return
+    } catch (error) {
+      await storage.dropPieces({ ...stored, until: head.index })
+      throw error
+    }
+    await this.#dropCovered(revision)
+    this.#appended(head.bytes)
+  }
+
+  async #reclaim(): Promise<void> {
+    const { storage, follower } = this.#options
+    const { head, oldHead, coveredRevision, headRevision } = follower.ledger
+    const until = this.awaitedMs === 0 ? this.lastIndex : this.lastIndex - 1
+    await storage.dropPieces({ after: this.storedIndex, until, headRevision })
+    if (head !== undefined) await this.#dropCovered(coveredRevision)
+    else if (oldHead !== undefined) await this.#old.reclaim(oldHead)
+    await storage.maybeTrimHistory()
+  }
+
+  async #dropCovered(revision: number): Promise<void> {
+    const { storage } = this.#options
+    await storage.dropEntries('entry', revision - 1)
+    await storage.dropEntries('oldEntry', revision)
+  }
+
+  #appended(bytes: number): void {
+    this.#untrimmedBytes += bytes
+    if (this.#untrimmedBytes < TRIM_EVERY_BYTES) return
+    this.#untrimmedBytes = 0
+    // The next trim makes up for one that has failed, and `withRoom` reports a lasting failure.
+    this.#options.storage.maybeTrimHistory().catch(() => undefined)
+  }
+}
