@@ -77,7 +77,10 @@ export function restrictionOf(value: object): Restriction | undefined {
   if (Object.isExtensible(value)) return undefined
   // A typed array with elements cannot be sealed, whatever some versions of V8 report.
   if (ArrayBuffer.isView(value)) return 'preventExtensions'
-  if (Object.isFrozen(value)) return 'freeze'
+  // V8 calls a sealed array without elements frozen, although its length can still change.
+  const canResize =
+    Array.isArray(value) && Object.getOwnPropertyDescriptor(value, 'length')!.writable
+  if (Object.isFrozen(value) && !canResize) return 'freeze'
   return Object.isSealed(value) ? 'seal' : 'preventExtensions'
 }
 
