@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { MachineDefinition } from '../../member/src/client/machine-definition.ts'
 import { simulateMachine } from '../../member/src/simulator/simulate-machine.ts'
+import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
 
 interface Account {
   balance: number
@@ -38,7 +39,7 @@ test('a machine that depends on more than its state and commands is found out', 
   const apply: typeof ACCOUNT.apply = (state, amount) =>
     (state.balance += amount + (++calls % 7 === 0 ? 1 : 0))
   await expect(simulateMachine({ ...ACCOUNT, apply }, { seed: 1, command })).rejects.toThrow(
-    /^seed 1: (?:command \d+ has another result|programs have come to other states)$/,
+    /^seed 1: command \d+ \(-?\d+, version 1\) has another result/,
   )
 })
 
@@ -48,4 +49,61 @@ test.each([
 ])('an apply that %s is refused', async (_, apply, message) => {
   const definition = { ...ACCOUNT, apply: apply as never }
   await expect(simulateMachine(definition, { seed: 1, command })).rejects.toThrow(message)
+})
+
+interface Alarms {
+  readonly pending: Map<number, { readonly setAt: Date; readonly lot: number }>
+  rings: bigint
+}
+
+/** Every alarm rings again and again, so timers are still pending at the end. */
+const ALARMS: MachineDefinition<Alarms, { id: number; isRing?: true }, unknown> = {
+  name: 'alarms',
+  version: 3,
+  initial: () => ({ pending: new Map(), rings: 0n }),
+  apply(state, { id, isRing }, version, { now, random, setTimer, clearTimer }) {
+    if (isRing) state.rings += BigInt(version)
+    else if (state.pending.delete(id)) return clearTimer(`alarm ${id}`)
+    setTimer(`alarm ${id}`, 2000 * random(), { id, isRing: true })
+    return state.pending.set(id, { setAt: new Date(now), lot: random() })
+  },
+}
+
+test.each(Array.from({ length: IS_NIGHTLY ? 30 : 1 }, (_, i) => SEED + i))(
+  'every version runs, with time, randomness, timers and a state that is not JSON, seed %i',
+  async (seed) => {
+    const report = await simulateMachine(ALARMS, { seed, command: (draw) => ({ id: draw(5) }) })
+    expect(Object.keys(report.appliedByVersion)).toEqual(['1', '2', '3'])
+    expect(report.timersFired).toBeGreaterThan(0)
+  },
+)
+
+const outside = { calls: 0 }
+
+test.each<[string, Partial<typeof ACCOUNT>, RegExp]>([
+  [
+    'a middle version that is not deterministic',
+    {
+      version: 3,
+      apply(state, _, version) {
+        if (version === 2) state.balance = ++outside.calls
+        return 0
+      },
+    },
+    /other states after command \d+ \(-?\d+, version 2\)/,
+  ],
+  [
+    'a restore that loses data',
+    { snapshot: () => null, restore: ACCOUNT.initial },
+    /restore must bring back/,
+  ],
+  [
+    'a state that cannot be kept',
+    { apply: (state) => Object.assign(state, { pattern: /x/ }).balance },
+    /: state\.pattern is an instance of RegExp/,
+  ],
+])('%s is found out', async (_, mistake, message) => {
+  await expect(simulateMachine({ ...ACCOUNT, ...mistake }, { seed: 1, command })).rejects.toThrow(
+    message,
+  )
 })

@@ -40,6 +40,11 @@ export class Programs {
     this.#frontEnd = new FrontEnd({ world, prng: this.cluster.fork(), electionMs: plan.electionMs })
   }
 
+  /** How long `run` injects faults. */
+  get chaosMs(): number {
+    return this.#plan.chaosMs
+  }
+
   /** Runs them under faults, and then until each has ended. Rejects with what any of them, or a checker, found wrong. */
   async run(programs: readonly (() => Promise<void>)[]): Promise<void> {
     for (const member of this.cluster.members) member.start()

@@ -1,20 +1,27 @@
-// Runs the state machine of an application on a simulated cluster: members crash, stop and are cut off, messages are lost and
-// late, and programs come and go, all of it from one seed. At the end every program must have come to the same state, and each
-// command that was acknowledged must have been applied once, with the result that its proposer was told.
+// Runs the state machine of an application on a simulated cluster, all from one seed: members
+// crash and are cut off, messages are lost and late, programs come and go, and each version of the
+// rules is activated in turn. Every program must come to the same state, and each acknowledged
+// command must be applied once, with the result that its proposer was told.
 
 import { isDeepStrictEqual } from 'node:util'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { Keys } from '../client/keys.ts'
 import { Machine } from '../client/machine.ts'
+import { isPassing } from '../client/machine/follower.ts'
 import { checkDefinition, type MachineDefinition } from '../client/machine-definition.ts'
+import { checkArgument, FUNCTION, isWhole } from '../client/options.ts'
+import { commandText, type Envelope, MachineJournal, type Tracked } from './machine-journal.ts'
 import { Programs } from './programs.ts'
 
 export interface MachineSimulation<Command, State> {
   /** The same seed gives the same run. */
   readonly seed: number
-  /** What a client proposes next: `draw(n)` is a number from 0 to n - 1. */
-  readonly command: (draw: (bound: number) => number) => Command
+  /**
+   * Returns what a client proposes next. `draw(n)` is a number from 0 to n - 1. `version` is that of
+   * the rules in force; a newer one may be activated before the command is applied.
+   */
+  readonly command: (draw: (bound: number) => number, version: number) => Command
   /** Judges the state at the end, and throws if it cannot be. */
   readonly check?: (state: State) => void
   /** 3 unless given. */
@@ -24,29 +31,36 @@ export interface MachineSimulation<Command, State> {
 export interface MachineReport {
   readonly proposed: number
   readonly acknowledged: number
+  /** How many proposed commands each version of the rules has applied. */
+  readonly appliedByVersion: Readonly<Record<number, number>>
+  readonly timersFired: number
   readonly virtualSeconds: number
 }
 
-/** The command of the application with a number, by which it is found again. */
-type Numbered<Command> = { readonly n: number; readonly command: Command }
-
-interface Told {
-  readonly n: number
-  readonly outcome: 'done' | 'threw' | 'undone' | 'unknown'
-  readonly result: unknown
-}
+type Opened<State, Command> = Machine<Tracked<State>, Envelope<Command>, unknown>
 
 const REST_MS = 400
+const RETRY_MS = 1000
 /** So few that a run has several. */
 const SNAPSHOT_EVERY = 20
+const COMMANDS_PER_VERSION_MIN = 20
+const VERSIONS_MAX = 100
 
-/** Rejects with what is wrong, and the seed. */
+/**
+ * Rejects with what is wrong, and the seed. It runs every version of the rules from 1 on; of more
+ * than 100, it runs the first and the newest 99.
+ */
 export async function simulateMachine<State, Command, Result>(
   definition: MachineDefinition<State, Command, Result>,
   options: MachineSimulation<Command, State>,
 ): Promise<MachineReport> {
   try {
     checkDefinition(definition)
+    checkArgument('simulateMachine', 'command', options.command, FUNCTION)
+    checkArgument('simulateMachine', 'programs', options.programs ?? 1, {
+      accepted: 'a whole number from 1',
+      isIt: isWhole(1),
+    })
     return await new Simulation(definition, options).run()
   } catch (error) {
     throw new Error(`seed ${options.seed}: ${(error as Error).message}`, { cause: error })
@@ -54,122 +68,149 @@ export async function simulateMachine<State, Command, Result>(
 }
 
 class Simulation<State, Command, Result> {
-  readonly #definition: MachineDefinition<State, Command, Result>
   readonly #options: MachineSimulation<Command, State>
   readonly #programs: Programs
+  readonly #journal: MachineJournal<State, Command, Result>
   readonly #prng: Prng
-  readonly #told: Told[] = []
+  /** The versions that are still to be activated, in order. */
+  readonly #versions: number[]
+  /** By the id of the command. One whose outcome is unknown is in neither. */
+  readonly #acknowledged = new Map<number, unknown>()
+  readonly #refused = new Map<number, unknown>()
+  /** The newest rules that a program knows if it starts now. */
+  #deployed = 1
   #count = 0
 
   constructor(
     definition: MachineDefinition<State, Command, Result>,
     options: MachineSimulation<Command, State>,
   ) {
-    this.#definition = definition
     this.#options = options
-    this.#programs = new Programs(options.seed, { leases: false })
+    // With leases the cluster begins at the newest feature level, which machines need too.
+    this.#programs = new Programs(options.seed, { leases: true })
+    this.#journal = new MachineJournal(definition, (error) => this.#world.fail(error))
     this.#prng = new SeededPrng(options.seed)
+    const length = Math.min(definition.version, VERSIONS_MAX) - 1
+    this.#versions = Array.from({ length }, (_, i) => definition.version - length + 1 + i)
+  }
+
+  get #world() {
+    return this.#programs.cluster.world
   }
 
   async run(): Promise<MachineReport> {
-    const { programs = 3 } = this.#options
-    await this.#programs.run(Array.from({ length: programs }, (_, i) => () => this.#program(i)))
-    await this.#programs.settle(this.#judge(), 'the state cannot be read in the end')
+    const programs = this.#programs
+    const clients = Array.from({ length: this.#options.programs ?? 3 }, (_, i) => i)
+    await programs.run([
+      ...clients.map((i) => () => this.#program(i, () => programs.isOver)),
+      () => this.#rollOut(),
+    ])
+    // Versions for which the faults left no time run on the healed cluster.
+    for (;;) {
+      const running = clients.map((i) => this.#program(i, () => this.#hasVersionRun))
+      await programs.settle(Promise.all(running), 'a healthy cluster applies no commands')
+      if (this.#versions.length === 0) break
+      await programs.settle(this.#activateNext(), 'a healthy cluster activates no new rules')
+    }
+    await programs.settle(this.#judge(), 'the state cannot be read in the end')
     return {
       proposed: this.#count,
-      acknowledged: this.#told.filter(({ outcome }) => outcome === 'done' || outcome === 'threw')
-        .length,
-      virtualSeconds: Math.round(this.#programs.cluster.nowMs / 1000),
+      acknowledged: this.#acknowledged.size,
+      appliedByVersion: this.#journal.appliedByVersion,
+      timersFired: this.#journal.timersFired,
+      virtualSeconds: Math.round(programs.cluster.nowMs / 1000),
     }
+  }
+
+  get #hasVersionRun(): boolean {
+    return (this.#journal.appliedByVersion[this.#deployed] ?? 0) >= COMMANDS_PER_VERSION_MIN
+  }
+
+  /** Gives each version an equal share of the time with faults. */
+  async #rollOut(): Promise<void> {
+    const shareMs = this.#programs.chaosMs / (this.#versions.length + 1)
+    for (let dueMs = shareMs; this.#versions.length > 0 && !this.#programs.isOver; ) {
+      await this.#world.sleep(REST_MS)
+      if (this.#world.nowMs < dueMs || !this.#hasVersionRun) continue
+      await this.#activateNext()
+      dueMs += shareMs
+    }
+  }
+
+  /** Programs that started before it stop at the activation, and start again with the new rules. */
+  async #activateNext(): Promise<void> {
+    this.#deployed = this.#versions.shift()!
+    await this.#withMachine(this.#deployed, (machine) => machine.activate())
   }
 
   /** Opens the machine, proposes for a while, ends, and begins again from what is kept. */
-  async #program(number: number): Promise<void> {
-    const { world } = this.#programs.cluster
-    while (!this.#programs.isOver) {
-      const machine = await this.#open(number)
-      for (let left = 1 + this.#prng.next(60); left > 0 && !this.#programs.isOver; left--) {
-        await world.sleep(1 + this.#prng.next(REST_MS))
-        await this.#propose(machine)
-      }
-      machine.close()
+  async #program(number: number, isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      await this.#withMachine(number, async (machine) => {
+        for (let left = 1 + this.#prng.next(60); left > 0 && !isDone(); left--) {
+          await this.#world.sleep(1 + this.#prng.next(REST_MS))
+          await this.#propose(machine)
+        }
+      })
     }
   }
 
-  async #open(first: number): Promise<Machine<State, Numbered<Command>, Result>> {
+  /** Starts a program again whenever the cluster was unavailable or its rules were outdated. */
+  async #withMachine<T>(
+    first: number,
+    use: (machine: Opened<State, Command>) => Promise<T>,
+  ): Promise<T> {
     for (;;) {
       const caller = this.#programs.callerOf(first)
+      const definition = this.#journal.definitionFor(this.#deployed)
+      const isExpected = (error: unknown): boolean =>
+        hasCode(error, 'LEVEL_UNSUPPORTED')
+          ? definition.version < this.#deployed
+          : isUnavailable(error)
       try {
-        return await Machine.open(caller, new Keys(caller), this.#numbered, SNAPSHOT_EVERY)
+        using machine = await Machine.open(caller, new Keys(caller), definition, SNAPSHOT_EVERY)
+        machine.closed.catch((error: unknown) => isExpected(error) || this.#world.fail(error))
+        return await use(machine)
       } catch (error) {
-        if (!(error instanceof RaftbaseError) || error.code === 'INTERNAL') throw error
-        // Nobody answered for so long: a program is started again then.
-        await this.#programs.cluster.world.sleep(1000)
+        if (!isExpected(error)) throw error
+        await this.#world.sleep(RETRY_MS)
       }
     }
   }
 
-  async #propose(machine: Machine<State, Numbered<Command>, Result>): Promise<void> {
-    const n = ++this.#count
-    const command = this.#options.command((bound) => this.#prng.next(bound))
+  async #propose(machine: Opened<State, Command>): Promise<void> {
+    const id = ++this.#count
+    const command = this.#options.command((bound) => this.#prng.next(bound), machine.version)
+    // This refuses a command that is not JSON, with a path that leaves out the envelope.
+    commandText(command)
     try {
-      this.#told.push({ n, outcome: 'done', result: await machine.propose({ n, command }) })
+      this.#acknowledged.set(id, await machine.propose({ type: 'proposal', id, command }))
     } catch (error) {
-      const outcome = outcomeOf(error)
-      this.#told.push({ n, outcome, result: outcome === 'threw' ? String(error) : undefined })
+      if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#refused.set(id, error)
+      if (!isUnavailable(error)) throw error
     }
   }
 
-  /** What the log says happened, compared with what everybody was told and has come to. */
+  /** Compares what was applied with what every proposer was told and every program has come to. */
   async #judge(): Promise<void> {
-    const caller = this.#programs.callerOf(0)
-    const keys = new Keys(caller)
-    const entries = await Array.fromAsync(
-      keys.list({ prefix: `machine/${this.#definition.name}/log/` }),
-    )
-    const expected = this.#definition.initial()
-    const results = new Map<number, unknown>()
-    for (const entry of entries.toSorted((a, b) => a.revision - b.revision)) {
-      const { n, command } = (entry.json() as { readonly command: Numbered<Command> }).command
-      if (results.has(n)) throw new Error(`command ${n} was applied twice`)
-      results.set(
-        n,
-        resultOf(() => this.#definition.apply(expected, command, 1)),
-      )
+    await this.#withMachine(0, (machine) => machine.propose({ type: 'end' }))
+    const { outcomes, reference } = this.#journal
+    for (const [id, error] of this.#refused) {
+      if (outcomes.has(id))
+        throw new Error(`command ${id} was applied after it had failed with ${String(error)}`)
     }
-    for (const { n, outcome, result } of this.#told) {
-      if (outcome === 'unknown') continue
-      if (outcome === 'undone' && results.has(n))
-        throw new Error(`command ${n} was applied after it had failed`)
-      if (outcome === 'undone') continue
-      if (!results.has(n)) throw new Error(`command ${n} was acknowledged and is lost`)
-      if (!isDeepStrictEqual(result, results.get(n)))
-        throw new Error(`command ${n} has another result`)
+    for (const [id, outcome] of this.#acknowledged) {
+      if (!outcomes.has(id)) throw new Error(`command ${id} was acknowledged and is lost`)
+      if (!isDeepStrictEqual(outcome, outcomes.get(id)))
+        throw new Error(`command ${id} has another result`)
     }
-    for (const [i] of this.#programs.cluster.members.entries()) {
-      const machine = await this.#open(i)
-      const state = await machine.read((current) => structuredClone(current))
-      machine.close()
-      if (!isDeepStrictEqual(state, expected)) throw new Error('programs have come to other states')
+    for (const i of this.#programs.cluster.members.keys()) {
+      this.#journal.checkFinal(await this.#withMachine(i, (machine) => machine.read((all) => all)))
     }
-    this.#options.check?.(expected)
-  }
-
-  get #numbered(): MachineDefinition<State, Numbered<Command>, Result> {
-    const { apply, ...rest } = this.#definition
-    return { ...rest, apply: (state, { command }, version) => apply(state, command, version) }
+    this.#options.check?.(reference)
   }
 }
 
-function outcomeOf(error: unknown): Told['outcome'] {
-  if (!(error instanceof RaftbaseError)) return 'threw'
-  return error.code === 'OUTCOME_UNKNOWN' || error.code === 'INTERNAL' ? 'unknown' : 'undone'
-}
-
-function resultOf(apply: () => unknown): unknown {
-  try {
-    return apply()
-  } catch (error) {
-    return String(error)
-  }
+function isUnavailable(error: unknown): boolean {
+  return !hasCode(error, 'INTERNAL') && (isPassing(error) || hasCode(error, 'TIMEOUT'))
 }
