@@ -13,7 +13,7 @@ import { ProcessCluster } from '../support/process-cluster.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const NAMES = ['counter', 'live-configuration', 'scheduler', 'sessions']
+const NAMES = ['counter', 'job-queue', 'live-configuration', 'scheduler', 'sessions']
 
 let folder = ''
 
@@ -86,12 +86,14 @@ describe('the examples', () => {
     const roots = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node']
     const files = [
       'counter/counter.ts',
+      'job-queue/main.ts',
+      'job-queue/queue.test.ts',
       'live-configuration/follow.ts',
       'scheduler/scheduler.ts',
       'sessions/server.ts',
     ]
     const compiler = join(ROOT, 'node_modules/.bin/tsc')
-    const argv = [...flags, ...libraries, ...roots, ...files]
+    const argv = [...flags, ...libraries, ...roots, '--allowImportingTsExtensions', ...files]
     expect(execFileSync(compiler, argv, { cwd: folder, encoding: 'utf8' })).toBe('')
   })
 
@@ -109,6 +111,12 @@ describe('the examples', () => {
       await once(child, 'close')
       expect(lines).toEqual([sum])
     }
+  })
+
+  test('the job queue passes its own simulation', async () => {
+    const { child, lines } = run('job-queue', ['queue.test.ts'])
+    await once(child, 'close')
+    expect({ exitCode: child.exitCode, lines }).toMatchObject({ exitCode: 0 })
   })
 
   test('the configuration is printed whenever it changes', async () => {
