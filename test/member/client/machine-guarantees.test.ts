@@ -286,5 +286,10 @@ test('stored entries give the same random numbers and digest in every release', 
     program.cluster.kv.list({ limit: 4 }),
     ({ key, value }) => `${key} ${value}`,
   )
-  expect(stored).toEqual(['GOLDEN'])
+  expect(stored).toEqual([
+    'machine/m/log/~format-2 {"format":2,"version":"[storage format 2, which needs a newer raftbase]"}',
+    'machine/m/v2/counter entries since 0',
+    'machine/m/v2/head 40b9e667{"digest":"7f25d5041def33c1987859ee310e02db167290ee77ebd473c13bba120ea25c53","bytes":146,"stateBytes":17,"index":1,"lastKey":"machine/m/v2/log/id","pieces":1}',
+    'machine/m/v2/log/id 24829fe2{"now":1000,"checkpointAfter":0}\n{"command":7}',
+  ])
 })

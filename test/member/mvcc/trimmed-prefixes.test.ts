@@ -94,5 +94,7 @@ test('a snapshot with trimmed prefixes has the same bytes in every release', () 
   const store = new Store()
   for (const value of 'ab') store.put({ key: bytes('m/'), value: bytes(value) })
   store.maybeTrim(bytes('m/'), 3)
-  expect(Buffer.concat([...restored(store).capture().chunks()]).toString('base64')).toBe('GOLDEN')
+  expect(Buffer.concat([...restored(store).capture().chunks()]).toString('base64')).toBe(
+    'UkJWUwIAAAADAAAAAAAAAAAAAAAAAAAAAwAAAAAAAAABAAAAAgAAAG0AAAAvAAAAAgAAAgEAAAADAAAAAAAAAAAAAAACAAAAAAAAAAIAAAAAAAAAbS9iAP////8BAAAAAAAAAAAAAADQZqs5',
+  )
 })

@@ -191,10 +191,10 @@ export class Checkpoints {
 
   async #reclaim(): Promise<void> {
     const { storage, follower } = this.#options
-    const { head, oldHead, coveredRevision, headRevision } = follower.ledger
+    const { format, oldHead, coveredRevision, headRevision } = follower.ledger
     const until = this.awaitedMs === 0 ? this.lastIndex : this.lastIndex - 1
     await storage.dropPieces({ after: this.storedIndex, until, headRevision })
-    if (head !== undefined) await this.#dropCovered(coveredRevision)
+    if (format === 2) await this.#dropCovered(coveredRevision)
     else if (oldHead !== undefined) await this.#old.reclaim(oldHead)
     await storage.maybeTrimHistory()
   }
