@@ -122,7 +122,9 @@ async function addJobsUnderKills(instances: Instances): Promise<string[]> {
     await Promise.race(adding)
     // Some rounds kill the majority, and some kill every instance.
     const count = Math.min([1, 2, 1, 1, 3, 1, 1][round % 7]!, KILLS - kills)
-    const victims = Array.from({ length: count }, () => kills++ % ALL.length)
+    const first = prng.next(ALL.length)
+    const victims = Array.from({ length: count }, (_, i) => (first + i) % ALL.length)
+    kills += count
     await Promise.all([...adding, ...victims.map(restart)])
   }
   return ids

@@ -6,8 +6,6 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import { jsonText } from './json-value.ts'
 
-export { jsonText }
-
 export type Json =
   | string
   | number
