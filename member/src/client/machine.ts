@@ -76,7 +76,7 @@ export class Machine<State, Command, Result> {
     const follower = new Follower(parts, {
       restore: (head, pieces) => this.#restore(head, pieces),
       apply: (entry, isLive) => this.#apply(entry, isLive),
-      pieceWritten: () => this.#checkpoints.pieceWritten(),
+      pieceWritten: (piece) => this.#checkpoints.pieceWritten(piece),
       headWritten: (head) => this.#checkpoints.compare(head),
     })
     const checkpoints = new Checkpoints({ ...parts, follower, replica, pacer, entriesMax })

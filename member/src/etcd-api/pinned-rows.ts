@@ -8,7 +8,9 @@ const CHECK_MS = 1000
 
 interface PinnedRowsOptions {
   readonly account: Account
-  readonly stateMachine: { readonly store: { readonly compactRevision: number } }
+  readonly stateMachine: {
+    readonly store: { readonly compactRevision: number; readonly trimmed?: object }
+  }
   readonly timers: Timers
   readonly bytes: number
 }
@@ -20,10 +22,11 @@ export class PinnedRows {
   #hasProgressed = true
 
   constructor({ account, stateMachine, timers, bytes }: PinnedRowsOptions) {
-    const { compactRevision } = stateMachine.store
+    const { compactRevision, trimmed } = stateMachine.store
     this.#account = account
     this.#timer = timers.every(CHECK_MS, () => {
-      const isCompacted = stateMachine.store.compactRevision !== compactRevision
+      const { store } = stateMachine
+      const isCompacted = store.compactRevision !== compactRevision || store.trimmed !== trimmed
       this.#charge(isCompacted && !this.#hasProgressed ? bytes : 0)
       this.#hasProgressed = false
     })

@@ -148,6 +148,22 @@ test('an apply that is not deterministic is reported, with the commands between 
   })
 })
 
+test('a constant that one replica shares and another has from a snapshot is no divergence', async () => {
+  const constant = { rich: richState(), self: {} }
+  constant.self = constant
+  const { program, open } = scene({
+    initial: (): object[] => [],
+    apply: (state) => state.push(constant),
+  })
+  const writer = await open(1)
+  await writer.propose(0)
+  await program.pass(0)
+  const later = await open()
+  await writer.propose(0)
+  await program.pass(0)
+  expect(await later.read(({ length }) => length)).toBe(2)
+})
+
 const DAMAGES = {
   put: (member: ApplyingMember, key: string) => member.put(key, '{"command":5}'),
   delete: (member: ApplyingMember, key: string) => member.delete(key),

@@ -4,8 +4,10 @@
 // constant.
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { KeyValue } from '../../wire/mvcc.gen.ts'
+import { type EncodedState, haveSameValues } from './encoded-state.ts'
 import type { Follower, MachineParts } from './follower.ts'
-import type { Head, LogEntry } from './layout.ts'
+import { type Head, type LogEntry, textOf } from './layout.ts'
 import { OldSnapshots } from './old-snapshots.ts'
 import type { Pacer } from './pacing.ts'
 import type { Replica } from './replica.ts'
@@ -17,7 +19,7 @@ const OLD_SNAPSHOT_ENTRIES = 1000
 const PATIENCE_MS = 2000
 /** A quiet machine has a checkpoint after so long, or after a millisecond per byte of its state. */
 const QUIET_MS_MIN = 5000
-const DIGESTS_MAX = 16
+const PENDING_MAX = 2
 /** A program asks for a trim of the history whenever it has appended so much. */
 const TRIM_EVERY_BYTES = 512 * 1024
 /** A member needs a moment to free the memory of trimmed history. */
@@ -35,11 +37,19 @@ interface CheckpointsOptions extends MachineParts {
   readonly entriesMax: number | undefined
 }
 
+/** This program's state at a checkpoint. */
+interface Pending extends EncodedState {
+  readonly digest: string
+  readonly commandCount: number
+  /** The pieces that the snapshot's writer has stored so far, by key. */
+  readonly stored: Map<string, Uint8Array>
+}
+
 export class Checkpoints {
   readonly #options: CheckpointsOptions
   readonly #old: OldSnapshots
-  /** This program's digests that wait for a snapshot to be compared with, by index. */
-  readonly #digests = new Map<number, { readonly digest: string; readonly commandCount: number }>()
+  /** The checkpoints that wait for their snapshots, by index. */
+  readonly #pending = new Map<number, Pending>()
   /** Up to this command the state is known to equal a snapshot. */
   #agreedCount = 0
   #oldCount = 0
@@ -121,11 +131,11 @@ export class Checkpoints {
     const startMs = caller.clock.monotonicMs()
     if (isLive || isOwn) {
       this.#awaitedUntilMs = Infinity
-      const blocks = isOwn ? [] : undefined
+      const blocks: Uint8Array[] = []
       const encoded = await pacer.run(replica.encode(blocks))
-      this.#digests.set(index, { digest: encoded.digest, commandCount })
-      if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))
-      if (blocks !== undefined) {
+      this.#pending.set(index, { ...encoded, commandCount, pieces: [...blocks], stored: new Map() })
+      if (this.#pending.size > PENDING_MAX) this.#pending.delete(Math.min(...this.#pending.keys()))
+      if (isOwn) {
         this.saving = this.#save({ ...encoded, index, lastKey: entry.key }, blocks, entry.revision)
         // If snapshots go on failing, one becomes overdue, and `propose` rejects with its error.
         this.saving.catch(() => undefined)
@@ -136,15 +146,25 @@ export class Checkpoints {
     this.#awaitedUntilMs = nowMs + (nowMs - startMs) + PATIENCE_MS
   }
 
-  pieceWritten(): void {
+  pieceWritten(piece: KeyValue): void {
+    const key = textOf(piece.key)
+    for (const [index, { stored }] of this.#pending) {
+      if (key.startsWith(this.#options.storage.layout.piecesOf({ index })))
+        stored.set(key, piece.value)
+    }
     this.#awaitedUntilMs = this.#options.caller.clock.monotonicMs() + PATIENCE_MS
   }
 
   /** Throws MACHINE_DIVERGED if this program had another state at the snapshot's checkpoint. */
-  compare({ index, digest }: Head): void {
-    const own = this.#digests.get(index)
+  async compare(head: Head): Promise<void> {
+    const own = this.#pending.get(head.index)
+    for (const index of this.#pending.keys()) if (index <= head.index) this.#pending.delete(index)
     if (own === undefined) return
-    if (own.digest === digest) {
+    const stored = { ...head, pieces: [...own.stored.values()] }
+    if (
+      own.digest === head.digest ||
+      (await this.#options.pacer.run(haveSameValues(own, stored)))
+    ) {
       this.#agreedCount = own.commandCount
       return
     }

@@ -39,8 +39,8 @@ interface FollowerListener {
   restore(head: Head | OldHead, pieces: readonly Uint8Array[]): Promise<void>
   /** `isLive` is false for an entry that was read and not watched. */
   apply(entry: LogEntry, isLive: boolean): Promise<void>
-  pieceWritten(): void
-  headWritten(head: Head): void
+  pieceWritten(piece: KeyValue): void
+  headWritten(head: Head): Promise<void>
 }
 
 export class Follower {
@@ -110,8 +110,8 @@ export class Follower {
     }
     const entry = ledger.put(kind, change.entry.raw)
     if (entry !== undefined) await this.#apply(entry, true)
-    if (kind === 'piece') this.#listener.pieceWritten()
-    if (kind === 'head') this.#listener.headWritten(ledger.head!)
+    if (kind === 'piece') this.#listener.pieceWritten(change.entry.raw)
+    if (kind === 'head') await this.#listener.headWritten(ledger.head!)
     // The counter follows these two in the same revision.
     if (kind !== 'entry' && kind !== 'marker') this.#saw(change.revision)
   }
@@ -130,7 +130,8 @@ export class Follower {
       await this.#listener.restore((ledger.head ?? ledger.oldHead)!, pieces)
       this.#appliedRevision = ledger.coveredRevision
     }
-    if (ledger.head !== undefined) this.#listener.headWritten(ledger.head)
+    for (const piece of byKind.get('piece') ?? []) this.#listener.pieceWritten(piece)
+    if (ledger.head !== undefined) await this.#listener.headWritten(ledger.head)
     for (const kv of log) if (kv.modRevision > this.#appliedRevision) await this.#apply(kv, false)
     this.#saw(revision)
   }

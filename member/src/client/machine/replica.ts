@@ -10,14 +10,14 @@ import type { Json } from '../entry.ts'
 import { jsonText } from '../json-value.ts'
 import { isPromise, type MachineContext, type MachineDefinition } from '../machine-definition.ts'
 import { checkArgument, type Kind, NAME } from '../options.ts'
-import { copyValue, encodeState, findNonJson, StateDecoder } from '../state-codec/state-codec.ts'
+import { copyValue, encodeState, findNonJson } from '../state-codec/state-codec.ts'
+import { decodePart } from './encoded-state.ts'
 import { detach } from './isolation.ts'
 import { type Head, type Item, Layout, type LogEntry, type OldHead } from './layout.ts'
 import { type Timer, TimerQueue } from './timer-queue.ts'
 
 /** More timers than this wait for the next entry. */
 const FIRED_PER_ENTRY_MAX = 1000
-const DECODED_BYTES = 64 * 1024
 const DELAY: Kind = { accepted: 'a finite number of milliseconds', isIt: Number.isFinite }
 
 /** What one line of an entry, or one timer, has done. `value` may still be part of the state. */
@@ -96,10 +96,8 @@ export class Replica<State, Command, Result> {
     }
   }
 
-  /** Encodes everything, and adds the bytes to `blocks` if those are wanted. */
-  *encode(
-    blocks: Uint8Array[] | undefined,
-  ): Generator<void, Pick<Head, 'digest' | 'bytes' | 'stateBytes'>> {
+  /** Encodes everything, and adds the bytes to `blocks`. */
+  *encode(blocks: Uint8Array[]): Generator<void, Pick<Head, 'digest' | 'bytes' | 'stateBytes'>> {
     const { version, now, commandCount } = this
     const extras: Extras = {
       version,
@@ -116,7 +114,7 @@ export class Replica<State, Command, Result> {
         for (const block of encodeState(part, 'state')) {
           hash.update(block)
           bytes += block.length
-          blocks?.push(block)
+          blocks.push(block)
           yield
         }
         ends.push(bytes)
@@ -134,14 +132,14 @@ export class Replica<State, Command, Result> {
       yield
     }
     if (hash.digest('hex') !== head.digest) throw this.#snapshotChanged()
-    const extras = (yield* decode(pieces, head.stateBytes, head.bytes)) as Extras
+    const extras = (yield* decodePart({ ...head, pieces }, 'extras')) as Extras
     this.#mustKnow(extras.version)
     const timers = new TimerQueue()
     for (const timer of extras.timers) {
       timers.set(timer)
       yield
     }
-    this.#restoreState(yield* decode(pieces, 0, head.stateBytes))
+    this.#restoreState(yield* decodePart({ ...head, pieces }, 'state'))
     this.#timers = timers
     this.#timerCount = extras.timerCount
     this.version = extras.version
@@ -281,23 +279,4 @@ export class Replica<State, Command, Result> {
       cause,
     })
   }
-}
-
-/** Decodes the bytes [from, to) of the pieces. */
-function* decode(
-  pieces: readonly Uint8Array[],
-  from: number,
-  to: number,
-): Generator<void, unknown> {
-  const decoder = new StateDecoder()
-  let offset = 0
-  for (const piece of pieces) {
-    const end = Math.min(piece.length, to - offset)
-    for (let at = Math.max(0, from - offset); at < end; at += DECODED_BYTES) {
-      decoder.push(piece.subarray(at, Math.min(end, at + DECODED_BYTES)))
-      yield
-    }
-    offset += piece.length
-  }
-  return decoder.finish()
 }
