@@ -5,6 +5,7 @@ import {
   type ConfChangeContext,
   encodeConfChangeContext,
   encodeRequest,
+  FEATURE_LEVEL,
   type RequestBody,
 } from '../../../member/src/apply/request.ts'
 import { type MemberRecord, StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -16,7 +17,7 @@ const TERM = 7
 const ORIGIN = memberId(99)
 const PUT = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as const
 
-function record(number: number, level = 1): MemberRecord {
+function record(number: number, level = FEATURE_LEVEL): MemberRecord {
   const urls = (port: number): string[] => [`http://n${number}:${port}`]
   const places = { peerUrls: urls(2380), clientUrls: urls(2379), apiUrls: urls(2381) }
   return { id: memberId(number), name: `n${number}`, version: '0.2.0', level, ...places }
@@ -107,7 +108,9 @@ test('a cluster is new until an older member has spoken, and never after a snaps
   expect([machine.isNew, restoredFrom(machine).isNew]).toEqual([true, false])
   apply(
     machine,
-    ...[0, 1].map((level) => ({ type: 'memberAttributes', ...record(2, level) }) as const),
+    ...[0, FEATURE_LEVEL].map(
+      (level) => ({ type: 'memberAttributes', ...record(2, level) }) as const,
+    ),
   )
   expect(machine.isNew).toBe(false)
 })

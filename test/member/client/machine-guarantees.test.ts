@@ -191,10 +191,11 @@ test.each(Object.entries(DAMAGES))(
       damage(program.member, keys[i]!)
       const outcomes = [machine.closed, open()].map(outcomeOf)
       await program.pass(0)
-      expect(
-        outcomes.map(({ error }) => error),
+      expect([keys[i], ...outcomes.map(({ error }) => error)]).toEqual([
         keys[i],
-      ).toEqual(['MACHINE_DAMAGED', 'MACHINE_DAMAGED'])
+        'MACHINE_DAMAGED',
+        'MACHINE_DAMAGED',
+      ])
     }
   },
 )

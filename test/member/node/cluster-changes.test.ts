@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { addedAs, unnamedIdOf } from '../../../lib/identity.ts'
+import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import {
   type ChangeView,
   type ClusterRequest,
@@ -14,7 +15,7 @@ import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts
 const ADD = { action: 'add', peerUrls: ['http://n9:2380'], isLearner: true } as const
 const VOTER = { ...ADD, isLearner: false }
 
-async function started({ level = 1, isStrict = true } = {}): Promise<MemberCluster> {
+async function started({ level = FEATURE_LEVEL, isStrict = true } = {}): Promise<MemberCluster> {
   const cluster = await MemberCluster.started({
     count: 3,
     settings: {

@@ -46,7 +46,7 @@ export const trimHistory = unary<TrimHistoryRequest>({
 })
 
 function keptBytes(member: ServingMember): number {
-  const { quotaBytes = Infinity, quotaUsedBytes = 0 } = member.status()
+  const { quotaBytes = Infinity, quotaUsedBytes } = member.status()
   if (quotaUsedBytes >= NEARLY_FULL * quotaBytes) return 0
   return Math.min(KEPT_BYTES_MAX, KEPT_PART * (quotaBytes - member.stateMachine.store.liveBytes))
 }
