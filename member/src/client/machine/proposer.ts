@@ -1,6 +1,6 @@
 // Writes the commands of one program to its machine's log, each at most once, and settles their
 // promises. In format 2 one entry is under way at a time, and what is proposed meanwhile forms the
-// next. An error other than OUTCOME_UNKNOWN means that the command was not written.
+// next. A command that may have been written rejects with OUTCOME_UNKNOWN, or see OPEN_ENDINGS.
 
 import { Buffer } from 'node:buffer'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -19,6 +19,8 @@ const BATCH_LENGTH_MAX = 256 * 1024
 const OLD_SENDERS_MAX = 256
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 20
+/** When a machine ends with one of these, a command that was sent rejects with it too. */
+const OPEN_ENDINGS = ['SHUTTING_DOWN', 'INTERNAL', 'MACHINE_DAMAGED', 'MACHINE_DIVERGED'] as const
 
 export interface Proposal {
   readonly line: string
@@ -51,7 +53,10 @@ export class Proposer {
     this.#options = options
     this.#expiry = new Alarm(options.caller, () => this.#expire())
     options.signal.addEventListener('abort', () => {
-      for (const { reject } of this.#unsettled) reject(options.signal.reason)
+      const reason: unknown = options.signal.reason
+      for (const { reject } of this.#queue) reject(reason)
+      const error = OPEN_ENDINGS.some((code) => hasCode(reason, code)) ? reason : inDoubt(reason)
+      for (const { reject } of this.#unsettled) reject(error)
     })
   }
 
