@@ -186,9 +186,8 @@ class Simulation<State, Command, Result> {
     try {
       this.#acknowledged.set(id, await machine.propose({ type: 'proposal', id, command }))
     } catch (error) {
-      // A command that was under way when its machine stopped may have been applied.
-      if (!isUnavailable(error)) throw error
       if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#refused.set(id, error)
+      if (!isUnavailable(error)) throw error
     }
   }
 
