@@ -2,7 +2,7 @@
 // given a logger.
 
 import { EventEmitter } from 'node:events'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Caller, SYSTEM_WORLD } from '../client/caller.ts'
 import { Cluster } from '../client/cluster.ts'
@@ -11,11 +11,11 @@ import type { Machine } from '../client/machine.ts'
 import { checkDefinition, type MachineDefinition } from '../client/machine-definition.ts'
 import { CALL_KINDS, checkArgument } from '../client/options.ts'
 import { configOf } from './member-settings.ts'
+import { followThread, startMemberThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
 import type { MemberSettings } from './settings.gen.ts'
-import type { ThreadData } from './thread.ts'
 import { toldError } from './told-error.ts'
 
 /** The shape of pino's loggers, and of most others. */
@@ -49,12 +49,6 @@ const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 const MACHINE_MISSING =
   'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
 
-/** The thread is an entry of the bundle, whose files are all in one folder. */
-const THREAD = new URL(
-  import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.cjs',
-  import.meta.url,
-)
-
 /**
  * Resolves once the member has its data directory and listens: requests then wait for the others of its cluster. Rejects with
  * CONFIG_INVALID, ADDRESS_IN_USE and whatever else keeps a member from starting.
@@ -68,12 +62,7 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
   if (logger !== undefined) mustLog(logger)
   const config = configOf(settings)
   const logLevel = logger === undefined ? 'silent' : config.logLevel
-  const data: ThreadData = { config, logLevel }
-  const worker = new Worker(THREAD, {
-    workerData: data,
-    execArgv: [],
-    name: `raftbase ${config.name}`,
-  })
+  const worker = startMemberThread({ config, logLevel })
   const member = new EmbeddedMember(worker, { name: config.name, logger, account })
   const onAbort = (): void => void member.close()
   signal?.addEventListener('abort', onAbort, { once: true })
@@ -151,15 +140,11 @@ export class EmbeddedMember extends Cluster {
     this.closed = this.#closing.promise
     // A program that does not ask is not ended by it; `failed` and every request tell as well.
     for (const promise of [this.started, this.closed]) promise.catch(() => undefined)
-    worker.on('message', (messages: readonly FromMember[]) => {
-      for (const message of messages) this.#receive(message)
+    followThread(worker, {
+      message: (message) => this.#receive(message),
+      failed: (error) => this.#fail(error),
+      exited: () => this.#over(),
     })
-    worker.on('error', (error) => {
-      this.#fail(
-        new RaftbaseError('INTERNAL', 'the thread of the member has ended', { cause: error }),
-      )
-    })
-    worker.on('exit', () => this.#over())
   }
 
   /** As the member last told it; undefined before it has started. */
@@ -245,7 +230,7 @@ export class EmbeddedMember extends Cluster {
     if (this.#failure !== undefined) return
     this.#failure = error
     this.#missingMachines.stop()
-    this.#channel.close()
+    this.#channel.close(error)
     this.#starting.reject(error)
     this.events.emit('failed', error)
   }

@@ -23,6 +23,7 @@ export class PortChannel implements Channel {
   readonly #calls = new Map<number, Waiting>()
   #lastId = 0
   isClosed = false
+  failure: Error | undefined
 
   constructor(worker: Pick<Worker, 'postMessage'>) {
     this.#outbox = new Outbox(worker)
@@ -33,13 +34,13 @@ export class PortChannel implements Channel {
     request: Uint8Array,
     { timeoutMs, signal, token }: SendOptions,
   ): Promise<Reply> {
-    if (this.isClosed) return Promise.resolve({ status: STOPPED })
+    if (this.isClosed) return Promise.resolve({ status: STOPPED, cause: this.failure })
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
       const finish = (ending: Status, last: Uint8Array | undefined): void => {
         signal?.removeEventListener('abort', onAbort)
         const whole = last ?? message
-        if (this.isClosed) resolve({ status: ending, isUnanswered: true })
+        if (this.isClosed) resolve({ status: ending, isUnanswered: true, cause: this.failure })
         else resolve(whole === undefined ? { status: ending } : { status: ending, message: whole })
       }
       const listener: Listener = {
@@ -80,8 +81,9 @@ export class PortChannel implements Channel {
     if (waiting.isFlowing) this.#report(message.id, waiting)
   }
 
-  /** The member has gone, or is about to. */
-  close(): void {
+  /** The member has gone, or is about to. `failure` becomes the cause of every call's error. */
+  close(failure?: Error): void {
+    this.failure ??= failure
     this.isClosed = true
     const waiting = [...this.#calls.values()]
     this.#calls.clear()
