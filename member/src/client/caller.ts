@@ -59,6 +59,10 @@ export class Caller {
     return this.#channel.isClosed
   }
 
+  get failure(): Error | undefined {
+    return this.#channel.failure
+  }
+
   /** Rejects with RaftbaseError, or with the reason of the signal. */
   async call<Request, Response>(
     method: Method<Request, Response>,
@@ -114,6 +118,6 @@ export class Caller {
 }
 
 /** For whoever asks something of a client, or of a member, that has been closed. */
-export function closedError(): RaftbaseError {
-  return new RaftbaseError('SHUTTING_DOWN', 'it has been closed')
+export function closedError(cause?: Error): RaftbaseError {
+  return new RaftbaseError('SHUTTING_DOWN', 'it has been closed', { cause })
 }

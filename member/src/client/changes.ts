@@ -181,7 +181,7 @@ class ChangeReader {
   #ended(ending: Status): void {
     if (this.#isOver) return
     const error = errorOf({ status: ending })
-    if (this.#caller.isClosed) this.fail(closedError())
+    if (this.#caller.isClosed) this.fail(closedError(this.#caller.failure))
     else if (!isWorthRepeating(error, true)) this.fail(error)
     else void this.#beginAgain()
   }

@@ -20,7 +20,7 @@ export interface Reply {
   readonly message?: Uint8Array
   /** Whether no member has seen the request. */
   readonly isUnsent?: boolean
-  /** The connection's error, if one kept the request from being sent. */
+  /** The connection's error, if one kept the request from being sent, or the member's failure. */
   readonly cause?: Error | undefined
   /** The member had the request and has gone without a word: `status` is not its answer. */
   readonly isUnanswered?: true
@@ -44,6 +44,8 @@ export interface LastingCall {
 export interface Channel {
   /** Whether no call can succeed any more. */
   readonly isClosed: boolean
+  /** The failure of an embedded member, if that is what closed the channel. */
+  readonly failure?: Error | undefined
   /** Never rejects. */
   call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply>
   /** Sends one message and then listens. */

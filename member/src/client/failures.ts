@@ -64,7 +64,7 @@ const CODE_OF_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [CODES.internal, 'INTERNAL'],
 ])
 
-export function errorOf({ status, isUnsent = false }: Reply): RaftbaseError {
+export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseError {
   const { code: grpcCode, hint, isLasting } = status
   const details = { ...status.details, grpcCode, ...(isLasting === true ? { isLasting } : {}) }
   const sentence = sentenceOf(status.message)
@@ -77,7 +77,7 @@ export function errorOf({ status, isUnsent = false }: Reply): RaftbaseError {
     CODE_OF_STATUS.get(grpcCode) ?? ('OUTCOME_UNKNOWN' as const),
     message,
   ]
-  return new RaftbaseError(code, hint ?? meaning, { details })
+  return new RaftbaseError(code, hint ?? meaning, { details, cause })
 }
 
 /** Without what etcd puts in front. The reason of a cancelled watch is a whole status, as Go prints it. */

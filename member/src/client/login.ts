@@ -83,6 +83,10 @@ class LoginChannel implements Channel {
     return this.#channel.isClosed
   }
 
+  get failure(): Error | undefined {
+    return this.#channel.failure
+  }
+
   async call(path: string, request: Uint8Array, options: CallOptions): Promise<Reply> {
     const { clock } = this.#world
     const begunMs = clock.monotonicMs()
