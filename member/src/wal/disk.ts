@@ -7,13 +7,18 @@ import { Buffer } from 'node:buffer'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
+import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type DirectoryLock, type FileHandle, type FileSystem, LOCK_FILE } from './file-system.ts'
 
 /** Vectors per system call; Linux allows 1024. */
 const VECTORS_MAX = 512
-/** Darwin's O_DSYNC does not reach the platters, its fdatasync (through libuv) does. */
-const WRITES_THROUGH = process.platform === 'linux'
+/** Windows answers with these while another program, such as a virus scanner, has a file open. */
+const WINDOWS_IN_USE = ['EPERM', 'EACCES', 'EBUSY']
+const WINDOWS_RETRY_MS = 50
+const WINDOWS_RETRIES_MAX = 40
+/** Windows refuses to fsync a directory with one of these. An I/O error is not among them. */
+const WINDOWS_NO_DIRECTORY_FSYNC = [...WINDOWS_IN_USE, 'EISDIR', 'EINVAL', 'ENOTSUP']
 const SQLITE_BUSY = 5
 const SQLITE_FULL = 13
 
@@ -25,15 +30,32 @@ const OPEN_FLAGS = {
 
 type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void
 
+interface DiskOptions {
+  readonly platform?: NodeJS.Platform
+  readonly timers?: Timers
+}
+
 export class DiskFileSystem implements FileSystem {
   /** With their directories. Held here, so that no lock is lost to garbage collection. */
   readonly #locks = new Map<DatabaseSync, string>()
+  readonly #isWindows: boolean
+  readonly #writesThrough: boolean
+  readonly #timers: Timers
+
+  constructor({ platform = process.platform, timers = systemTimers }: DiskOptions = {}) {
+    this.#isWindows = platform === 'win32'
+    // On macOS only libuv's fdatasync empties the drive's cache. Other runtimes translate the
+    // flags of `open`, and one that dropped O_DSYNC would lose writes without an error.
+    const isNode = !('bun' in process.versions || 'deno' in process.versions)
+    this.#writesThrough = platform === 'linux' && isNode
+    this.#timers = timers
+  }
 
   async open(path: string, mode: 'read' | 'readWrite' | 'create'): Promise<FileHandle> {
     const fd = await call<number>('open', path, (done) =>
       fs.open(path, OPEN_FLAGS[mode], 0o600, done),
     )
-    if (mode === 'read' || !WRITES_THROUGH) return new DiskFile(path, fd, undefined)
+    if (mode === 'read' || !this.#writesThrough) return new DiskFile(path, fd, undefined)
     try {
       const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC
       const through = await call<number>('open', path, (done) => fs.open(path, flags, done))
@@ -69,20 +91,36 @@ export class DiskFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return call('rename', from, (done) => fs.rename(from, to, (error) => done(error, undefined)))
+    return this.#retryWhileInUse(() =>
+      call('rename', from, (done) => fs.rename(from, to, (error) => done(error, undefined))),
+    )
   }
 
   unlink(path: string): Promise<void> {
-    return call('unlink', path, (done) => fs.unlink(path, (error) => done(error, undefined)))
+    return this.#retryWhileInUse(() =>
+      call('unlink', path, (done) => fs.unlink(path, (error) => done(error, undefined))),
+    )
   }
 
   async flushDirectory(path: string): Promise<void> {
-    const flags = fs.constants.O_RDONLY | fs.constants.O_DIRECTORY
-    const fd = await call<number>('open', path, (done) => fs.open(path, flags, done))
+    if (!this.#isWindows) return fsyncPath(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY)
     try {
-      await call('fsync', path, (done) => fs.fsync(fd, (error) => done(error, undefined)))
-    } finally {
-      await closeDescriptor(path, fd)
+      // Windows flushes only through a handle with write access.
+      await fsyncPath(path, fs.constants.O_RDWR)
+    } catch (error) {
+      // The directory's entries then depend on the file system's journal (docs/runtimes.md).
+      if (!hasSystemCode(error, WINDOWS_NO_DIRECTORY_FSYNC)) throw error
+    }
+  }
+
+  async #retryWhileInUse(change: () => Promise<void>): Promise<void> {
+    for (let retriesLeft = this.#isWindows ? WINDOWS_RETRIES_MAX : 0; ; retriesLeft--) {
+      try {
+        return await change()
+      } catch (error) {
+        if (retriesLeft === 0 || !hasSystemCode(error, WINDOWS_IN_USE)) throw error
+        await new Promise<void>((resolve) => this.#timers.after(WINDOWS_RETRY_MS, resolve))
+      }
     }
   }
 
@@ -108,6 +146,15 @@ export class DiskFileSystem implements FileSystem {
         if (this.#locks.delete(held)) held.close()
       },
     }
+  }
+}
+
+async function fsyncPath(path: string, flags: number): Promise<void> {
+  const fd = await call<number>('open', path, (done) => fs.open(path, flags, done))
+  try {
+    await call('fsync', path, (done) => fs.fsync(fd, (error) => done(error, undefined)))
+  } finally {
+    await closeDescriptor(path, fd)
   }
 }
 
@@ -154,7 +201,9 @@ function lockFile(Database: typeof DatabaseSync, path: string): DatabaseSync {
 }
 
 function isBusy(error: unknown): boolean {
-  return (error as { errcode?: number }).errcode === SQLITE_BUSY
+  const { errcode, message } = error as { errcode?: number; message?: string }
+  // Deno reports only SQLite's text.
+  return errcode === SQLITE_BUSY || message === 'database is locked'
 }
 
 /**
@@ -333,9 +382,13 @@ function call<T>(operation: string, path: string, start: (done: Done<T>) => void
 
 /** A directory that this process may not open, or whose file system has nothing to flush: it has made nothing there. */
 function isBeyondUs(error: unknown): boolean {
+  return hasSystemCode(error, ['EACCES', 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP'])
+}
+
+function hasSystemCode(error: unknown, codes: readonly string[]): boolean {
   if (!hasCode(error, 'DISK_FAILED')) return false
   const { systemCode } = (error as RaftbaseError).details
-  return ['EACCES', 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP'].some((code) => code === systemCode)
+  return codes.some((code) => code === systemCode)
 }
 
 function systemError(operation: string, path: string, cause: NodeJS.ErrnoException): RaftbaseError {
@@ -376,10 +429,13 @@ function refusalOf(path: string, code: string | undefined): string {
 
 /** Of the file, or of the nearest directory above it that can be looked at. */
 function ownerOf(path: string): string {
+  const own = process.getuid?.()
+  // Windows has no user IDs.
+  if (own === undefined)
+    return `check the access rights of ${path}, and that no other program has it open`
   for (let at = path; ; at = dirname(at)) {
     try {
       const { uid } = fs.statSync(at)
-      const own = process.getuid?.()
       if (own !== uid) {
         return `${at} belongs to uid ${uid}, and this process runs as uid ${own}: change its owner (chown -R)`
       }

@@ -19,7 +19,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { systemPrng } from '../../../lib/prng.ts'
 import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
 import { SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
@@ -97,6 +97,9 @@ interface System {
   ) => void
   readonly write: System['read']
   readonly writev: (fd: number, buffers: readonly Buffer[], ...rest: unknown[]) => void
+  readonly rename: (from: string, to: string, done: Done) => void
+  readonly unlink: (path: string, done: Done) => void
+  readonly fdatasync: System['fsync']
   readonly fsync: (fd: number, done: Done) => void
 }
 
@@ -120,6 +123,65 @@ async function writesThrough(descriptor: number): Promise<boolean> {
   const flags = Number.parseInt(/^flags:\s*([0-7]+)$/m.exec(info)![1]!, 8)
   return (flags & constants.O_DSYNC) !== 0
 }
+
+function outcomeOf(operation: Promise<void>): Promise<string> {
+  return operation.then(
+    () => 'done',
+    (error: { readonly code: string }) => error.code,
+  )
+}
+
+describe('with the answers of another system injected', () => {
+  test.each([
+    ['win32', 'EPERM', 'done'],
+    ['win32', 'EIO', 'DISK_FAILED'],
+    ['linux', 'EPERM', 'DISK_FAILED'],
+    ['darwin', 'EPERM', 'DISK_FAILED'],
+  ] as const)(
+    'on %s, a directory fsync that meets %s ends as %s',
+    async (platform, code, outcome) => {
+      replaceInSystem(({ open }) => ({
+        open: (path, _flags, ...rest) => open(path, constants.O_RDONLY, ...rest),
+        fsync: (_fd, done) => done({ code }),
+      }))
+      expect(await outcomeOf(new DiskFileSystem({ platform }).flushDirectory(directory))).toBe(
+        outcome,
+      )
+    },
+  )
+
+  test.each([
+    ['win32', 3, 'done'],
+    ['win32', Infinity, 'DISK_FAILED'],
+    ['linux', 1, 'DISK_FAILED'],
+  ] as const)(
+    'on %s, a rename or unlink that is refused %d times ends as %s',
+    async (platform, count, outcome) => {
+      const left: Record<'rename' | 'unlink', number> = { rename: count, unlink: count }
+      replaceInSystem(() => ({
+        rename: (_from, _to, done) => done(left.rename-- > 0 ? { code: 'EPERM' } : null),
+        unlink: (_path, done) => done(left.unlink-- > 0 ? { code: 'EBUSY' } : null),
+      }))
+      const timers: Timers = { ...systemTimers, after: (_ms, act) => systemTimers.after(0, act) }
+      const fs = new DiskFileSystem({ platform, timers })
+      const changes = [
+        fs.rename(join(directory, 'a'), join(directory, 'b')),
+        fs.unlink(join(directory, 'c')),
+      ]
+      expect(await Promise.all(changes.map(outcomeOf))).toEqual([outcome, outcome])
+    },
+  )
+
+  test.each(['win32', 'darwin'] as const)(
+    'on %s, a durable write depends on fdatasync',
+    async (platform) => {
+      replaceInSystem(() => ({ fdatasync: (_fd, done) => done({ code: 'EPERM' }) }))
+      const file = await new DiskFileSystem({ platform }).open(join(directory, 'a'), 'create')
+      expect(await outcomeOf(file.writeAndFlush([new Uint8Array(1)], 0))).toBe('DISK_FAILED')
+      await file.close()
+    },
+  )
+})
 
 describe('files', () => {
   test('are written and read at any position, in any number of pieces', async () => {
