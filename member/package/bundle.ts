@@ -4,10 +4,12 @@
 //   node member/package/bundle.ts DIST
 
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { join, resolve } from 'node:path'
-import { build } from 'rolldown'
+import { build, type Plugin } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
 import { readConsoleFiles } from '../src/console/files.ts'
+import { THREAD_ENTRIES } from '../src/start-thread.ts'
 
 const SOURCES = join(import.meta.dirname, '../src')
 const EXTERNAL = [
@@ -16,6 +18,20 @@ const EXTERNAL = [
   // Fastify requires these only for features that a member does not use.
   /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request)$/,
 ]
+
+/**
+ * A program may bundle the package again, and esbuild's ES module output cannot `require` Node.js'
+ * own modules. The replacement moves no line, so the source maps stay valid.
+ */
+const BUILTINS_WITHOUT_REQUIRE: Plugin = {
+  name: 'builtins-without-require',
+  renderChunk: (code) => ({
+    code: code.replaceAll(/(?<![\w$.])require\(("[\w:/]+")\)/g, (call: string, name: string) => {
+      return isBuiltin(name.slice(1, -1)) ? `globalThis.process.getBuiltinModule(${name})` : call
+    }),
+    map: null,
+  }),
+}
 
 export async function writeBundle(dist: string): Promise<void> {
   const dir = resolve(dist, 'bundle')
@@ -26,11 +42,11 @@ export async function writeBundle(dist: string): Promise<void> {
       main: 'main.ts',
       embed: 'embed/index.ts',
       simulator: 'simulator/simulate-machine.ts',
-      thread: 'embed/thread.ts',
-      'password-thread': 'login/password-thread.ts',
+      ...THREAD_ENTRIES,
     },
     platform: 'node',
     external: EXTERNAL,
+    plugins: [BUILTINS_WITHOUT_REQUIRE],
     tsconfig: false,
     checks: { ineffectiveDynamicImport: false },
     transform: { define: { 'import.meta.main': 'false' } },

@@ -4,7 +4,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -33,23 +33,24 @@ function writeDeclarations() {
   })
   if (error !== undefined) throw error
   if (status !== 0) process.exit(1)
-  for (const output of OUTPUTS) renameImports(output)
-  // The compiler no longer looks for the types of Node.js by itself.
+  for (const output of OUTPUTS) convertToCommonJs(output)
   for (const entry of ENTRIES) {
-    const declarations = join(ROOT, 'dist', `${entry}.d.ts`)
-    const text = readFileSync(declarations, 'utf8')
-    writeFileSync(declarations, `/// <reference types="node" />\n${text}`)
+    const path = join(ROOT, 'dist', entry)
+    // The compiler no longer looks for the types of Node.js by itself.
+    const text = `/// <reference types="node" />\n${readFileSync(`${path}.d.cts`, 'utf8')}`
+    writeFileSync(`${path}.d.cts`, text)
+    writeFileSync(`${path}.d.ts`, `export * from './${basename(entry)}.cjs'\n`)
   }
 }
 
-/** In declarations the compiler leaves `./a.ts`, which it understands itself, and some editors do not. */
-function renameImports(directory) {
-  for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    const path = join(directory, entry.name)
-    if (entry.isDirectory()) renameImports(path)
-    else if (entry.name.endsWith('.d.ts')) {
-      const text = readFileSync(path, 'utf8')
-      writeFileSync(path, text.replace(/((?:from|import\() ?['"]\.[^'"]*)\.ts(?=['"])/g, '$1.js'))
-    }
+/** Both module systems can import CommonJS declarations, so each class is declared only once. */
+function convertToCommonJs(directory) {
+  for (const name of readdirSync(directory, { recursive: true })) {
+    if (!name.endsWith('.d.ts')) continue
+    const path = join(directory, name)
+    const text = readFileSync(path, 'utf8')
+    const renamed = text.replace(/((?:from|import\(?) ?['"]\.[^'"]*)\.ts(?=['"])/g, '$1.cjs')
+    writeFileSync(path.replace(/ts$/, 'cts'), renamed)
+    rmSync(path)
   }
 }

@@ -2,7 +2,7 @@
 // member/src/embed/index.ts.
 
 // oxlint-disable-next-line import/no-unassigned-import -- it has to run before the rest does
-import './refuse-old-node.js'
+import './refuse-old-node.cjs'
 
 // `export *` would add the name 'module.exports'. A test compares this list with the source.
 export {

@@ -2,6 +2,6 @@
 // member/src/simulator/simulate-machine.ts.
 
 // oxlint-disable-next-line import/no-unassigned-import -- it has to run before the rest does
-import './refuse-old-node.js'
+import './refuse-old-node.cjs'
 
 export { simulateMachine } from '../../dist/bundle/simulator.cjs'

@@ -56,7 +56,7 @@ describe('the npm package', () => {
 
   test('has the bundle with its maps, the declarations, and no second copy of the code', () => {
     const files = type('tar', '-tzf', TARBALL).trim().split('\n')
-    const declared = /^package\/dist\/(?:lib|member\/src)\/.*\.d\.ts$/
+    const declared = /^package\/dist\/(?:lib|member\/src)\/.*\.d\.c?ts$/
     const bundled = /^package\/dist\/bundle\/[\w.-]+\.cjs(?:\.map)?$/
     expect(files.filter((file) => !declared.test(file) && !bundled.test(file)).toSorted()).toEqual([
       'package/LICENSE',
@@ -65,8 +65,10 @@ describe('the npm package', () => {
       'package/dist/bundle/console.json',
       'package/dist/member/src/entry.js',
       'package/dist/member/src/main.js',
+      'package/member/package/embed.cjs',
       'package/member/package/embed.js',
-      'package/member/package/refuse-old-node.js',
+      'package/member/package/refuse-old-node.cjs',
+      'package/member/package/simulator.cjs',
       'package/member/package/simulator.js',
       'package/member/raftbase.js',
       'package/package.json',

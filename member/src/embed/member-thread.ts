@@ -1,10 +1,15 @@
 // The program's side of a member's thread: it starts the thread, passes its messages on, and turns
 // every unexpected end of it into an error with a cause.
 
-import { Worker } from 'node:worker_threads'
+import cluster from 'node:cluster'
+import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { startThread } from '../start-thread.ts'
 import type { FromMember } from './port-messages.ts'
 import type { ThreadData } from './thread.ts'
+
+/** By default, PM2 stops the old process within 5 s of starting the new one. */
+const PREDECESSOR_WAIT_MS = 30_000
 
 export interface ThreadListener {
   message(message: FromMember): void
@@ -13,13 +18,10 @@ export interface ThreadListener {
   exited(): void
 }
 
-export function startMemberThread(data: ThreadData): Worker {
-  const file = import.meta.url.endsWith('.ts') ? 'thread.ts' : 'thread.cjs'
-  return new Worker(new URL(file, import.meta.url), {
-    workerData: data,
-    execArgv: [],
-    name: `raftbase ${data.config.name}`,
-  })
+export function startMemberThread(data: Omit<ThreadData, 'predecessorWaitMs'>): Worker {
+  const predecessorWaitMs = cluster.isWorker ? PREDECESSOR_WAIT_MS : 0
+  const workerData: ThreadData = { ...data, predecessorWaitMs }
+  return startThread('raftbase-member', { workerData, name: `raftbase ${data.config.name}` })
 }
 
 export function followThread(worker: Worker, listener: ThreadListener): void {

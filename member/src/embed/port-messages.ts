@@ -5,11 +5,12 @@ import type { Status } from '../grpc/status.ts'
 
 /** What the other side makes the error anew from: its class does not travel. */
 export interface ToldError {
-  /** Of a RaftbaseError. */
+  /** The code of a RaftbaseError, or that of the system, such as EIO. */
   readonly code: string | undefined
   readonly message: string
   readonly details: Readonly<Record<string, unknown>>
   readonly stack: string | undefined
+  readonly cause?: ToldError | undefined
 }
 
 export type ToMember =

@@ -1,6 +1,7 @@
 // The thread of a member that runs inside a program: its timers, disk and connections go on whatever the program does.
 
 import { parentPort, workerData } from 'node:worker_threads'
+import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { reachFarHosts } from '../../../lib/far-hosts.ts'
 import { createLogger, type Logger, LogLevels } from '../../../lib/logger.ts'
 import type { LogLevel } from '../../../lib/log-level.ts'
@@ -9,16 +10,19 @@ import { type RunningMember, startMember } from '../boot/server.ts'
 import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
+import { startAfterPredecessor } from './predecessor.ts'
 import { tellError } from './told-error.ts'
 
 /** What the program gives the thread to begin with. */
 export interface ThreadData {
   readonly config: MemberConfig
   readonly logLevel: LogLevel | 'silent'
+  /** The start waits this long for ports or a data directory that another process holds. */
+  readonly predecessorWaitMs: number
 }
 
 const port = parentPort!
-const { config, logLevel } = workerData as ThreadData
+const { config, logLevel, predecessorWaitMs } = workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 
@@ -37,7 +41,9 @@ async function run(): Promise<void> {
   port.on('message', (messages: readonly ToMember[]) => {
     for (const message of messages) serve(message)
   })
-  const member = await startMember(config, { log, signal: stopping.signal })
+  const deps = { log, signal: stopping.signal }
+  const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }
+  const member = await startAfterPredecessor(() => startMember(config, deps), waiting)
   const stop = Promise.withResolvers<void>()
   serve = servingCalls(member, log, stop.resolve)
   for (const message of begun) serve(message)
@@ -96,7 +102,8 @@ async function runThread(): Promise<void> {
     outbox.send({ type: 'refused', error: tellError(error) })
   }
   outbox.flush()
-  port.close()
+  // This lets the thread end. Deno's port has no `close`.
+  port.unref()
 }
 
 // A rejection reaches the program as the worker's error event.

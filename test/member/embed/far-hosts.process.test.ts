@@ -24,11 +24,20 @@ test('the thread of a member', async () => {
   const [client, peer, apiAddr] = await freePorts(3)
   const urls = { clientUrl: `http://127.0.0.1:${client}`, peerUrl: `http://127.0.0.1:${peer}` }
   const entry = new URL('../../../member/src/embed/index.ts', import.meta.url)
+  const preload = `--import=data:text/javascript,${encodeURIComponent(TELL)}`
+  // A member's thread inherits no preload, so the program passes this one to it.
   const program = `
+    import threads from 'node:worker_threads'
+    import { syncBuiltinESMExports } from 'node:module'
+    threads.Worker = class extends threads.Worker {
+      constructor(file, options) {
+        super(file, { ...options, execArgv: [${JSON.stringify(preload)}] })
+      }
+    }
+    syncBuiltinESMExports()
     const { startMember } = await import('${entry.href}')
     const member = await startMember(${JSON.stringify({ dataDir, apiAddr, ...urls })})
     await member.close()`
-  const preload = `--import=data:text/javascript,${encodeURIComponent(TELL)}`
   const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
     encoding: 'utf8',
     env: { ...process.env, NODE_OPTIONS: preload },
