@@ -4,17 +4,13 @@
 
 import { Buffer } from 'node:buffer'
 import { createHmac } from 'node:crypto'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import type { Passwords } from '../node/auth-node.ts'
+import { startThread } from '../start-thread.ts'
 import type { PasswordJob } from './password-thread.ts'
-
-const THREAD = new URL(
-  import.meta.url.endsWith('.ts') ? 'password-thread.ts' : 'password-thread.cjs',
-  import.meta.url,
-)
 
 /** Of checks, and as many again of new hashes. */
 export const WAITING_MAX = 128
@@ -122,9 +118,10 @@ export class BcryptPasswords implements Passwords {
   }
 
   #startThread(): Worker {
-    const worker = new Worker(THREAD, { execArgv: [], name: 'raftbase passwords' })
-    worker.on('message', (answer: string | boolean) => {
-      if (this.#worker !== worker) return
+    const worker = startThread('raftbase-passwords', { name: 'raftbase passwords' })
+    worker.on('message', (answer: string | boolean | object) => {
+      // An object comes from `node --watch`. Taking it would give each job its predecessor's answer.
+      if (this.#worker !== worker || typeof answer === 'object') return
       this.#running?.resolve(answer)
       this.#next()
     })

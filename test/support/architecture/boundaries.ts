@@ -38,7 +38,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ['node'],
   ['apply', 'wal', 'transport', 'listener', 'tls', 'wire'],
   ['raft', 'mvcc', 'lease', 'auth', 'config'],
-  ['version.ts'],
+  ['start-thread.ts', 'version.ts'],
 ]
 
 const types = (path: string, names?: readonly string[]): AllowedImport =>
