@@ -99,7 +99,7 @@ list-ci: ## name the targets that every commit must pass
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
-NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec memory soak)
+NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts memory soak)
 NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
@@ -111,6 +111,8 @@ $(NIGHTLY_PROJECTS): nightly-%: $(INSTALLED)
 
 nightly-clients: client-programs
 nightly-h2spec: h2spec
+nightly-hosts: package
+nightly-hosts: export RAFTBASE_TEST_TARBALL = $(abspath $(DIST))/raftbase-$(VERSION).tgz
 
 nightly-seeds:
 	@$(MAKE) sim HOURS=0.2

@@ -20,6 +20,7 @@ const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
 const MEMORY = ['test/faults/{memory,memory-limit,client-memory}.nightly.test.ts']
 const SOAK = ['test/faults/soak.nightly.test.ts']
 const H2SPEC = ['test/h2spec/*.test.ts']
+const HOSTS = ['test/package/*.nightly.test.ts']
 const MUTANTS = ['test/sim/teeth.nightly.test.ts']
 
 const env = { RAFTBASE_TEST_TIER: 'nightly' }
@@ -48,6 +49,7 @@ export default defineConfig({
       project('mutants', { env, include: MUTANTS }),
       project('clients', { ...timed, include: CLIENTS }),
       project('h2spec', { ...timed, include: H2SPEC }),
+      project('hosts', { env, include: HOSTS }),
       // This part takes every file that the ones above leave, so no nightly test or limit is missed.
       project('latency', {
         ...timed,

@@ -1,4 +1,5 @@
-# What every change must pass: the targets of `make list-ci`, and a build of the images for both platforms.
+# What every change must pass: the targets of `make list-ci`, a smoke test on Windows and macOS,
+# and a build of the images for both platforms.
 name: ci
 
 on:
@@ -19,6 +20,47 @@ jobs:
     uses: ./.github/workflows/targets.yaml
     with:
       list: list-ci
+
+  package:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: make package DIST=smoke && cp test/package/programs/*.mjs smoke
+      - uses: actions/upload-artifact@v4
+        with:
+          name: smoke
+          path: smoke
+          retention-days: 1
+
+  # These machines get only the tarball and the programs, as a user's machine would.
+  smoke:
+    needs: package
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-2025, macos-15]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 10
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: smoke
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm init --yes && npm install --no-audit --no-fund ./raftbase-*.tgz
+      - run: node member.mjs 2410{1..3}
+      - run: node cluster.mjs 2420{1..9}
 
   image:
     strategy:

@@ -1,0 +1,57 @@
+// The npm package in the ways of building and running a program that need no further tool.
+// hosts.nightly.test.ts has the others.
+
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { MARK_EXTERNAL, portsFor, Project, SERVED, TYPED_PROGRAM } from './project.ts'
+
+const MODULES = join(import.meta.dirname, '../../node_modules')
+const project = new Project()
+
+test('under node --watch, a member serves and tells a right password from a wrong one', async () => {
+  const watcher = project.start(['node', '--watch', 'member.mjs', ...(await portsFor(1))])
+  await eventually(() => /(Completed|Failed) running/.test(watcher.output))
+  expect(watcher.output).toContain('served\n')
+})
+
+test('a preload runs in the program only, and stays in its NODE_OPTIONS', async () => {
+  // `process.chdir` throws in a thread.
+  const preload = `
+    process.chdir('.')
+    process.on('exit', () => console.log(process.env.NODE_OPTIONS))`
+  project.write('pre load.cjs', preload)
+  const NODE_OPTIONS = '--title=shop -r "./pre load.cjs" --max-old-space-size=512'
+  const ran = await project.run(['node', 'member.mjs', ...(await portsFor(1))], { NODE_OPTIONS })
+  expect(ran).toEqual({ status: 0, output: `served\n${NODE_OPTIONS}\n` })
+})
+
+test('a bundled member says what to mark as external', async () => {
+  const rolldown = join(MODULES, '.bin/rolldown')
+  await project.run([rolldown, 'member.mjs', '--platform=node', '--file=out/member.mjs'])
+  const { output } = await project.run(['node', 'out/member.mjs', ...(await portsFor(1))])
+  expect(output).toMatch(MARK_EXTERNAL)
+})
+
+test('require gives the same objects as import, without loading an ES module', async () => {
+  const program = `
+    Promise.all(['raftbase', 'raftbase/simulator'].map(async (name) => {
+      assert.deepStrictEqual({ ...require(name) }, { ...(await import(name)) })
+    })).then(() => console.log('served'))`
+  const flag = '--no-experimental-require-module'
+  expect(await project.run(['node', flag, '--eval', program])).toEqual(SERVED)
+})
+
+test('a CommonJS program has types', async () => {
+  project.write('typed.cts', TYPED_PROGRAM)
+  const flags = [
+    '--strict',
+    '--noEmit',
+    '--module',
+    'node16',
+    '--typeRoots',
+    join(MODULES, '@types'),
+  ]
+  const checked = await project.run([join(MODULES, '.bin/tsc'), ...flags, 'typed.cts'])
+  expect(checked).toEqual({ status: 0, output: '' })
+})
