@@ -36,7 +36,7 @@ export default defineConfig({
       project('isolated', { include: ISOLATED, setupFiles }),
       project('smoke', { include: SMOKE }),
       project('integration', { include: INTEGRATION, exclude: NIGHTLY }),
-      project('package', { include: PACKAGE }),
+      project('package', { include: PACKAGE, exclude: NIGHTLY }),
     ],
   },
 })
