@@ -26,6 +26,8 @@ export const TYPED_PROGRAM = `
     version: 1,
     initial: () => ({ left: 9, orders: [] }),
     apply: (state, order) => (state.left -= order.count),
+    snapshot: (state) => state,
+    restore: (saved) => saved as unknown as Stock,
   }
   export async function buy(order: Order): Promise<number> {
     const cluster: Cluster = await startMember({ dataDir: 'data' })

@@ -20,7 +20,7 @@ export interface MachineDefinition<State, Command, Result> {
    */
   readonly apply: (state: State, command: Command, version: number) => Result
   /** The state as JSON, for others to begin from; itself, unless these two say otherwise. */
-  readonly snapshot?: (state: State) => Json
+  readonly snapshot?: (state: State) => Json | object
   readonly restore?: (snapshot: Json) => State
 }
 
