@@ -35,7 +35,7 @@ export interface MachineDefinition<State, Command, Result> {
     context: MachineContext<Command>,
   ) => Result
   /** These two convert a state that holds instances of your own classes to JSON and back. */
-  readonly snapshot?: (state: State) => Json
+  readonly snapshot?: (state: State) => Json | object
   readonly restore?: (snapshot: Json) => State
 }
 
