@@ -1,14 +1,6 @@
-// The times of a schedule. Where clocks go forward, a run in the missing hour happens at its end; where they go back, a run at a
-// fixed time happens once. Pure: the library is given every time, and starts no timer.
+// Caches the timetables of backup schedules, and names the field of a schedule that cannot be read.
 
-import { Cron } from 'croner'
-
-export interface Timetable {
-  /** The first run after `ms`. */
-  after(ms: number): number | undefined
-  /** The newest run up to and including `ms`. */
-  upTo(ms: number): number | undefined
-}
+import { parseCron, type Timetable } from '../../../lib/cron.ts'
 
 interface Fields {
   readonly schedule: string
@@ -40,46 +32,21 @@ export class Timetables {
 }
 
 function timetableOf({ schedule, timeZone }: Fields): Timetable | Problem {
-  if (timeZone !== 'UTC' && !isTimeZone(timeZone)) {
-    const cure = 'use a name of the IANA database, such as Europe/Berlin'
-    return { problem: `spec.timeZone ${timeZone} is not known: ${cure}` }
+  const parsed = parseCron(schedule, { timeZone, allowsSeconds: false })
+  if ('problem' in parsed) {
+    const field = parsed.field === 'timeZone' ? 'spec.timeZone' : 'spec.schedule'
+    return { problem: `${field} ${parsed.problem}` }
   }
-  let cron: Cron
-  try {
-    // Sloppy ranges are `0/15`, which CronJobs accept too.
-    cron = new Cron(schedule, {
-      // An offset spares the library its slow look-ups.
-      ...(timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: timeZone }),
-      mode: '5-part',
-      sloppyRanges: true,
-      fixedTimeRule: 'no-wildcard',
-    })
-  } catch (error) {
-    const cause = (error instanceof Error ? error.message : '').replace(/^CronPattern: /, '')
-    return { problem: `spec.schedule "${schedule}" cannot be read: ${cause}` }
-  }
-  return {
-    after: remembering((ms) => cron.nextRun(new Date(ms))),
-    upTo: remembering((ms) => cron.previousRuns(1, new Date(ms - (ms % 1000) + 1000))[0]),
-  }
+  return { after: remembering(parsed.after), upTo: remembering(parsed.upTo) }
 }
 
-function remembering(find: (ms: number) => Date | null | undefined): Timetable['after'] {
+function remembering(find: Timetable['after']): Timetable['after'] {
   const answers = new Map<number, number | undefined>()
   return (ms) => {
     if (!answers.has(ms)) {
       if (answers.size >= ANSWERS_MAX) answers.clear()
-      answers.set(ms, find(ms)?.getTime())
+      answers.set(ms, find(ms))
     }
     return answers.get(ms)
-  }
-}
-
-function isTimeZone(timeZone: string): boolean {
-  try {
-    return new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone !== ''
-  } catch {
-    // The only way to ask.
-    return false
   }
 }

@@ -16,7 +16,7 @@ import { isSameJson } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
 import { RAFT_BACKUPS } from '../api/resource-types.ts'
-import type { Timetable } from './cron.ts'
+import type { Timetable } from '../../../lib/cron.ts'
 import {
   type Action,
   type BackupEvent,

@@ -334,7 +334,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'operator/src/kube/errors.ts' },
       types('operator/src/kube/'),
     ],
-    externals: ['croner'],
+    externals: [],
   },
   {
     // Makes keys and signs with them: the only place in the operator that sees any.
@@ -423,7 +423,7 @@ export const PACKAGE_HOMES: readonly {
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
   { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
-  { name: 'croner', homes: ['operator/src/backup/cron.ts'] },
+  { name: 'croner', homes: ['lib/cron.ts'] },
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
   { name: '@prometheus-io/client', homes: ['lib/metrics.ts'] },
   { name: 'pino', homes: ['lib/logger.ts'] },
