@@ -29,7 +29,34 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['requested lease not found', ['NOT_FOUND', 'there is no such lease, or not any more']],
   [
     'rpc not supported for learner',
-    ['NOT_READY', 'the member has no vote yet: give the client URLs of others'],
+    [
+      'NOT_READY',
+      'the member is a learner and serves no calls until it has caught up and is promoted: run `raftbase member promote NAME --wait`',
+    ],
+  ],
+  ['member not found', ['NOT_FOUND', 'the cluster has no such member']],
+  ['Peer URLs already exists', ['MEMBERSHIP_CONFLICT', 'another member has this peer URL']],
+  [
+    'unhealthy cluster',
+    [
+      'MEMBERSHIP_UNSAFE',
+      'too few voters have been connected for five seconds to keep a majority after this change: start or remove those that are down',
+    ],
+  ],
+  [
+    're-configuration failed due to not enough started members',
+    [
+      'MEMBERSHIP_UNSAFE',
+      'too many members have never started: start or remove those that members() lists without a name',
+    ],
+  ],
+  [
+    'bad leader transferee',
+    ['INVALID_ARGUMENT', 'only a voter can lead: promote the member first'],
+  ],
+  [
+    'bad leader transferee: that member does not answer',
+    ['NOT_READY', 'the member that is to lead does not answer: start it, or choose another'],
   ],
   ['user name is empty', ['UNAUTHENTICATED', 'authentication is on: give user and password']],
   [

@@ -62,7 +62,10 @@ export class PortChannel implements Channel {
       queueMicrotask(() => listener.ended(STOPPED))
       return { flow: () => undefined, cancel: () => undefined }
     }
-    const finish = (ending: Status): void => listener.ended(ending)
+    const finish = (ending: Status, last: Uint8Array | undefined): void => {
+      if (last !== undefined) listener.message(last)
+      listener.ended(ending)
+    }
     const id = this.#begin({ path, request, timeoutMs: undefined, token }, listener, finish)
     return { flow: (isWanted) => this.#flow(id, isWanted), cancel: () => this.#cancel(id) }
   }
