@@ -72,7 +72,10 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ],
   [
     'permission denied',
-    ['PERMISSION_DENIED', 'no role of the user allows this: root can grant the keys to one'],
+    [
+      'PERMISSION_DENIED',
+      'no role of the user allows this: root can grant the keys to one; membership changes and snapshots need the role root',
+    ],
   ],
   // Nothing was done, and the next attempt is judged anew.
   ['revision of auth store is old', ['TIMEOUT', 'users or roles changed during each attempt']],
