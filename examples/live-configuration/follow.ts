@@ -8,7 +8,7 @@ using cluster = connect({
 })
 const settings = new Map<string, string>()
 
-for await (const change of cluster.watch({ prefix: 'config/', isComplete: true })) {
+for await (const change of cluster.watch({ prefix: 'config/', currentValuesFirst: true })) {
   if (change.type === 'put') settings.set(change.key, change.entry.value)
   else settings.delete(change.key)
   console.log(Object.fromEntries(settings))

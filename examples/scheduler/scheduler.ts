@@ -1,7 +1,7 @@
 // Runs a job every second on one of three instances. Start it three times, with n1, n2 and n3; end the one that works, and another
 // goes on.
 
-import { startMember } from 'raftbase'
+import { startMember, type Tick } from 'raftbase'
 
 const PORTS: Record<string, number> = { n1: 4001, n2: 4002, n3: 4003 }
 const name = process.argv[2] ?? 'n1'
@@ -21,15 +21,14 @@ await using member = await startMember({
 const stopping = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stopping.abort())
 
-async function work({ signal, kv }: { signal: AbortSignal; kv: typeof member.kv }): Promise<void> {
-  while (!signal.aborted) {
-    const run = Number((await kv.get('runs')).value ?? 0) + 1
-    await kv.put('runs', run) // fails if another instance leads by now
-    console.log(`${name}: run ${run}`)
-    await new Promise((resolve) => setTimeout(resolve, 1000))
-  }
+async function work({ kv }: Tick): Promise<void> {
+  const run = Number((await kv.get('runs')).value ?? 0) + 1
+  await kv.put('runs', run) // This write fails if another instance has taken over.
+  console.log(`${name}: run ${run}`)
 }
 
-await member.lead('scheduler', work, { ttlSeconds: 3, signal: stopping.signal }).catch((error) => {
-  if (!stopping.signal.aborted) throw error
+await member.schedule('count', '* * * * * *', work, {
+  ttlSeconds: 3,
+  signal: stopping.signal,
+  onError: (error) => console.error(error),
 })

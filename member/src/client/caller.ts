@@ -9,7 +9,7 @@ import type { CallOptions, Channel, LastingCall, Listener } from './channel.ts'
 import { errorOf, isWorthRepeating, mayHaveHappened } from './failures.ts'
 
 /** How long a request may take whose caller does not say. */
-const TIMEOUT_MS = 10_000
+export const TIMEOUT_MS = 10_000
 const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 500
 
@@ -22,6 +22,8 @@ export interface Method<Request, Response> {
   readonly isRepeatable: boolean
   /** Whether it changes nothing: a failure leaves nobody in doubt about what has happened. */
   readonly isRead?: true
+  /** The request is never sent again here, because a retry may have to go to another member. */
+  readonly isSentOnce?: true
 }
 
 /** What a client needs of the world; a simulation brings its own. */
@@ -76,7 +78,7 @@ export class Caller {
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)
-      const isOver = this.clock.monotonicMs() + pauseMs >= deadlineMs
+      const isOver = method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
       isInDoubt ||=
         method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
       if (isOver || this.isClosed || !isWorthRepeating(error, method.isRepeatable)) {

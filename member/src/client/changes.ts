@@ -33,7 +33,9 @@ export interface WatchOptions {
   readonly prefix?: Key | undefined
   /** Only what came after this revision of the store; from now on unless given. */
   readonly since?: number | undefined
-  /** Begins with what is there, as if it had just been written. */
+  /** Yields the current value of each key as a put before any change. */
+  readonly currentValuesFirst?: boolean | undefined
+  /** This is the older name of `currentValuesFirst`, which wins if both are given. */
   readonly isComplete?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -42,6 +44,7 @@ export const WATCH_KINDS: Kinds<WatchOptions> = {
   key: KEY,
   prefix: KEY,
   since: REVISION,
+  currentValuesFirst: FLAG,
   isComplete: FLAG,
   signal: CALL_KINDS.signal,
 }
@@ -62,7 +65,7 @@ export async function* changesOf(
 ): AsyncGenerator<Change, void, void> {
   const range = rangeOf(options)
   let { since } = options
-  if (options.isComplete === true) {
+  if ((options.currentValuesFirst ?? options.isComplete) === true) {
     const { signal } = options
     // One key is read alone: its user may have no right to the others that begin like it.
     const pages =

@@ -1,30 +1,44 @@
 // What a program does with a cluster, whether a member runs inside of it or somewhere else.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from './caller.ts'
 import { type Change, changesOf, WATCH_KINDS, type WatchOptions } from './changes.ts'
+import type { CallOptions } from './channel.ts'
+import type { Access } from './dial.ts'
 import { Keys, lockLost } from './keys.ts'
 import { Machine } from './machine.ts'
 import type { MachineDefinition } from './machine-definition.ts'
-import { checkArgument, checkOptions, FUNCTION, type Kind, NAME } from './options.ts'
 import {
-  holding,
-  isLoss,
-  type Outcome,
+  type ClusterMember,
+  Deadline,
+  idToRemove,
+  listMembers,
+  moveLeader,
+  removeById,
+} from './membership.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FUNCTION, type Kind, NAME } from './options.ts'
+import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
+import {
+  isOfLoss,
+  LOCK_KINDS,
+  type LockOptions,
   TENURE_KINDS,
   type TenureOptions,
+  Tenures,
   type Work,
 } from './tenure.ts'
 
 export class Cluster {
   readonly kv: Keys
+  /** @internal */
+  protected readonly tenures: Tenures
   readonly #caller: Caller
-  readonly #holder: string
+  readonly #access: () => Access
 
-  /** @internal `holder`: what others see of this program where it leads or holds a lock. */
-  constructor(caller: Caller, holder: string) {
+  /** @internal `holder` names this program in its locks. `access` is used to dial the leader. */
+  constructor(caller: Caller, holder: string, access: () => Access = () => ({})) {
     this.#caller = caller
-    this.#holder = holder
+    this.#access = access
+    this.tenures = new Tenures(caller, holder)
     this.kv = new Keys(caller)
   }
 
@@ -42,7 +56,7 @@ export class Cluster {
   async lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
     checkTenure('lead', name, work, options)
     for (;;) {
-      const { wasLost, result } = await this.#hold(`lead/${name}`, work, options)
+      const { wasLost, result } = await this.tenures.hold(`lead/${name}`, work, options)
       if ('value' in result && (!wasLost || options.signal?.aborted === true)) return result.value
       if ('error' in result && !isOfLoss(result.error, wasLost)) throw result.error
       options.signal?.throwIfAborted()
@@ -53,12 +67,25 @@ export class Cluster {
    * Runs `work` once, as soon as nobody else holds the lock. Rejects with LOCK_LOST if somebody else may have taken it before the
    * end: work that must not overlap writes through `kv` of what it is given, or hands its token on.
    */
-  async lock<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
+  async lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
     checkTenure('lock', name, work, options)
-    const { wasLost, result } = await this.#hold(`lock/${name}`, work, options)
+    const { wasLost, result } = await this.tenures.hold(`lock/${name}`, work, options)
     if ('error' in result && !isOfLoss(result.error, wasLost)) throw result.error
     if ('error' in result || wasLost) throw lockLost()
     return result.value
+  }
+
+  /**
+   * Starts `work` at each time of the cron expression, in one of all programs that use this name.
+   * Resolves after the signal has aborted or `close` was called, once running work has ended.
+   */
+  async schedule(
+    name: string,
+    cron: string,
+    work: (tick: Tick) => unknown,
+    options: ScheduleOptions = {},
+  ): Promise<void> {
+    await new Schedule(this.#caller, { name, cron, work, options }).run(this.tenures)
   }
 
   /** Takes part in a state machine of the application's own. */
@@ -68,25 +95,43 @@ export class Cluster {
     return Machine.open(this.#caller, this.kv, definition)
   }
 
-  #hold<T>(name: string, work: Work<T>, options: TenureOptions): Promise<Outcome<T>> {
-    return holding(this.#caller, name, work, { holder: this.#holder, ...options })
+  /** Lists the members, including every change that was acknowledged before the call. */
+  async members(options: CallOptions = {}): Promise<ClusterMember[]> {
+    checkOptions('members', options, CALL_KINDS)
+    return listMembers(this.#caller, options)
+  }
+
+  /** Removes a member by name or id. Rejects with MEMBERSHIP_UNSAFE if no majority would remain. */
+  async removeMember(member: string, options: CallOptions = {}): Promise<void> {
+    checkArgument('removeMember', 'member', member, MEMBER)
+    checkOptions('removeMember', options, CALL_KINDS)
+    const deadline = new Deadline(this.#caller, options)
+    await this.remove(idToRemove(await this.members(deadline.call), member), deadline)
+  }
+
+  /** Makes this voter the Raft leader, or by default any other voter. Returns the new leader. */
+  async transferLeadership(member?: string, options: CallOptions = {}): Promise<ClusterMember> {
+    if (member !== undefined) checkArgument('transferLeadership', 'member', member, MEMBER)
+    checkOptions('transferLeadership', options, CALL_KINDS)
+    const deadline = new Deadline(this.#caller, options)
+    return moveLeader(this.#caller, { to: member, access: this.#access }, deadline)
+  }
+
+  /** @internal */
+  protected remove(id: string, deadline: Deadline): Promise<void> {
+    return removeById(this.#caller, id, deadline)
   }
 }
+
+const MEMBER: Kind = { ...NAME, accepted: 'the name or id of a member' }
 
 const NOT_BESIDE_KEY: Kind = {
   accepted: 'nothing where key is given',
   isIt: (value) => value === undefined,
 }
 
-function checkTenure(call: string, name: unknown, work: unknown, options: unknown): void {
+function checkTenure(call: 'lead' | 'lock', name: unknown, work: unknown, options: unknown): void {
   checkArgument(call, 'name', name, NAME)
   checkArgument(call, 'work', work, FUNCTION)
-  checkOptions(call, options, TENURE_KINDS)
-}
-
-/** Whether work failed because its program leads no longer, or holds the lock no longer. */
-function isOfLoss(error: unknown, wasLost: boolean): boolean {
-  if (isLoss(error)) return true
-  const isAbort = error instanceof Error && error.name === 'AbortError'
-  return wasLost && (isAbort || error instanceof RaftbaseError)
+  checkOptions(call, options, call === 'lock' ? LOCK_KINDS : TENURE_KINDS)
 }

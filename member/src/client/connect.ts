@@ -1,15 +1,13 @@
 // A program outside of a cluster, with the same calls as one that has a member inside.
 
 import { hostname } from 'node:os'
-import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { systemPrng } from '../../../lib/prng.ts'
 import { parseAsMeant, type Parsed, splitList, unwrap } from '../../../lib/typed-text.ts'
-import { Caller, SYSTEM_WORLD } from './caller.ts'
+import type { Caller } from './caller.ts'
 import { Cluster } from './cluster.ts'
-import { type ClientTls, readTls } from './credentials.ts'
-import { Http2Channel } from './http2-channel.ts'
-import { accountOf, LOGIN_KINDS, type LoginOptions, withLogin } from './login.ts'
+import { type ClientTls, type Credentials, readTls } from './credentials.ts'
+import { type Access, dial } from './dial.ts'
+import { accountOf, LOGIN_KINDS, type LoginOptions } from './login.ts'
 import { checkOptions, type Kinds } from './options.ts'
 
 const GIVEN_LENGTH_MAX = 200
@@ -25,24 +23,35 @@ export class ConnectedCluster extends Cluster {
   readonly #caller: Caller
 
   /** @internal */
-  constructor(caller: Caller) {
-    super(caller, `${hostname()}/${process.pid}`)
+  constructor(caller: Caller, access: Access) {
+    super(caller, `${hostname()}/${process.pid}`, () => access)
     this.#caller = caller
   }
 
-  close(): void {
+  /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
+  async close(): Promise<void> {
+    const released = this.tenures.close()
+    // A client that holds nothing is closed before this call returns.
+    if (this.tenures.hasLeases) await released
     this.#caller.close()
   }
 
   [Symbol.dispose](): void {
-    this.close()
+    void this.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }
 
 /** What the values are worth is judged where they are read. */
-const CONNECT_KINDS: Kinds<ConnectOptions> = {
+export const CONNECT_KINDS: Kinds<ConnectOptions> = {
   endpoints: { accepted: 'the client URLs of members', isIt: () => true },
-  tls: { accepted: '{ ca, cert, key }', isIt: (value) => typeof value === 'object' },
+  tls: {
+    accepted: '{ ca, cert, key }',
+    isIt: (value) => typeof value === 'object' && value !== null,
+  },
   ...LOGIN_KINDS,
 }
 
@@ -52,19 +61,16 @@ export function connect(options: ConnectOptions): ConnectedCluster {
   const { endpoints, tls = {} } = options
   const account = accountOf('connect', options)
   const credentials = readTls(tls)
-  const urls = urlsOf(endpoints, Object.keys(credentials).length > 0)
-  const channel = new Http2Channel({
-    endpoints: urls,
-    credentials,
-    timers: systemTimers,
-    // Many programs spread over the members.
-    first: systemPrng().next(urls.length),
-  })
-  return new ConnectedCluster(new Caller(withLogin(channel, account, SYSTEM_WORLD), SYSTEM_WORLD))
+  const access = { credentials, account }
+  return new ConnectedCluster(dial(urlsOf(endpoints, credentials), access), access)
 }
 
 /** Also several in one text, as a variable of the environment has them. */
-function urlsOf(endpoints: ConnectOptions['endpoints'], isSecure: boolean): readonly string[] {
+export function urlsOf(
+  endpoints: ConnectOptions['endpoints'],
+  credentials: Credentials,
+): readonly string[] {
+  const isSecure = Object.keys(credentials).length > 0
   const given: readonly unknown[] = [endpoints].flat()
   const stray = given.find((endpoint) => typeof endpoint !== 'string')
   if (stray !== undefined || given.includes(undefined)) throw invalid(String(stray))

@@ -1,6 +1,20 @@
 // The methods of etcd's services that a program uses through this client.
 
 import {
+  decodeMemberAddResponse,
+  decodeMemberListResponse,
+  decodeMemberRemoveResponse,
+  encodeMemberAddRequest,
+  encodeMemberListRequest,
+  encodeMemberRemoveRequest,
+  type MemberAddRequest,
+  type MemberAddResponse,
+  type MemberListRequest,
+  type MemberListResponse,
+  type MemberRemoveRequest,
+  type MemberRemoveResponse,
+} from '../wire/cluster.gen.ts'
+import {
   decodeCampaignResponse,
   encodeCampaignRequest,
   type CampaignRequest,
@@ -38,6 +52,16 @@ import {
   type LeaseRevokeRequest,
   type LeaseRevokeResponse,
 } from '../wire/lease.gen.ts'
+import {
+  decodeMoveLeaderResponse,
+  decodeStatusResponse,
+  encodeMoveLeaderRequest,
+  encodeStatusRequest,
+  type MoveLeaderRequest,
+  type MoveLeaderResponse,
+  type StatusRequest,
+  type StatusResponse,
+} from '../wire/maintenance.gen.ts'
 import type { Method } from './caller.ts'
 
 export const RANGE: Method<RangeRequest, RangeResponse> = {
@@ -99,4 +123,43 @@ export const CAMPAIGN: Method<CampaignRequest, CampaignResponse> = {
   isRepeatable: true,
 }
 
+export const MEMBER_LIST: Method<MemberListRequest, MemberListResponse> = {
+  path: '/etcdserverpb.Cluster/MemberList',
+  encode: encodeMemberListRequest,
+  decode: decodeMemberListResponse,
+  isRepeatable: true,
+  isRead: true,
+}
+
+export const MEMBER_ADD: Method<MemberAddRequest, MemberAddResponse> = {
+  path: '/etcdserverpb.Cluster/MemberAdd',
+  encode: encodeMemberAddRequest,
+  decode: decodeMemberAddResponse,
+  isRepeatable: false,
+}
+
+export const MEMBER_REMOVE: Method<MemberRemoveRequest, MemberRemoveResponse> = {
+  path: '/etcdserverpb.Cluster/MemberRemove',
+  encode: encodeMemberRemoveRequest,
+  decode: decodeMemberRemoveResponse,
+  isRepeatable: false,
+}
+
+export const STATUS: Method<StatusRequest, StatusResponse> = {
+  path: '/etcdserverpb.Maintenance/Status',
+  encode: encodeStatusRequest,
+  decode: decodeStatusResponse,
+  isRepeatable: true,
+  isRead: true,
+}
+
+export const MOVE_LEADER: Method<MoveLeaderRequest, MoveLeaderResponse> = {
+  path: '/etcdserverpb.Maintenance/MoveLeader',
+  encode: encodeMoveLeaderRequest,
+  decode: decodeMoveLeaderResponse,
+  isRepeatable: false,
+  isSentOnce: true,
+}
+
+export const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 export const WATCH_PATH = '/etcdserverpb.Watch/Watch'

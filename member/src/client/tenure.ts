@@ -1,17 +1,18 @@
 // Holding a lock or leading: a place in a queue of keys, which lasts as long as its lease is renewed. One that cannot be renewed
 // counts as lost before anybody else can have it.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { newCampaignRequest } from '../wire/election.gen.ts'
+import { newRangeRequest } from '../wire/kv.gen.ts'
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
-import type { Caller } from './caller.ts'
+import { type Caller, closedError } from './caller.ts'
 import { changesOf } from './changes.ts'
 import type { Tenure } from './compares.ts'
 import { keyBytes, valueBytes } from './entry.ts'
 import { isWorthRepeating } from './failures.ts'
 import { Keys, lockLost } from './keys.ts'
 import { CALL_KINDS, type Kinds, seconds } from './options.ts'
-import { CAMPAIGN, LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from './methods.ts'
+import { CAMPAIGN, LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, RANGE } from './methods.ts'
 
 const TTL_SECONDS = 10
 /** Renewals within the time to live of a lease. */
@@ -21,6 +22,8 @@ const RELEASE_MS = 2000
 const RETRY_MS = 300
 /** For the members of a new cluster to come. */
 const YOUNG_MS = 60_000
+/** Node.js fires a timer with a longer delay at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1
 
 export interface TenureOptions {
   /** Gives up waiting; while the work runs, asks it to end. */
@@ -36,6 +39,13 @@ export const TENURE_KINDS: Kinds<TenureOptions> = {
   holder: { accepted: 'text', isIt: (value) => typeof value === 'string' },
   signal: CALL_KINDS.signal,
 }
+
+export interface LockOptions extends TenureOptions {
+  /** The call rejects with TIMEOUT if it has no lock after this time. The work is not limited. */
+  readonly timeoutMs?: number | undefined
+}
+
+export const LOCK_KINDS: Kinds<LockOptions> = { ...TENURE_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
 
 /** What work that nobody else does at the same time is given. */
 export interface Held {
@@ -55,19 +65,121 @@ export interface Outcome<T> {
   readonly result: { readonly value: T } | { readonly error: unknown }
 }
 
-export async function holding<T>(
-  caller: Caller,
-  name: string,
-  work: Work<T>,
-  options: TenureOptions,
-): Promise<Outcome<T>> {
-  const place = await Place.take(caller, name, options)
-  try {
-    const result = await settled(work, place)
-    return { wasLost: place.isLost, result }
-  } finally {
-    await place.leave()
+/** The locks and leaderships that one client holds or waits for. */
+export class Tenures {
+  readonly #caller: Caller
+  readonly #holder: string
+  readonly #leases = new Set<Lease>()
+  readonly #closing = new AbortController()
+  readonly closed: AbortSignal = this.#closing.signal
+  #isSuspended = false
+
+  constructor(caller: Caller, holder: string) {
+    this.#caller = caller
+    this.#holder = holder
   }
+
+  get hasLeases(): boolean {
+    return this.#leases.size > 0
+  }
+
+  async hold<T>(name: string, work: Work<T>, options: LockOptions): Promise<Outcome<T>> {
+    const { lease, tenure } = await this.#acquire(name, options)
+    const place = new Place(this.#caller, lease, tenure, options.signal)
+    try {
+      const result = await settled(work, place)
+      return { wasLost: place.isLost, result }
+    } finally {
+      place.stopWatching()
+      await this.#release(lease)
+    }
+  }
+
+  /** Aborts all work and revokes every lease. Waiting calls queue again after `resume`. */
+  async suspend(): Promise<void> {
+    this.#isSuspended = true
+    await Promise.all([...this.#leases].map((lease) => lease.surrender()))
+  }
+
+  resume(): void {
+    this.#isSuspended = false
+  }
+
+  /** Acts as `suspend`, but waiting and later calls reject with SHUTTING_DOWN. */
+  close(): Promise<void> {
+    this.#closing.abort(closedError())
+    return this.suspend()
+  }
+
+  /** It also waits while there is no majority, and while a new cluster is incomplete. */
+  async #acquire(name: string, options: LockOptions): Promise<Acquired> {
+    const caller = this.#caller
+    const { timeoutMs = Infinity } = options
+    const waiting = new AbortController()
+    const signals = [options.signal, this.closed, waiting.signal]
+    const signal = AbortSignal.any(signals.filter((one) => one !== undefined))
+    const begunMs = caller.clock.monotonicMs()
+    if (timeoutMs !== Infinity) void this.#abortAfter(timeoutMs, waiting)
+    try {
+      for (;;) {
+        signal.throwIfAborted()
+        try {
+          if (!this.#isSuspended) return await this.#campaign(name, { ...options, signal })
+        } catch (error) {
+          signal.throwIfAborted()
+          const isYoung = caller.clock.monotonicMs() - begunMs < YOUNG_MS
+          if (!this.#isSuspended && (caller.isClosed || !passes(error, isYoung))) throw error
+        }
+        await caller.pause(RETRY_MS, signal)
+      }
+    } finally {
+      waiting.abort()
+    }
+  }
+
+  async #abortAfter(timeoutMs: number, waiting: AbortController): Promise<void> {
+    for (let leftMs = timeoutMs; leftMs > 0; leftMs -= TIMER_MS_MAX) {
+      await this.#caller.pause(Math.min(leftMs, TIMER_MS_MAX), waiting.signal)
+      if (waiting.signal.aborted) return
+    }
+    const message = 'the lock was not acquired within timeoutMs, and the work has not started'
+    waiting.abort(new RaftbaseError('TIMEOUT', message, { details: { timeoutMs } }))
+  }
+
+  async #campaign(
+    name: string,
+    options: TenureOptions & { readonly signal: AbortSignal },
+  ): Promise<Acquired> {
+    const lease = await Lease.grant(this.#caller, options)
+    this.#leases.add(lease)
+    try {
+      if (this.#isSuspended) throw lockLost()
+      const lost = new AbortController()
+      lease.onLost = () => lost.abort(lockLost())
+      const signal = AbortSignal.any([options.signal, lost.signal])
+      const [key, value] = [keyBytes(name), valueBytes(options.holder ?? this.#holder)]
+      const request = newCampaignRequest({ name: key, lease: lease.id, value })
+      const { leader } = await this.#caller.call(CAMPAIGN, request, { signal, timeoutMs: Infinity })
+      signal.throwIfAborted()
+      if (leader === undefined) throw new RaftbaseError('INTERNAL', 'an election without a leader')
+      return { lease, tenure: { key: leader.key, token: Number(leader.rev) } }
+    } catch (error) {
+      const released = this.#release(lease)
+      // A timeout is reported on time, even if the cluster does not answer the revocation.
+      if (!hasCode(options.signal.reason, 'TIMEOUT')) await released
+      throw error
+    }
+  }
+
+  async #release(lease: Lease): Promise<void> {
+    await lease.revoke()
+    this.#leases.delete(lease)
+  }
+}
+
+interface Acquired {
+  readonly lease: Lease
+  readonly tenure: Tenure
 }
 
 async function settled<T>(work: Work<T>, held: Held): Promise<Outcome<T>['result']> {
@@ -80,7 +192,6 @@ async function settled<T>(work: Work<T>, held: Held): Promise<Outcome<T>['result
 
 class Place implements Held {
   readonly #caller: Caller
-  readonly #lease: Lease
   readonly #watched = new AbortController()
   readonly #ending = new AbortController()
   readonly signal: AbortSignal
@@ -88,49 +199,8 @@ class Place implements Held {
   readonly kv: Keys
   isLost = false
 
-  /** Waits for as long as it takes: while there is no majority, too, and while a new cluster is incomplete. */
-  static async take(caller: Caller, name: string, options: TenureOptions): Promise<Place> {
-    const { signal } = options
-    const begunMs = caller.clock.monotonicMs()
-    for (;;) {
-      try {
-        return await Place.#enter(caller, name, options)
-      } catch (error) {
-        signal?.throwIfAborted()
-        const isYoung = caller.clock.monotonicMs() - begunMs < YOUNG_MS
-        if (caller.isClosed || !passes(error, isYoung)) throw error
-        await caller.pause(RETRY_MS, signal)
-      }
-    }
-  }
-
-  static async #enter(caller: Caller, name: string, options: TenureOptions): Promise<Place> {
-    const { signal, holder = '' } = options
-    const lease = await Lease.grant(caller, options)
-    try {
-      const lost = new AbortController()
-      lease.onLost = () => lost.abort(lockLost())
-      const waiting = signal === undefined ? lost.signal : AbortSignal.any([signal, lost.signal])
-      const [key, value] = [keyBytes(name), valueBytes(holder)]
-      const request = newCampaignRequest({ name: key, lease: lease.id, value })
-      const forever = { signal: waiting, timeoutMs: Infinity }
-      const { leader } = await caller.call(CAMPAIGN, request, forever)
-      if (leader === undefined) throw new RaftbaseError('INTERNAL', 'an election without a leader')
-      return new Place(caller, lease, { key: leader.key, token: Number(leader.rev) }, signal)
-    } catch (error) {
-      await lease.revoke()
-      throw error
-    }
-  }
-
-  private constructor(
-    caller: Caller,
-    lease: Lease,
-    tenure: Tenure,
-    signal: AbortSignal | undefined,
-  ) {
+  constructor(caller: Caller, lease: Lease, tenure: Tenure, signal: AbortSignal | undefined) {
     this.#caller = caller
-    this.#lease = lease
     this.token = tenure.token
     this.kv = new Keys(caller, tenure)
     this.signal =
@@ -140,9 +210,8 @@ class Place implements Held {
     void this.#watch(tenure)
   }
 
-  async leave(): Promise<void> {
+  stopWatching(): void {
     this.#watched.abort()
-    await this.#lease.revoke()
   }
 
   #lose(): void {
@@ -154,17 +223,30 @@ class Place implements Held {
   async #watch({ key, token }: Tenure): Promise<void> {
     const { signal } = this.#watched
     try {
-      for await (const { type } of changesOf(this.#caller, this.kv, {
-        key,
-        since: token,
-        signal,
-      })) {
-        if (type === 'delete') break
+      for (let since = token; (await this.#watchFrom(key, since)) === 'compacted'; ) {
+        // A compaction says nothing about the key, so its present state decides.
+        const call = { signal, timeoutMs: Infinity }
+        const { kvs, header } = await this.#caller.call(RANGE, newRangeRequest({ key }), call)
+        if (kvs[0]?.createRevision !== token || header === undefined) break
+        since = header.revision
       }
       this.#lose()
     } catch {
       // Nobody can tell any more whether it is still there.
       if (!signal.aborted) this.#lose()
+    }
+  }
+
+  async #watchFrom(key: Uint8Array, since: number): Promise<'deleted' | 'compacted'> {
+    const options = { key, since, signal: this.#watched.signal }
+    try {
+      for await (const { type } of changesOf(this.#caller, this.kv, options)) {
+        if (type === 'delete') break
+      }
+      return 'deleted'
+    } catch (error) {
+      if (hasCode(error, 'REVISION_COMPACTED')) return 'compacted'
+      throw error
     }
   }
 }
@@ -173,6 +255,7 @@ class Lease {
   readonly #caller: Caller
   readonly #ttlMs: number
   readonly #over = new AbortController()
+  #revoked: Promise<void> | undefined
   readonly id: bigint
   onLost: () => void = () => undefined
   isLost = false
@@ -198,7 +281,22 @@ class Lease {
     void this.#renew(askedMs + ttlMs)
   }
 
-  async revoke(): Promise<void> {
+  /** Tells the holder before anybody else can take over, and revokes the lease. */
+  surrender(): Promise<void> {
+    if (this.#revoked !== undefined) return this.#revoked
+    this.onLost()
+    const revoked = this.revoke()
+    this.isLost = true
+    return revoked
+  }
+
+  /** Is idempotent and never rejects. */
+  revoke(): Promise<void> {
+    this.#revoked ??= this.#revoke()
+    return this.#revoked
+  }
+
+  async #revoke(): Promise<void> {
     this.#over.abort()
     if (this.isLost || this.#caller.isClosed) return
     try {
@@ -253,4 +351,11 @@ function passes(error: unknown, isYoung: boolean): boolean {
 
 export function isLoss(error: unknown): boolean {
   return error instanceof RaftbaseError && error.code === 'LOCK_LOST'
+}
+
+/** Whether work failed because its program leads no longer, or holds the lock no longer. */
+export function isOfLoss(error: unknown, wasLost: boolean): boolean {
+  if (isLoss(error)) return true
+  const isAbort = error instanceof Error && error.name === 'AbortError'
+  return wasLost && (isAbort || error instanceof RaftbaseError)
 }

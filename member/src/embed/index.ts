@@ -19,9 +19,12 @@ export type { ClientTls } from '../client/credentials.ts'
 export type { LoginOptions } from '../client/login.ts'
 export type { Machine } from '../client/machine.ts'
 export type { MachineDefinition } from '../client/machine-definition.ts'
-export type { Held, TenureOptions, Work } from '../client/tenure.ts'
+export type { ClusterMember } from '../client/membership.ts'
+export type { ScheduleOptions, Tick } from '../client/schedule.ts'
+export type { Held, LockOptions, TenureOptions, Work } from '../client/tenure.ts'
 export type { Transaction } from '../client/transaction.ts'
 export type { NodeInfo, NodeStatus } from '../node/types.ts'
+export type { JoinOptions } from './join.ts'
 export {
   EmbeddedMember,
   type MemberEvents,
@@ -29,5 +32,6 @@ export {
   type MemberOptions,
   startMember,
 } from './member.ts'
+export type { SavedSnapshot, SnapshotOptions } from './save-snapshot.ts'
 export type { MemberSettings } from './settings.gen.ts'
 export type { MemberState } from './port-messages.ts'

@@ -3,18 +3,24 @@
 
 import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { Caller, SYSTEM_WORLD } from '../client/caller.ts'
+import type { CallOptions } from '../client/channel.ts'
 import { Cluster } from '../client/cluster.ts'
+import type { Credentials } from '../client/credentials.ts'
 import { type Account, accountOf, type LoginOptions, withLogin } from '../client/login.ts'
 import type { Machine } from '../client/machine.ts'
 import { checkDefinition, type MachineDefinition } from '../client/machine-definition.ts'
-import { CALL_KINDS, checkArgument } from '../client/options.ts'
+import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../client/membership.ts'
+import { CALL_KINDS, checkArgument, checkOptions } from '../client/options.ts'
+import type { MemberConfig } from '../config/config.ts'
+import { credentialsOf, Join, type JoinOptions, readJoin } from './join.ts'
 import { configOf } from './member-settings.ts'
 import { followThread, startMemberThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
+import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
 import type { MemberSettings } from './settings.gen.ts'
 import { toldError } from './told-error.ts'
 
@@ -27,6 +33,11 @@ export interface MemberLogger {
 }
 
 export interface MemberOptions extends MemberSettings, LoginOptions {
+  /**
+   * Joins the running cluster that has these client URLs, first as a learner and then as a voter.
+   * It replaces `initialCluster`, and can stay in the options for later starts.
+   */
+  readonly join?: string | readonly string[] | JoinOptions | undefined
   /** Without one, nothing is logged. */
   readonly logger?: MemberLogger | undefined
   /** Gives up a start that is under way. */
@@ -43,6 +54,18 @@ export interface MemberEvents {
   machineMissing: [string]
 }
 
+/** What a member needs of its program besides the settings. */
+interface Host {
+  readonly logger: MemberLogger | undefined
+  readonly account: Account | undefined
+  /** The member joins and leaves its cluster as this user. */
+  readonly joinAccount: Account | undefined
+  readonly credentials: () => Credentials
+}
+
+/** A leaving member waits this long for a new leader, and again for its own end. */
+const LEAVE_STEP_MS = 2000
+
 /** What is worse than an error has no method of its own. */
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
@@ -52,18 +75,39 @@ const MACHINE_MISSING =
 /**
  * Resolves once the member has its data directory and listens: requests then wait for the others of its cluster. Rejects with
  * CONFIG_INVALID, ADDRESS_IN_USE and whatever else keeps a member from starting.
+ * With `join`, it resolves once the member is a voter.
  */
 export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
   mustBeObject(options)
-  const { logger, signal, user, password, ...settings } = options
+  const { logger, signal, user, password, join: givenJoin, ...settings } = options
   const account = accountOf('startMember', { user, password })
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
   signal?.throwIfAborted()
   if (logger !== undefined) mustLog(logger)
+  const join = givenJoin === undefined ? undefined : readJoin(givenJoin, settings)
+  const joinAccount = accountOf('join', join ?? {}) ?? account
   const config = configOf(settings)
+  const host = { logger, account, joinAccount, credentials: () => credentialsOf(config, join?.tls) }
+  if (join === undefined) return launch(config, host, signal)
+  return new Join({
+    options: join,
+    config,
+    access: { credentials: host.credentials(), account: joinAccount },
+    signal,
+    start: (more) => launch(configOf({ ...settings, ...more }), host, signal),
+  }).run()
+}
+
+async function launch(
+  config: MemberConfig,
+  host: Host,
+  signal: AbortSignal | undefined,
+): Promise<EmbeddedMember> {
+  signal?.throwIfAborted()
+  const { logger } = host
   const logLevel = logger === undefined ? 'silent' : config.logLevel
   const worker = startMemberThread({ config, logLevel })
-  const member = new EmbeddedMember(worker, { name: config.name, logger, account })
+  const member = new EmbeddedMember(worker, { name: config.name, ...host })
   const onAbort = (): void => void member.close()
   signal?.addEventListener('abort', onAbort, { once: true })
   try {
@@ -100,10 +144,14 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   readonly started: Promise<void>
   readonly #channel: PortChannel
+  readonly #caller: Caller
+  readonly #host: Host
   readonly #logger: MemberLogger | undefined
   readonly #missingMachines: MissingMachines
   readonly #starting = Promise.withResolvers<void>()
   readonly #closing = Promise.withResolvers<void>()
+  #leaving: Promise<void> | undefined
+  #hasLeft = false
   #state: MemberState | undefined
   /** What of it `change` has told. */
   #told = ''
@@ -112,18 +160,16 @@ export class EmbeddedMember extends Cluster {
   #droppedCount = 0
 
   /** @internal */
-  constructor(
-    worker: Worker,
-    options: {
-      readonly name: string
-      readonly logger: MemberLogger | undefined
-      readonly account: Account | undefined
-    },
-  ) {
+  constructor(worker: Worker, options: Host & { readonly name: string }) {
     const channel = new PortChannel(worker)
     const asUser = withLogin(channel, options.account, SYSTEM_WORLD)
     const caller = new Caller(asUser, SYSTEM_WORLD)
-    super(caller, options.name)
+    super(caller, options.name, () => ({
+      credentials: options.credentials(),
+      account: options.account,
+    }))
+    this.#caller = caller
+    this.#host = options
     this.name = options.name
     this.#channel = channel
     this.#logger = options.logger
@@ -161,15 +207,71 @@ export class EmbeddedMember extends Cluster {
     return super.machine(definition)
   }
 
-  /** Hands leadership over, ends what runs and closes the disk. Resolves once that is done, also when it has failed before. */
+  /** Writes the whole store to a file, which gets its name only once it is verified and durable. */
+  saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
+    const warn = (fields: object, message: string): void => this.#tell('warn', fields, message)
+    return saveSnapshot({ caller: this.#caller, warn }, path, options)
+  }
+
+  /**
+   * Releases this program's locks, removes the member from its cluster for good, and closes it.
+   * If the cluster refuses, the member keeps running.
+   */
+  async leave(options: CallOptions = {}): Promise<void> {
+    checkOptions('leave', options, CALL_KINDS)
+    this.#leaving ??= this.#leave(options).catch((error: unknown) => {
+      this.#leaving = undefined
+      this.tenures.resume()
+      throw error
+    })
+    await this.#leaving
+  }
+
+  /** @internal */
+  protected override remove(id: string, deadline: Deadline): Promise<void> {
+    const isOwn = id === this.#state?.status.memberId
+    return isOwn ? this.leave(deadline.call) : super.remove(id, deadline)
+  }
+
+  /**
+   * Releases this program's locks and leaderships, transfers Raft leadership, and stops the member,
+   * which stays part of its cluster. It never rejects, even after a failure.
+   */
   async close(): Promise<void> {
     this.#missingMachines.stop()
+    await this.tenures.close()
     this.#channel.stop()
     await this.closed.catch(() => undefined)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async #leave(options: CallOptions): Promise<void> {
+    const { joinAccount: account, credentials } = this.#host
+    const caller = new Caller(withLogin(this.#channel, account, SYSTEM_WORLD), SYSTEM_WORLD)
+    const deadline = new Deadline(caller, options)
+    try {
+      const members = await listMembers(caller, deadline.call)
+      const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
+      // Once it is removed, the member cannot pass the revocations on.
+      await this.tenures.suspend()
+      if (this.#state?.status.role === 'leader') {
+        const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }
+        const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
+        // The transfer only spares the others an election.
+        await moveLeader(caller, move, new Deadline(caller, { ...options, timeoutMs })).catch(
+          (err: unknown) => this.#tell('warn', { err }, 'leadership not handed over'),
+        )
+      }
+      await removeById(caller, id, deadline)
+    } catch (error) {
+      if (!this.#hasLeft) throw error
+    }
+    // The member marks its data directory as removed, and then stops by itself.
+    await caller.pause(LEAVE_STEP_MS, this.tenures.closed)
+    await this.close()
   }
 
   #receive(message: FromMember): void {
@@ -227,6 +329,11 @@ export class EmbeddedMember extends Cluster {
   }
 
   #fail(error: Error): void {
+    if (this.#leaving !== undefined && hasCode(error, 'MEMBER_REMOVED')) {
+      this.#hasLeft = true
+      void this.close()
+      return
+    }
     if (this.#failure !== undefined) return
     this.#failure = error
     this.#missingMachines.stop()

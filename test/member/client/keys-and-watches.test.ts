@@ -167,7 +167,7 @@ describe('a watch', () => {
         const program = new Program()
         for (const key of before) program.member.put(key)
         program.once('Range', (send) => send().finally(() => program.member.put('a')))
-        const { keys } = watching(program, { ...options, isComplete: true })
+        const { keys } = watching(program, { ...options, currentValuesFirst: true })
         await program.pass(0)
         expect(keys).toEqual([...before, 'a'])
       }

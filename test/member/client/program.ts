@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { Caller } from '../../../member/src/client/caller.ts'
 import type { Channel, Listener, Reply } from '../../../member/src/client/channel.ts'
-import { Cluster } from '../../../member/src/client/cluster.ts'
+import { ConnectedCluster } from '../../../member/src/client/connect.ts'
 import { Outbox } from '../../../member/src/embed/outbox.ts'
 import { PortCalls } from '../../../member/src/embed/port-calls.ts'
 import { PortChannel } from '../../../member/src/embed/port-channel.ts'
@@ -21,7 +21,9 @@ type Meddler = (method: string, send: () => Promise<Reply>) => Promise<Reply>
 export class Program {
   readonly member: ApplyingMember
   readonly caller: Caller
-  readonly cluster: Cluster
+  readonly cluster: ConnectedCluster
+  /** The program's wall clock is this far ahead of the test's time. */
+  skewMs = 0
   meddle: Meddler = (_method, send) => send()
   /** Watches hear so many more messages, and then nothing until `disconnect`. */
   messagesLeft = Infinity
@@ -49,8 +51,12 @@ export class Program {
     const { timers } = member
     // Later ids sort first: no order may be taken from them.
     const newId = (): string => `${1e6 - member.store.revision}-${crypto.randomUUID()}`
-    this.caller = new Caller(channel, { clock: timers, timers, newId })
-    this.cluster = new Cluster(this.caller, 'program')
+    const clock = {
+      monotonicMs: () => timers.monotonicMs(),
+      wallMs: () => timers.wallMs() + this.skewMs,
+    }
+    this.caller = new Caller(channel, { clock, timers, newId })
+    this.cluster = new ConnectedCluster(this.caller, {})
   }
 
   /** Its watches end as with their connection. */

@@ -2,12 +2,12 @@
 
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import type { Held, TenureOptions } from '../../../member/src/client/tenure.ts'
+import type { Held, LockOptions } from '../../../member/src/client/tenure.ts'
 import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Work that lasts until its signal aborts or `finish` is called; `terms` has each time that it began. */
-async function holding(program: Program, call: 'lock' | 'lead', options: TenureOptions = {}) {
+async function holding(program: Program, call: 'lock' | 'lead', options: LockOptions = {}) {
   const terms: Held[] = []
   const finished = Promise.withResolvers<void>()
   const work = async (held: Held): Promise<string> => {
@@ -155,4 +155,46 @@ test('a lock waits a minute for the members of a new cluster, and no longer', as
   expect(outcome).toEqual({})
   await program.pass(2000)
   expect(outcome).toEqual({ error: 'LEVEL_UNSUPPORTED' })
+})
+
+test('a compaction during the wait for a lock does not cost the lock', async () => {
+  const program = new Program()
+  const [first, second] = [await holding(program, 'lock'), await holding(program, 'lock')]
+  for (const key of ['x', 'y']) program.member.put(key)
+  program.member.compact()
+  first.finish()
+  await program.pass(500)
+  expect(second.terms.map(({ signal }) => signal.aborted)).toEqual([false])
+  revokeNewest(program)
+  await program.pass(0)
+  expect(second.outcome).toEqual({ error: 'LOCK_LOST' })
+})
+
+test('the timeout of a lock limits the wait and not the work', async () => {
+  const program = new Program()
+  const first = await holding(program, 'lock', { timeoutMs: 500 })
+  const second = await holding(program, 'lock', { timeoutMs: 1000 })
+  await program.pass(900)
+  expect(second.outcome).toEqual({})
+  await program.pass(100)
+  expect([first.outcome, second.outcome, second.terms]).toEqual([{}, { error: 'TIMEOUT' }, []])
+  first.finish()
+  await program.pass(0)
+  expect([first.outcome, leftBy(program)]).toEqual([{ value: 'done' }, [0, 0, 0]])
+})
+
+test.each([
+  ['lock', 'LOCK_LOST'],
+  ['lead', 'SHUTTING_DOWN'],
+] as const)('close passes a %s on without any time passing', async (call, error) => {
+  const program = new Program()
+  const [held, queued] = [await holding(program, call), await holding(program, call)]
+  const other = await holding(new Program(program.member), call)
+  await program.cluster.close()
+  await program.pass(0)
+  expect([held.outcome, queued.outcome]).toEqual([{ error }, { error: 'SHUTTING_DOWN' }])
+  expect([queued.terms.length, other.terms.length]).toEqual([0, 1])
+  other.finish()
+  await program.pass(0)
+  expect(leftBy(program)).toEqual([0, 0, 0])
 })
