@@ -19,6 +19,12 @@ export interface ConnectOptions extends LoginOptions {
   readonly tls?: ClientTls | undefined
 }
 
+/** `user`, `password` and `tls` default to the member's own user and certificate files. */
+export interface JoinOptions extends ConnectOptions {
+  /** The whole join may take this long, including the copy of the data. The default is 60,000. */
+  readonly timeoutMs?: number | undefined
+}
+
 export class ConnectedCluster extends Cluster {
   readonly #caller: Caller
 

@@ -4,7 +4,12 @@ export { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 export type { Change, WatchOptions } from '../client/changes.ts'
 export type { CallOptions } from '../client/channel.ts'
 export { Cluster } from '../client/cluster.ts'
-export { connect, type ConnectedCluster, type ConnectOptions } from '../client/connect.ts'
+export {
+  connect,
+  type ConnectedCluster,
+  type ConnectOptions,
+  type JoinOptions,
+} from '../client/connect.ts'
 export { Entry, type Json, type Key, type Missing, type Value } from '../client/entry.ts'
 export {
   type Deleted,
@@ -24,7 +29,6 @@ export type { ScheduleOptions, Tick } from '../client/schedule.ts'
 export type { Held, LockOptions, TenureOptions, Work } from '../client/tenure.ts'
 export type { Transaction } from '../client/transaction.ts'
 export type { NodeInfo, NodeStatus } from '../node/types.ts'
-export type { JoinOptions } from './join.ts'
 export {
   EmbeddedMember,
   type MemberEvents,

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../client/caller.ts'
-import { CONNECT_KINDS, type ConnectOptions, urlsOf } from '../client/connect.ts'
+import { CONNECT_KINDS, type JoinOptions, urlsOf } from '../client/connect.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
 import {
@@ -26,17 +26,11 @@ import type { MemberState } from './port-messages.ts'
 import type { MemberSettings } from './settings.gen.ts'
 
 const JOIN_TIMEOUT_MS = 60_000
-const UNREGISTER_TIMEOUT_MS = 2000
+const UNREGISTER_TIMEOUT_MS = 10_000
 /** A start fails if another member joins or leaves between the registration and the start. */
 const STARTS_MAX = 5
 const RESTART_MS = 300
 const POLL_MS = 20
-
-/** `user`, `password` and `tls` default to the member's own user and certificate files. */
-export interface JoinOptions extends ConnectOptions {
-  /** The whole join may take this long, including the copy of the data. The default is 60,000. */
-  readonly timeoutMs?: number | undefined
-}
 
 const JOIN_KINDS: Kinds<JoinOptions> = { ...CONNECT_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
 
@@ -164,8 +158,14 @@ export class Join<Member extends StartedMember> {
   async #unregister(): Promise<void> {
     if (this.#addedId === undefined || hasIdentity(this.#request.config)) return
     const deadline = new Deadline(this.#caller, { timeoutMs: UNREGISTER_TIMEOUT_MS })
-    // If this fails too, the caller gets the first error, and the next start reuses the entry.
-    await removeById(this.#caller, this.#addedId, deadline).catch(() => undefined)
+    try {
+      // Another process with the same peer URL may have started under this id meanwhile.
+      const members = await listMembers(this.#caller, deadline.call)
+      const isUnused = members.some(({ id, name }) => id === this.#addedId && name === '')
+      if (isUnused) await removeById(this.#caller, this.#addedId, deadline)
+    } catch {
+      // The caller gets the error of the start, and the next start reuses the entry.
+    }
   }
 
   async #waitForVote(member: Member): Promise<void> {
