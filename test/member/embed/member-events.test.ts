@@ -10,7 +10,13 @@ import { MEMBER_IDS, MemoryMemberNode } from '../../support/memory-member-node.t
 
 function scene(logger?: MemberLogger) {
   const thread = Object.assign(new EventEmitter(), { postMessage() {} })
-  const options = { name: 'n1', logger, account: undefined }
+  const options = {
+    name: 'n1',
+    logger,
+    account: undefined,
+    joinAccount: undefined,
+    credentials: () => ({}),
+  }
   const member = new EmbeddedMember(thread as unknown as Worker, options)
   return { member, thread, tell: (message: FromMember) => thread.emit('message', [message]) }
 }
