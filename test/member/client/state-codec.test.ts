@@ -194,8 +194,8 @@ test('bytes that end early, go on or have another format are refused', () => {
 
 test('findNonJson names the first thing that JSON would change', () => {
   const first = { a: [1, 'b', null, true] }
-  expect(findNonJson(first, 'state')).toBeUndefined()
-  for (const item of [first, undefined, -0, NaN, 1n, new Date(0), new Set(), memory, () => 1]) {
+  expect(findNonJson({ first, error: undefined, balance: -0 }, 'state')).toBeUndefined()
+  for (const item of [first, NaN, 1n, new Date(0), new Set(), memory, () => 1]) {
     expect(findNonJson({ first, item }, 'state')?.path).toBe('state.item')
   }
 })

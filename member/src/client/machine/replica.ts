@@ -156,7 +156,7 @@ export class Replica<State, Command, Result> {
       // A program that converts in both directions has written `restore` for what JSON returns.
       if (snapshot !== undefined && restore !== undefined) return jsonText(state, 'state')
       const details = findNonJson(state, 'state')
-      if (details === undefined) return JSON.stringify(state)
+      if (details === undefined) return jsonText(state, 'state')
       const message = `${details.path} is ${details.found}, which format 1 cannot keep: call upgrade() on the machine`
       throw new RaftbaseError('INVALID_ARGUMENT', message, { details })
     } catch (cause) {

@@ -20,7 +20,10 @@ export function copyValue<T>(value: T, rootName: string): T {
   return builder.finish() as T
 }
 
-/** Names the first thing that JSON would not bring back exactly. Being frozen does not count. */
+/**
+ * Names the first thing that JSON would not bring back. Being frozen, -0 and `undefined` do not
+ * count, because working programs of 0.2.0 have them in their states.
+ */
 export function findNonJson(
   value: unknown,
   rootName: string,
@@ -50,6 +53,5 @@ export function findNonJson(
 }
 
 function isJsonPrimitive(value: Primitive): boolean {
-  if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0)
-  return value !== undefined && typeof value !== 'bigint'
+  return typeof value === 'number' ? Number.isFinite(value) : typeof value !== 'bigint'
 }
