@@ -53,6 +53,8 @@ interface Sweep extends Horizon {
   /** Found dead in the current slab. */
   deadWords: number
   deadCount: number
+  /** Whether the slab keeps a record that a later trim may remove. */
+  isTrimmable: boolean
 }
 
 export class Compactor {
@@ -66,6 +68,8 @@ export class Compactor {
   #sweptTrimmed: TrimmedPrefixes
   /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
   readonly #pins: Horizon[] = []
+  /** Sealed slabs that keep nothing below these prefixes. Trims are frequent, and skip them. */
+  readonly #untrimmable = new WeakMap<Slab, TrimmedPrefixes['prefixes']>()
 
   constructor(state: State, remembered: readonly Remembered[] = []) {
     this.#state = state
@@ -154,7 +158,15 @@ export class Compactor {
       const { trimmed } = this.#pins[0] ?? this.#state
       const isHeldBack = revision <= this.#sweptRevision && trimmed === this.#sweptTrimmed
       if (left <= 0 || isHeldBack) return true
-      this.#sweep ??= { revision, trimmed, position: 0, record: 0, deadWords: 0, deadCount: 0 }
+      this.#sweep ??= {
+        revision,
+        trimmed,
+        position: 0,
+        record: 0,
+        deadWords: 0,
+        deadCount: 0,
+        isTrimmable: false,
+      }
       left = this.#stepSweep(this.#sweep, left)
     }
     return false
@@ -182,7 +194,9 @@ export class Compactor {
       this.#sweep = undefined
       return budget
     }
-    if (slab.obsoleteCount === 0) {
+    const isTrimOnly = sweep.revision === this.#sweptRevision
+    const isSettled = isTrimOnly && this.#untrimmable.get(slab) === sweep.trimmed.prefixes
+    if (slab.obsoleteCount === 0 || isSettled) {
       sweep.position++
       return budget - 1
     }
@@ -195,7 +209,10 @@ export class Compactor {
 
   #lookAt(slab: Slab, sweep: Sweep): void {
     const word = slab.offsetAt(sweep.record)
-    if (isKept(slab, word, sweep)) return
+    if (isKept(slab, word, sweep)) {
+      sweep.isTrimmable ||= sweep.trimmed.covers(slab, word)
+      return
+    }
     sweep.deadCount++
     sweep.deadWords += slab.sizeWords(word)
     if (!slab.isTombstone(word) || slab.supersededBy(word) !== Infinity) return
@@ -210,6 +227,10 @@ export class Compactor {
   #finishSlab(slab: Slab, sweep: Sweep): number {
     const { log } = this.#state
     const { position, deadWords, deadCount } = sweep
+    if (!sweep.isTrimmable && position < log.slabs.length - 1) {
+      this.#untrimmable.set(slab, sweep.trimmed.prefixes)
+    }
+    sweep.isTrimmable = false
     sweep.record = 0
     sweep.deadWords = 0
     sweep.deadCount = 0

@@ -98,3 +98,21 @@ test('a snapshot with trimmed prefixes has the same bytes in every release', () 
     'UkJWUwIAAAADAAAAAAAAAAAAAAAAAAAAAwAAAAAAAAABAAAAAgAAAG0AAAAvAAAAAgAAAgEAAAADAAAAAAAAAAAAAAACAAAAAAAAAAIAAAAAAAAAbS9iAP////8BAAAAAAAAAAAAAADQZqs5',
   )
 })
+
+test('a trim does not scan the history of other keys again, and a compaction still frees it', () => {
+  const store = new Store()
+  for (let i = 0; i < 100_000; i++) store.put({ key: bytes(`k${i % 10}`), value: bytes('v') })
+  const stepsOfTrim = (): number => {
+    store.put({ key: bytes('m/x'), value: bytes('v') })
+    store.maybeTrim(bytes('m/'), store.revision)
+    let steps = 1
+    while (store.compactStep(500)) steps++
+    return steps
+  }
+  const first = stepsOfTrim()
+  expect(stepsOfTrim()).toBeLessThan(first / 10)
+  const { usedBytes } = store
+  store.compact(store.revision)
+  while (store.compactStep(500));
+  expect(store.usedBytes).toBeLessThan(usedBytes / 10)
+})
