@@ -12,6 +12,8 @@ import { FaultRun, PATIENCE_MS } from './support/fault-run.ts'
 vi.setConfig({ testTimeout: 240_000 })
 
 const NEXT_VERSION = fileURLToPath(new URL('../support/next-version.ts', import.meta.url))
+/** The next version changes a source file as it loads, so these members cannot run the bundle. */
+const program = fileURLToPath(new URL('../../member/raftbase.js', import.meta.url))
 const THIS: Readonly<Record<string, string>> = {}
 const NEXT = { NODE_OPTIONS: `--import=${NEXT_VERSION}` }
 
@@ -61,7 +63,7 @@ async function finalize({ api }: MemberProcess, body: object): Promise<object> {
 }
 
 test('the feature level is raised once all run the version that knows it; the version before refuses its data then (F55)', async () => {
-  await FaultRun.scenario('F55', { members: 3, environment }, async (run) => {
+  await FaultRun.scenario('F55', { members: 3, environment, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     if (IS_NIGHTLY) {
       await exchange(run, n1, { version: NEXT, signal: 'SIGKILL' })
