@@ -29,7 +29,7 @@ export interface ModuleBoundary {
 export const LAYERS: readonly (readonly string[])[] = [
   ['entry.ts', 'main.ts'],
   ['cli', 'etcd-command', 'embed', 'simulator'],
-  ['backup', 'migrate'],
+  ['backup', 'migrate', 'archive', 'undo'],
   ['boot'],
   ['client', 'rest-client'],
   ['rest', 'console', 'client-url', 'metrics'],
@@ -146,6 +146,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'loop/driver.ts',
       'types.ts',
       'serial-table.ts',
+      'log-page.ts',
       'key-node.ts',
       'auth-node.ts',
       'requests/admission.ts',

@@ -1,0 +1,41 @@
+// What a running `raftbase archive` answers to GET /status. The operator reads it by these types.
+
+import type { BackupFailureCode } from './backup-result.ts'
+
+export interface ArchivePoint {
+  readonly revision: number
+  /** RFC 3339 in UTC, with milliseconds. */
+  readonly time: string
+}
+
+export interface ArchiveSpan {
+  readonly from: ArchivePoint
+  readonly to: ArchivePoint
+}
+
+export interface ArchiveReport {
+  /** Both are absent until the archiver has reached the cluster and the storage. */
+  readonly clusterId?: string
+  readonly timeline?: string
+  /** The newest span in which every point can be restored. It is absent before the first base. */
+  readonly window?: ArchiveSpan
+  /** The oldest point of the timeline that can be restored. */
+  readonly earliest?: ArchivePoint
+  /** How many spans behind `earliest` cannot be restored. A gap counts until retention passes it. */
+  readonly gapCount: number
+  readonly lastGap?: ArchiveSpan
+  /** Whether a base is missing, so that the log which is being archived cannot be restored yet. */
+  readonly needsBase: boolean
+  /** The time since the archive last had the whole log, or since the start. It uses no wall clock. */
+  readonly lagSeconds: number
+  /** The cluster's time minus the archiver's. */
+  readonly clockSkewSeconds: number
+  readonly sizeBytes: number
+  /** What is failing now, the most urgent first. The archiver keeps trying. */
+  readonly failures: readonly {
+    readonly task: 'log' | 'base' | 'cleanup'
+    readonly code: BackupFailureCode
+    readonly detail: string
+    readonly cure: string
+  }[]
+}
