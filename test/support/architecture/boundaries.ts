@@ -54,6 +54,7 @@ const ERRORS: AllowedImport = { path: 'lib/errors.ts' }
 const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
   { path: 'lib/application.ts' },
+  { path: 'lib/archive-report.ts' },
   { path: 'lib/default-quota.ts' },
   { path: 'lib/identity.ts' },
   { path: 'lib/membership-file.ts' },
