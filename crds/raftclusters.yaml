@@ -105,6 +105,12 @@ spec:
               fieldPath: .spec.pod.volumes
               message: a member's data volume cannot be mounted a second time; name another claim
             - rule: >-
+                !has(self.spec.backup) || !has(self.spec.backup.archive) || !has(self.spec.backup.pvc)
+                || !self.spec.backup.pvc.claimName.matches('^data-.+-[0-9]$')
+                || self.spec.backup.pvc.claimName.substring(5, size(self.spec.backup.pvc.claimName) - 2) != self.metadata.name
+              fieldPath: .spec.backup.pvc.claimName
+              message: an archive on a member's data volume would be lost with it; name another claim
+            - rule: >-
                 !has(self.spec.image) || !has(self.spec.image.digests) || !has(oldSelf.spec.image)
                 || !has(oldSelf.spec.image.digests) || !has(oldSelf.status)
                 || oldSelf.spec.image.digests.all(v, v in self.spec.image.digests
@@ -442,7 +448,8 @@ spec:
                     of server.quotaBackendBytes. Without a request or limit for them, a member requests 100m of CPU and
                     128Mi of memory.
                   x-kubernetes-validations:
-                    - rule: >-
+                    - &requests-within-limits
+                      rule: >-
                         !has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits)
                         || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k]))
                         || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)
@@ -1525,12 +1532,12 @@ spec:
                         Manual.
                 backup:
                   type: object
-                  description: Where backups of this cluster go that name no location, and the one before an upgrade.
+                  description: Where backups of this cluster go that name no location, the one before an upgrade, and its archive.
                   x-kubernetes-validations: &one-location
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
-                  properties: &location
-                    s3:
+                  properties:
+                    s3: &s3
                       type: object
                       description: A bucket of Amazon S3, or of a server that speaks its API.
                       required: [bucket]
@@ -1608,7 +1615,7 @@ spec:
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
                           description: The key of encryption KMS. Without it, the bucket's.
-                    pvc:
+                    pvc: &pvc
                       type: object
                       description: A PersistentVolumeClaim of this namespace that no member uses.
                       required: [claimName]
@@ -1625,6 +1632,52 @@ spec:
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
                               message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                    archive:
+                      type: object
+                      description: >-
+                        Archives every change to this location, so that any second can be restored. An empty object turns it on.
+                        It needs feature level 2, and restarts no member.
+                      properties:
+                        retention:
+                          type: string
+                          maxLength: 16
+                          description: How far back the archive reaches. Without it, 7d.
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[1-9][0-9]{0,3}[mhd]$')
+                              message: retention is a whole number from 1 to 9999 followed by m, h or d, such as 36h or 7d
+                        encryptionKeySecretRef: &archive-key
+                          type: object
+                          description: A Secret with the keys of the archive. The first encrypts, and all decrypt.
+                          required: [name]
+                          properties:
+                            name:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
+                              description: Name of the Secret.
+                            key:
+                              type: string
+                              maxLength: 253
+                              pattern: '^[-._a-zA-Z0-9]+$'
+                              description: The entry of the Secret. Without it, key.
+                        resources:
+                          type: object
+                          description: >-
+                            Resources of the archiver's container. Without them, it requests 50m of CPU and 128Mi, and may use a
+                            member's memory and 256Mi more, which an undo from the archive needs.
+                          x-kubernetes-validations:
+                            - *requests-within-limits
+                          properties:
+                            requests:
+                              type: object
+                              maxProperties: 8
+                              description: What the scheduler reserves.
+                              additionalProperties: *quantity
+                            limits:
+                              type: object
+                              maxProperties: 8
+                              description: What the archiver may use at most.
+                              additionalProperties: *quantity
                 bootstrap:
                   type: object
                   description: >-
@@ -1644,6 +1697,8 @@ spec:
                           message: spec.bootstrap.restore has exactly one of backupRef, location and url
                         - rule: has(self.location) == has(self.object)
                           message: spec.bootstrap.restore.object names the file in location; give both or neither
+                        - rule: '!has(self.pointInTime) || (has(self.location) && !has(self.sha256))'
+                          message: spec.bootstrap.restore.pointInTime needs location and the archive's folder as object, and takes no sha256
                       properties:
                         backupRef:
                           type: object
@@ -1659,16 +1714,39 @@ spec:
                           type: object
                           description: The bucket or the volume that has the file.
                           x-kubernetes-validations: *one-location
-                          properties: *location
+                          properties:
+                            s3: *s3
+                            pvc: *pvc
                         object:
                           type: string
                           maxLength: 1024
-                          description: The file, below the prefix or the subPath of location.
+                          description: The file, or the folder of an archive, below the prefix or the subPath of location.
                           x-kubernetes-validations:
                             - rule: self.matches('^[^/$][^$]*$') && !self.matches('(^|/)[.][.]?(/|$)') && !self.contains('://')
                               message: >-
                                 spec.bootstrap.restore.object is a path inside the location, such as prod/demo.snap: no URL, no
                                 slash at its beginning, no .. and no $
+                        pointInTime:
+                          type: object
+                          required: [to]
+                          description: Restores from the archive in the folder that object names, such as NAMESPACE/CLUSTER/archive.
+                          properties:
+                            to:
+                              x-kubernetes-int-or-string: true
+                              maxLength: 40
+                              description: A time in RFC 3339, a revision, or latest.
+                              x-kubernetes-validations:
+                                - rule: >-
+                                    type(self) == int ? self > 0 : self.matches('^(latest|[1-9][0-9]{0,14}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$')
+                                  message: must be a time with its zone such as 2027-01-31T14:05:00Z, a revision, or latest
+                            timeline:
+                              type: string
+                              maxLength: 64
+                              description: It is needed where several timelines have the point.
+                              x-kubernetes-validations:
+                                - rule: self.matches('^[0-9a-f]{16}(-[1-9][0-9]*)?$')
+                                  message: must be a timeline as status.archive.timeline shows it, such as 0123456789abcdef-1
+                            encryptionKeySecretRef: *archive-key
                         url:
                           type: string
                           maxLength: 4096
@@ -2088,6 +2166,66 @@ spec:
                       items:
                         type: string
                         maxLength: 64
+                archive:
+                  type: object
+                  description: What spec.backup.archive has stored. It is refreshed about twice a minute.
+                  properties:
+                    url:
+                      type: string
+                      description: Where the archive is.
+                    undoFlags:
+                      type: string
+                      description: With these flags, raftbase undo reads the archive in the archiver's pod.
+                    observedAt:
+                      type: string
+                      format: date-time
+                      description: When the archiver's report was taken over.
+                    timeline:
+                      type: string
+                      description: The timeline that this cluster writes.
+                    earliest:
+                      type: object
+                      description: The oldest point of the timeline that can be restored.
+                      properties: &archive-point
+                        revision:
+                          type: integer
+                          format: int64
+                          description: The revision of the store.
+                        time:
+                          type: string
+                          description: The cluster's time, in RFC 3339.
+                    window:
+                      type: object
+                      description: The newest span in which every point can be restored.
+                      properties: &archive-span
+                        from:
+                          type: object
+                          description: Where it begins.
+                          properties: *archive-point
+                        to:
+                          type: object
+                          description: Where it ends.
+                          properties: *archive-point
+                    lastGap:
+                      type: object
+                      description: The newest span that cannot be restored.
+                      properties: *archive-span
+                    gapCount:
+                      type: integer
+                      format: int64
+                      description: How many spans after earliest cannot be restored.
+                    lagSeconds:
+                      type: integer
+                      format: int64
+                      description: How far the archive was behind the cluster.
+                    clockSkewSeconds:
+                      type: integer
+                      format: int64
+                      description: The cluster's time minus the archiver's.
+                    sizeBytes:
+                      type: integer
+                      format: int64
+                      description: The size of the timeline.
                 lastBackup:
                   type: object
                   description: The newest good backup of this cluster.

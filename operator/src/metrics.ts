@@ -240,6 +240,7 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
     },
   })
   certificateFigures(perCluster)
+  archiveFigures(perCluster)
   perCluster('cluster_out_of_date_pods', 'Pods that do not run the current template yet.', {
     read: ({ podCount, updatedCount }) =>
       podCount === undefined || updatedCount === undefined ? [] : [[[], podCount - updatedCount]],
@@ -255,6 +256,40 @@ function certificateFigures(perCluster: PerCluster): void {
     labels: ['role'],
     read: ({ certificates }) => certificates.map(({ role, notAfter }) => [[role], notAfter]),
   })
+}
+
+function archiveFigures(perCluster: PerCluster): void {
+  const gauge = (name: string, help: string, pick: (archive: StatusFields['archive']) => unknown) =>
+    perCluster(name, help, {
+      read: ({ archive }) => {
+        const value = pick(archive)
+        return typeof value === 'number' ? [[[], value]] : []
+      },
+    })
+  gauge(
+    'cluster_archive_clock_skew_seconds',
+    "The cluster's time minus the archiver's.",
+    ({ clockSkewSeconds }) => clockSkewSeconds,
+  )
+  gauge(
+    'cluster_archive_lag_seconds',
+    'How far the archive was behind.',
+    (one) => one['lagSeconds'],
+  )
+  gauge('cluster_archive_size_bytes', 'The size of the timeline.', ({ sizeBytes }) => sizeBytes)
+  gauge('cluster_archive_last_gap_timestamp_seconds', 'When the newest gap ended.', ({ lastGap }) =>
+    edgeOf(lastGap, 'to'),
+  )
+  gauge('cluster_archive_window_start_timestamp_seconds', 'When the window begins.', ({ window }) =>
+    edgeOf(window, 'from'),
+  )
+  gauge('cluster_archive_window_end_timestamp_seconds', 'When the window ends.', ({ window }) =>
+    edgeOf(window, 'to'),
+  )
+}
+
+function edgeOf(span: unknown, edge: 'from' | 'to'): number | undefined {
+  return secondsOf(recordOf(recordOf(span)[edge])['time'])
 }
 
 /** Registers a gauge of each cluster, under our prefix. */
@@ -273,12 +308,14 @@ const SHOWN_CONDITIONS: ReadonlySet<string> = new Set([
   'Ready',
   'Progressing',
   'TLSReady',
+  'ArchiveHealthy',
   'Degraded',
 ])
 
 const VOTERS: ReadonlySet<string> = new Set(['Leader', 'Follower', 'Candidate'])
 
 interface StatusFields {
+  readonly archive: Readonly<Record<string, unknown>>
   readonly phase: string | undefined
   readonly voterCount: number | undefined
   readonly podCount: number | undefined
@@ -303,6 +340,7 @@ function statusOf(object: KubeObject): StatusFields {
   const { phase, votingMembers, replicas, updatedReplicas, members, conditions } = status
   return {
     phase: typeof phase === 'string' ? phase : undefined,
+    archive: recordOf(status['archive']),
     operation: operationOf(recordOf(status['operation'])),
     voterCount: typeof votingMembers === 'number' ? votingMembers : undefined,
     podCount: typeof replicas === 'number' ? replicas : undefined,

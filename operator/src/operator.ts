@@ -123,6 +123,7 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     caches,
     members,
     membership,
+    archivers: members,
     auth: new AuthClient({ timers, trust, mustLead: () => mustLead(election) }),
     streams,
     trust,

@@ -17,6 +17,11 @@ function health(reason: string): string {
   return `raftbase_operator_cluster_backup_health_info{${CLUSTER},reason="${reason}"}`
 }
 
+function archive(reason: string): string {
+  return `raftbase_operator_cluster_condition{${CLUSTER},type="ArchiveHealthy",reason="${reason}"}`
+}
+
+const LAST_GAP = `raftbase_operator_cluster_archive_last_gap_timestamp_seconds{${CLUSTER}}`
 const NEXT_RUN = `raftbase_operator_cluster_next_backup_timestamp_seconds{${CLUSTER},schedule="nightly"}`
 
 /** Time begins at 0, and the series keeps its value for half an hour. */
@@ -27,6 +32,11 @@ const CASES = [
   { series: health('VerifyFailed'), value: 1, firing: ['RaftbaseBackupFailed'] },
   { series: health('InvalidSchedule'), value: 1, firing: ['RaftbaseBackupFailed'] },
   { series: health('Overdue'), value: 1, firing: ['RaftbaseBackupLate'] },
+  { series: archive('Hibernated'), value: 1, firing: [] },
+  { series: archive('ArchiverDown'), value: 1, firing: ['RaftbaseArchiveLate'] },
+  { series: archive('ClockSkew'), value: 1, firing: ['RaftbaseArchiveClockSkew'] },
+  { series: LAST_GAP, value: 60, firing: ['RaftbaseArchiveGap'] },
+  { series: LAST_GAP, value: -86_400, firing: [] },
   { series: NEXT_RUN, value: 3600, firing: [] },
   { series: NEXT_RUN, value: 60, firing: ['RaftbaseBackupLate'] },
 ]

@@ -44,6 +44,13 @@ spec:
         - { port: api, protocol: TCP }
         # For the users of spec.auth.
         - { port: client, protocol: TCP }
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-archive
+      ports:
+        - { port: status, protocol: TCP }
 {{- $root := . }}
 {{- $namespaces := $policy.memberNamespaces }}
 {{- if eq .Values.rbac.scope "Namespaces" }}
@@ -99,5 +106,31 @@ spec:
       ports:
         - { port: metrics, protocol: TCP }
     {{- end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "operator.name" $root }}-archivers
+  namespace: {{ . }}
+  labels:
+    {{- include "operator.labels" $root | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: raftbase-archive
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: {{ $root.Release.Namespace }}
+          podSelector:
+            matchLabels:
+              {{- include "operator.selectorLabels" $root | nindent 14 }}
+        {{- with $policy.metricsFrom }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      ports:
+        - { port: status, protocol: TCP }
 {{- end }}
 {{- end }}

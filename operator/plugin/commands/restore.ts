@@ -17,17 +17,20 @@ import { type Flags, OUTPUT_FLAG } from '../flags.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { placeOf, refuseStrayS3Flags, S3_FLAGS } from '../location.ts'
 import { spanOf } from '../output.ts'
+import { archiveOf, POINT_FLAGS, pointOf } from '../point-in-time.ts'
 import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
 
 export const RESTORE: Command = {
   name: 'restore',
   argument: 'NEW_NAME',
-  summary: 'Make a new cluster from a backup',
+  summary: 'Make a new cluster from a backup or a point in time',
   description:
-    'Makes a new RaftCluster that begins with the data of a backup, and waits until it is ready. ' +
+    'Makes a new RaftCluster that begins with the data of a backup or an archive, and waits until it is ready. ' +
     'It gets the spec of the cluster that was backed up, if that exists. No cluster that exists is changed.',
   examples: [
     'copy --latest demo',
+    'copy --archive demo --to 2027-01-31T14:05:00Z',
+    'demo --from s3://bucket/prod/demo/archive --to latest --s3-secret s3-keys',
     'copy --backup demo-20260101-030000 --dry-run > copy.yaml',
     'demo --from s3://bucket/prod/demo.snap --s3-secret s3-keys',
   ],
@@ -36,6 +39,7 @@ export const RESTORE: Command = {
     { name: 'latest', value: 'CLUSTER', help: 'from the newest good RaftBackup of this cluster' },
     { name: 'from', value: 'FILE', help: 'from s3://BUCKET/KEY, pvc://CLAIM/PATH or a URL' },
     { name: 'sha256', value: 'HEX', help: 'refuse a file with another checksum' },
+    ...POINT_FLAGS,
     ...S3_FLAGS,
     { name: 'like', value: 'CLUSTER', help: 'take the spec of this RaftCluster' },
     { name: 'replicas', value: 'COUNT', choices: ['1', '3', '5', '7', '9'], help: 'spec.replicas' },
@@ -80,6 +84,8 @@ async function run(invocation: Invocation): Promise<number> {
     dryRun === 'client'
       ? manifest
       : await api.create<KubeObject>(RAFT_CLUSTERS, manifest, { isDryRun })
+  if (restore.pointInTime !== undefined)
+    output.remark(`From the archive ${restore.object}, up to ${restore.pointInTime.to}.`)
   for (const remark of remarksOn(backup, model, api.nowMs())) output.remark(remark)
   const format = flags.text('output')
   if (isDryRun) {
@@ -112,11 +118,22 @@ async function sourceOf(
   api: KubeApi,
   flags: Flags,
 ): Promise<{ restore: RestoreSpec; backup?: RaftBackup }> {
-  const [named, latest, from] = ['backup', 'latest', 'from'].map((flag) => flags.text(flag))
-  if ([named, latest, from].filter((one) => one !== undefined).length !== 1) {
-    throw new Failure('usage', 'give one of --backup NAME, --latest CLUSTER and --from FILE')
+  const [named, latest, from, archive] = ['backup', 'latest', 'from', 'archive'].map((flag) =>
+    flags.text(flag),
+  )
+  if ([named, latest, from, archive].filter((one) => one !== undefined).length !== 1) {
+    throw new Failure(
+      'usage',
+      'give one of --backup NAME, --latest CLUSTER, --archive CLUSTER and --from FILE',
+    )
   }
   refuseStrayS3Flags(flags, 'from')
+  const pointInTime = await pointOf(api, flags)
+  if (pointInTime !== undefined) {
+    if (from !== undefined)
+      return { restore: { ...fileOf(from.replace(/\/+$/, ''), flags), pointInTime } }
+    return { restore: archiveOf(archive!, await existing(api, archive!), pointInTime) }
+  }
   const checksum = defined({ sha256: flags.text('sha256')?.toLowerCase() })
   if (from !== undefined) return { restore: { ...fileOf(from, flags), ...checksum } }
   const backup =
@@ -158,7 +175,7 @@ function modelOf(
   flags: Flags,
   backup: RaftBackup | undefined,
 ): Promise<KubeObject | undefined> {
-  const like = flags.text('like')
+  const like = flags.text('like') ?? flags.text('archive')
   if (like !== undefined) return api.get(RAFT_CLUSTERS, like)
   return backup === undefined
     ? Promise.resolve(undefined)

@@ -19,6 +19,7 @@ import { redacted, redactedLogLine, redactedText } from './redact.ts'
 
 const LABELLED: readonly ResourceType[] = [
   kinds.STATEFUL_SETS,
+  kinds.DEPLOYMENTS,
   kinds.VOLUME_CLAIMS,
   kinds.SERVICES,
   kinds.CONFIG_MAPS,

@@ -1,5 +1,6 @@
 // The screen of `status`: the verdict, what to do, the facts, the members. Pure.
 
+import type { ArchiveStatus } from '../../src/api/archive.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import { plain } from '../../src/api/pointers.ts'
 import { bytesText } from '../../src/api/quantity.ts'
@@ -111,7 +112,7 @@ function factsOf(
   { cluster: { spec }, nowMs }: ScreenOptions,
 ): string[][] {
   const ago = (time: string) => spanOf(nowMs - Date.parse(time))
-  const { leader, operation, lastBackup, version, rollbackVersion } = status
+  const { leader, operation, lastBackup, archive, version, rollbackVersion } = status
   const [newest] = members
     .flatMap(({ answer }) => answer ?? [])
     .toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0))
@@ -149,11 +150,23 @@ function factsOf(
             lastBackup.verified ? 'verified' : 'not verified',
             lastBackup.name,
           ]),
+    Archive: archive && listOf([archive.url, archive.timeline && `timeline ${archive.timeline}`]),
+    Window: archive && windowOf(archive),
     Security: securityOf(spec, status, nowMs),
     Clients:
       status.connection && `${status.connection.client} (etcd), ${status.connection.api} (REST)`,
   }
   return Object.entries(facts).flatMap(([label, text]) => (text ? [[`${label}:`, text]] : []))
+}
+
+function windowOf({ window, gapCount = 0 }: ArchiveStatus): string {
+  if (window === undefined) return 'nothing can be restored yet'
+  const { from, to } = window
+  return listOf([
+    `${from.time} to ${to.time}`,
+    `revisions ${from.revision} to ${to.revision}`,
+    gapCount > 0 && `after ${counted(gapCount, 'gap')}`,
+  ])
 }
 
 function securityOf(

@@ -62,6 +62,7 @@ const ON_THEIR_WAY: readonly string[] = [
 /** They only point to other conditions. */
 const POINTERS: readonly string[] = ['RedundancyReduced', 'RecoveryRequired', 'NotBootstrapped']
 const OF_QUORUM: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
+const OF_BACKUPS: readonly string[] = ['BackupHealthy', 'ArchiveHealthy']
 const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=raftbase-operator'
 
 export function whyUnconfirmed({ status }: RaftCluster, nowMs: number): string | undefined {
@@ -94,10 +95,10 @@ export function judge(seen: Seen): Judgement {
   const isSound =
     problem === undefined ||
     problem === 'QuotaTooLarge' ||
-    problem === conditionOf(conditions, 'BackupHealthy')?.reason
+    conditions.some(({ type, reason }) => OF_BACKUPS.includes(type) && reason === problem)
   const isExpected = isUnderWay && isSound && phase !== 'Failed' && phase !== 'NoQuorum'
   const troubles = conditions
-    .filter((one) => isTrouble(one, problem) && (!isExpected || one.type === 'BackupHealthy'))
+    .filter((one) => isTrouble(one, problem) && (!isExpected || OF_BACKUPS.includes(one.type)))
     .toSorted((left, right) => Number(right.reason === problem) - Number(left.reason === problem))
     .filter((one, at, all) => all.findIndex(({ reason }) => reason === one.reason) === at)
   // The advice for a quorum that can come back is wrong for one that cannot.

@@ -1,6 +1,7 @@
 // The parts of a RaftCluster that are about its data as a whole: where it comes from when the cluster is made, and how it is
 // taken up again after a majority is lost. Types only.
 
+import type { PointInTimeSpec } from './archive.ts'
 import type { BackupLocation } from './backup.ts'
 
 /** Has exactly one of `backupRef`, `location` with `object`, and `url`. */
@@ -9,6 +10,8 @@ export interface RestoreSpec {
   readonly location?: BackupLocation
   /** The name of the file below the prefix or the subPath of `location`. */
   readonly object?: string
+  /** With it, `object` is the folder of an archive. */
+  readonly pointInTime?: PointInTimeSpec
   readonly url?: string
   /** Of the whole file, hex. */
   readonly sha256?: string

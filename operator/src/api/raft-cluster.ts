@@ -2,7 +2,7 @@
 // API server has checked it against the schema; validate.ts reads it. Types only.
 
 import type { ApplicationSpec, ApplicationStatus } from './application.ts'
-import type { BackupLocation } from './backup.ts'
+import type { ArchiveStatus, BackupSpec } from './archive.ts'
 import type { LastBackup } from './backup-health.ts'
 import type { Condition } from './conditions.ts'
 import type {
@@ -167,7 +167,7 @@ export interface RaftClusterSpec {
   /** Absent: the operator leaves users alone, once it has undone what it did for them. */
   readonly auth?: AuthSpec
   /** Where backups go that name no location. */
-  readonly backup?: BackupLocation
+  readonly backup?: BackupSpec
   /** Absent: the cluster begins empty. */
   readonly bootstrap?: BootstrapSpec
   readonly recovery?: RecoverySpec
@@ -312,6 +312,7 @@ export interface RaftClusterStatus {
   readonly survivors?: readonly SurvivorStatus[]
   readonly recovery?: RecoveryStatus
   readonly lastBackup?: LastBackup
+  readonly archive?: ArchiveStatus
   readonly clusterId?: string
   readonly membershipEpoch?: number
   readonly bootstrap?: BootstrapStatus

@@ -23,6 +23,7 @@ export const RAFT_BACKUP_SCHEDULES: ResourceType = {
 
 export const JOBS: ResourceType = namespaced('batch', 'v1', 'jobs', 'Job')
 export const STATEFUL_SETS: ResourceType = namespaced('apps', 'v1', 'statefulsets', 'StatefulSet')
+export const DEPLOYMENTS: ResourceType = namespaced('apps', 'v1', 'deployments', 'Deployment')
 export const PODS: ResourceType = namespaced('', 'v1', 'pods', 'Pod')
 export const SERVICES: ResourceType = namespaced('', 'v1', 'services', 'Service')
 export const SECRETS: ResourceType = namespaced('', 'v1', 'secrets', 'Secret')

@@ -2,6 +2,7 @@
 // RaftBackup is made of the time of its run, so that no run happens twice. Of missed runs only the newest is made up for. Pure.
 
 import { defined } from '../../../lib/defined.ts'
+import { locationOf } from '../api/archive.ts'
 import { type BackupFinding, newestOutcome } from '../api/backup-health.ts'
 import {
   isGood,
@@ -170,7 +171,7 @@ function dueOf(
 
 /** Its own backups, and good ones that somebody took to the same place: after a repair nobody has to wait for the next run. */
 function answersTo({ schedule, own }: Active, observed: Observed): readonly RaftBackup[] {
-  const { location = observed.cluster?.spec.backup, verify } = schedule.spec
+  const { location = locationOf(observed.cluster?.spec.backup), verify } = schedule.spec
   const others = observed.backups.filter(
     (backup) =>
       !own.includes(backup) &&

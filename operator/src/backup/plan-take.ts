@@ -2,6 +2,7 @@
 // file is ever written that no RaftBackup knows. A Job that is made twice finds its own file and succeeds with it. Pure.
 
 import { defined } from '../../../lib/defined.ts'
+import { locationOf } from '../api/archive.ts'
 import {
   type BackupLocation,
   isDiscarded,
@@ -12,6 +13,7 @@ import {
 import { conditionOf } from '../api/conditions.ts'
 import { DATA_VOLUME, ordinalOf } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
+import { runnerOf } from '../resources/tool-pod.ts'
 import {
   changing,
   completing,
@@ -21,7 +23,7 @@ import {
   type Verdict,
 } from './backup-status.ts'
 import type { JobFacts } from './job-facts.ts'
-import { buildRunJob, runJobName, runnerOf, sourcesOf } from './jobs.ts'
+import { buildRunJob, runJobName, sourcesOf } from './jobs.ts'
 import {
   type Action,
   isUnderWay,
@@ -69,7 +71,7 @@ function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Sta
     const message = `there is no RaftCluster ${name} in this namespace: check spec.clusterRef`
     return { verdict: 'ClusterNotFound', message }
   }
-  const location = spec.location ?? cluster.spec.backup
+  const location = spec.location ?? locationOf(cluster.spec.backup)
   if (location === undefined) {
     const message = `it has no spec.location, and RaftCluster ${name} has no spec.backup: set one of them`
     return { verdict: 'LocationMissing', message }

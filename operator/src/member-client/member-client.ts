@@ -1,7 +1,17 @@
 // What the operator asks a member directly. A member that does not answer is an observation, not an error: nothing here
 // throws for it.
 
+import type { ArchiveReport } from '../../../lib/archive-report.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
+
+export type ArchiverAnswer =
+  | { readonly kind: 'answered'; readonly report: ArchiveReport }
+  | { readonly kind: 'silent'; readonly detail: string }
+
+export interface ArchiverClient {
+  /** Resolves within a few seconds, and never rejects. */
+  archive(baseUrl: string): Promise<ArchiverAnswer>
+}
 
 export type MemberAnswer =
   | { readonly kind: 'answered'; readonly status: Status }

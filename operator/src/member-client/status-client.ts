@@ -1,12 +1,13 @@
-// Asks a member for its status. Whatever it answers is data from outside: checked before anybody decides by it, and
+// Asks a member or an archiver for its status. Whatever it answers is data from outside: checked before anybody decides by it, and
 // bounded in size and time.
 
+import type { ArchiveReport } from '../../../lib/archive-report.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { request } from '../../../member/src/rest-client/request.ts'
 import { ANSWER_BYTES_MAX, ConnectionPool, silenceOf } from './connections.ts'
 import type { MemberTrust } from './trust.ts'
-import type { MemberAnswer, MemberClient } from './member-client.ts'
+import type { ArchiverAnswer, ArchiverClient, MemberAnswer, MemberClient } from './member-client.ts'
 
 const STATUS_TIMEOUT_MS = 2000
 
@@ -16,7 +17,7 @@ interface StatusClientOptions {
   readonly timeoutMs?: number | undefined
 }
 
-export class StatusClient implements MemberClient {
+export class StatusClient implements MemberClient, ArchiverClient {
   readonly #options: StatusClientOptions
   readonly #pool = new ConnectionPool()
 
@@ -39,6 +40,21 @@ export class StatusClient implements MemberClient {
     }
   }
 
+  async archive(baseUrl: string): Promise<ArchiverAnswer> {
+    const { timers, trust, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
+    const asked = { path: '/status', bytesMax: ANSWER_BYTES_MAX, timers, timeoutMs }
+    try {
+      const { status, body } = await request(this.#pool.to(baseUrl, trust), asked)
+      if (status !== 200) return malformed(`it answers ${status}`)
+      const content: unknown = JSON.parse(body.toString())
+      const problem = problemOf(content, ARCHIVE_FIELDS)
+      if (problem !== undefined) return malformed(problem)
+      return { kind: 'answered', report: content as ArchiveReport }
+    } catch (error) {
+      return error instanceof SyntaxError ? malformed('its answer is not JSON') : silenceOf(error)
+    }
+  }
+
   close(): void {
     this.#pool.close()
   }
@@ -51,7 +67,7 @@ function readStatus(text: string): MemberAnswer {
   } catch {
     return malformed('its answer is not JSON')
   }
-  const problem = problemOf(content)
+  const problem = problemOf(content, FIELDS)
   if (problem !== undefined) return malformed(problem)
   return { kind: 'answered', status: content as Status }
 }
@@ -132,9 +148,29 @@ const FIELDS: Readonly<Record<string, Check>> = {
   alarms: (value) => Array.isArray(value) && value.every(isText),
 }
 
-function problemOf(content: unknown): string | undefined {
+const isWord: Check = (value) => typeof value === 'string' && value.length <= 64
+const isSeconds: Check = (value) =>
+  typeof value === 'number' && isCount(Math.round(Math.abs(value)))
+const isPoint = recordOf({ revision: isCount, time: isWord })
+const isSpan = recordOf({ from: isPoint, to: isPoint })
+
+/** A value that the CRD refuses would block every write of the cluster's status. */
+const ARCHIVE_FIELDS: typeof FIELDS = {
+  timeline: optional(isWord),
+  window: optional(isSpan),
+  earliest: optional(isPoint),
+  gapCount: isCount,
+  lastGap: optional(isSpan),
+  needsBase: isFlag,
+  lagSeconds: isSeconds,
+  clockSkewSeconds: isSeconds,
+  sizeBytes: isCount,
+  failures: listOf({ task: isText, code: isText, detail: isText, cure: isText }),
+}
+
+function problemOf(content: unknown, fields: typeof FIELDS): string | undefined {
   if (!isRecord(content)) return 'its answer is not an object'
-  const wrong = Object.entries(FIELDS).find(([field, check]) => !check(content[field]))
+  const wrong = Object.entries(fields).find(([field, check]) => !check(content[field]))
   return wrong === undefined ? undefined : `its ${wrong[0]} makes no sense`
 }
 
@@ -143,6 +179,6 @@ function hasFields(item: object, fields: Readonly<Record<string, Check>>): boole
   return Object.entries(fields).every(([field, check]) => check(record[field]))
 }
 
-function malformed(detail: string): MemberAnswer {
+function malformed(detail: string): Extract<MemberAnswer, { kind: 'silent' }> {
   return { kind: 'silent', reason: 'malformed', detail }
 }

@@ -22,6 +22,7 @@ import {
   STATEFUL_SET,
 } from '../resources/children.ts'
 import type { RenderOptions } from '../resources/render.ts'
+import type { Archivers } from './archivers.ts'
 import type { AuthKeeper } from './auth-keeper.ts'
 import type { Certificates } from './certificates.ts'
 import type { Monitors } from './monitors.ts'
@@ -44,6 +45,7 @@ export interface ObserveOptions {
   readonly certificates: Certificates
   readonly auth: AuthKeeper
   readonly monitors: Monitors
+  readonly archivers: Archivers
   /** Whether it may read nodes and volumes. */
   readonly readsNodes: boolean
   /** Told how each member is asked. */
@@ -90,6 +92,7 @@ export async function observe(
   const secrets = await options.auth.read(cluster, signal)
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
   const monitors = await options.monitors.look(cluster, signal)
+  const archiver = await options.archivers.look(cluster, query)
   const statusCache = await options.statusCache.look(uid, pods, signal)
   const auth = secrets && (await options.auth.look(secrets, { cluster, pods, statusCache }, signal))
   const { api, caches, readsNodes } = options
@@ -109,7 +112,7 @@ export async function observe(
     obstacles,
     ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
-    ...defined({ tls, auth, monitors, rejection, refusal, servedSecondsAgo }),
+    ...defined({ tls, auth, monitors, archiver, rejection, refusal, servedSecondsAgo }),
   }
 }
 

@@ -2,6 +2,7 @@
 // is said to be silent, not to be down. Types only.
 
 import type { ApplicationReport } from '../../../lib/application.ts'
+import type { ArchiveReport } from '../../../lib/archive-report.ts'
 import type { BackupMessage } from '../../../lib/backup-result.ts'
 import type { RaftBackup } from '../api/backup.ts'
 import type { BackupHealth } from '../api/backup-health.ts'
@@ -220,6 +221,17 @@ export interface BackupsObserved {
   readonly beforeUpgrade?: RaftBackup
 }
 
+export interface ArchiverObserved {
+  /** The API server said this when the operator tried to read the Deployment. */
+  readonly forbidden?: string
+  readonly deployment?: KubeObject
+  readonly report?: ArchiveReport
+  /** This counts from the last report, or from when this process first saw the Deployment. */
+  readonly silentSeconds?: number
+  /** This says why there is no report. */
+  readonly trouble?: string
+}
+
 /** A node on which a member is that does not answer. */
 export interface NodeFacts {
   readonly name: string
@@ -369,6 +381,7 @@ export interface Observed {
   readonly auth?: AuthObserved
   readonly monitors?: MonitorsObserved
   readonly backups?: BackupsObserved
+  readonly archiver?: ArchiverObserved
   readonly restore?: RestoreObserved
   /** The StorageClass that the spec names does not exist. Absent also where the operator may not look. */
   readonly isClassMissing?: true

@@ -1,10 +1,12 @@
 // From what was observed to what is done about it: a pure function, so that every decision of the operator can be replayed
 // from a file. The order of the steps is the order of concerns; a step that stops the pass hides those after it.
 
+import { conditionOf } from '../api/conditions.ts'
 import type { RaftClusterStatus } from '../api/raft-cluster.ts'
 import type { Action, Next, Plan, StepResult } from './actions.ts'
 import type { Observed } from './observed.ts'
 import { planFinalizer, planFreeze, planOwnership, planPause } from './steps/admission.ts'
+import { planArchive } from './steps/archive.ts'
 import { planAuth } from './steps/auth.ts'
 import { planBootstrap, planFirstStart } from './steps/bootstrap.ts'
 import { planDeletion } from './steps/deletion.ts'
@@ -65,7 +67,8 @@ export function plan(observed: Observed): Plan {
   const model = buildModel(recalled(observed))
   const status = deriveStatus(model)
   const isHealthy = status.phase === 'Healthy' && model.members.every(({ isFresh }) => isFresh)
-  const isSettled = isHealthy || status.phase === 'Hibernated'
+  const isStarting = conditionOf(status.conditions, 'ArchiveHealthy')?.reason === 'ArchiveStarting'
+  const isSettled = (isHealthy && !isStarting) || status.phase === 'Hibernated'
   const { actions, next } = runSteps(model, { isSettled, status })
   const { denied } = model.work
   const told = { status, events: eventsOf(model, status), actions, next }
@@ -80,7 +83,7 @@ function runSteps(
   if (admitted.stop !== undefined) return { actions: admitted.actions, next: admitted.stop }
   const worked = runThrough(WORK, model)
   // A cluster that waits for something is watched as well, and is not kept waiting for what watches it: hence last.
-  const last = [...planMemory(model, status), ...planMonitoring(model)]
+  const last = [...planMemory(model, status), ...planMonitoring(model), ...planArchive(model)]
   const actions = [...admitted.actions, ...worked.actions, ...last]
   if (worked.stop !== undefined) return { actions, next: worked.stop }
   const next: Next = isSettled

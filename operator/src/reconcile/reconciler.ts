@@ -22,6 +22,7 @@ import { isKubeError, isNamespaceTerminating, type KubeError, saidBy } from '../
 import type { EventRecorder } from '../kube/event-recorder.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type {
+  ArchiverClient,
   AuthCaller,
   MemberClient,
   MembershipCaller,
@@ -31,6 +32,7 @@ import type { MemberTrust } from '../member-client/trust.ts'
 import type { RenderOptions } from '../resources/render.ts'
 import { type Action, describeAction, heldBy, type Plan, type PlannedEvent } from './actions.ts'
 import { AppliedObjects } from './applied.ts'
+import { Archivers } from './archivers.ts'
 import { AuthKeeper } from './auth-keeper.ts'
 import { Certificates } from './certificates.ts'
 import { changeMembership } from './change-membership.ts'
@@ -60,6 +62,7 @@ interface ClusterReconcilerOptions {
   readonly members: MemberClient
   readonly membership: MembershipCaller
   readonly auth: AuthCaller
+  readonly archivers: ArchiverClient
   readonly streams: MemberStreams
   readonly recorder: EventRecorder
   /** Of the clients above. */
@@ -122,6 +125,7 @@ export class ClusterReconciler implements Reconciler {
       certificates: this.#certificates,
       auth: this.#auth,
       monitors: this.#monitors,
+      archivers: new Archivers(options.archivers, clock),
       trust,
     }
   }
@@ -428,6 +432,7 @@ export class ClusterReconciler implements Reconciler {
     this.#certificates.forget(uid)
     this.#auth.forget(uid)
     this.#monitors.forget(uid)
+    this.#observing.archivers.forget(uid)
     this.#applied.forget(uid)
   }
 

@@ -1,12 +1,18 @@
 // How a container that runs `raftbase backup …` reaches a file at a location: its arguments, and what it mounts for them. Pure.
 
+import type { KeySecretRef } from '../api/archive.ts'
 import { type BackupLocation, pathIn, type S3Location } from '../api/backup.ts'
+import { fingerprint } from '../api/canonical.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
 const VOLUME_DIRECTORY = '/backups'
 const CREDENTIALS_DIRECTORY = '/etc/raftbase/storage-credentials'
 const AUTHORITY_DIRECTORY = '/etc/raftbase/storage-ca'
+const KEY_DIRECTORY = '/etc/raftbase/archive-key'
+/** Its value is a fingerprint, because the name of a claim may be too long for a label. */
+const CLAIM_LABEL = 'raftbase.io/backup-claim'
+const ENCRYPTION_FLAGS = { Auto: 'auto', AES256: 'AES256', KMS: 'aws:kms', None: 'none' } as const
 /** Readable for the group of the pod's fsGroup. */
 export const SECRET_MODE = 0o440
 
@@ -33,6 +39,54 @@ export function locationAccess(
     volumeMounts: [
       { name: 'backups', mountPath: VOLUME_DIRECTORY, ...(readOnly ? { readOnly } : {}) },
     ],
+  }
+}
+
+export function encryptionFlags({ s3 }: BackupLocation): readonly string[] {
+  const { encryption, kmsKeyId } = s3 ?? {}
+  return [
+    ...(encryption === undefined ? [] : [`--s3-encryption=${ENCRYPTION_FLAGS[encryption]}`]),
+    ...(kmsKeyId === undefined ? [] : [`--s3-kms-key-id=${kmsKeyId}`]),
+  ]
+}
+
+export function withArchiveKey(
+  access: LocationAccess,
+  reference: KeySecretRef | undefined,
+): LocationAccess {
+  if (reference === undefined) return access
+  const { name: secretName, key = 'key' } = reference
+  const name = 'raftbase-archive-key'
+  const secret = { secretName, optional: true, defaultMode: SECRET_MODE, items: [itemOf(key)] }
+  return {
+    ...access,
+    args: [...access.args, `--encryption-key-file=${KEY_DIRECTORY}/${key}`],
+    volumes: [...access.volumes, { name, secret }],
+    volumeMounts: [...access.volumeMounts, { name, mountPath: KEY_DIRECTORY, readOnly: true }],
+  }
+}
+
+interface PodTemplate {
+  readonly metadata: Json & { readonly labels: Json }
+  readonly spec: Json
+}
+
+/**
+ * A ReadWriteOnce claim is attached to one node, and an archiver never releases it, so the pods of
+ * one claim seek each other. That is only a preference, because a ReadWriteMany claim has no need.
+ */
+export function sharingClaim({ pvc }: BackupLocation, template: PodTemplate): PodTemplate {
+  if (pvc === undefined) return template
+  const { metadata, spec } = template
+  const matchLabels = { [CLAIM_LABEL]: fingerprint(pvc.claimName) }
+  const podAffinityTerm = { labelSelector: { matchLabels }, topologyKey: 'kubernetes.io/hostname' }
+  const affinity = spec['affinity'] as { readonly podAffinity?: Json } | undefined
+  const field = 'preferredDuringSchedulingIgnoredDuringExecution'
+  const terms = [affinity?.podAffinity?.[field] ?? [], { weight: 100, podAffinityTerm }].flat()
+  const podAffinity = { ...affinity?.podAffinity, [field]: terms }
+  return {
+    metadata: { ...metadata, labels: { ...metadata.labels, ...matchLabels } },
+    spec: { ...spec, affinity: { ...affinity, podAffinity } },
   }
 }
 

@@ -2,6 +2,7 @@
 // to it. The members' pods know nothing of it, so that none of them can ever restore again. Pure.
 
 import { defined } from '../../../lib/defined.ts'
+import type { PointInTimeSpec } from '../api/archive.ts'
 import type { BackupLocation } from '../api/backup.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { ownerReference, RESTORE_JOB_LABEL, RESTORED_ANNOTATION } from '../api/labels.ts'
@@ -12,7 +13,12 @@ import {
   restoreCheckName,
   restoreJobName,
 } from '../api/names.ts'
-import { type LocationAccess, locationAccess } from './backup-location.ts'
+import {
+  type LocationAccess,
+  locationAccess,
+  sharingClaim,
+  withArchiveKey,
+} from './backup-location.ts'
 import { DATA_DIRECTORY, memberEnvironment } from './member-arguments.ts'
 import { containerSecurityOf, jobPlatformOf, podSecurityOf, withAdditions } from './platform.ts'
 import { imageOf, placeOf } from './pod-template.ts'
@@ -30,35 +36,51 @@ const FINAL_EXIT_CODES = [2, 3]
 
 type RestoreContext = Pick<RenderContext, 'cluster' | 'options' | 'token'>
 
-/** The file, and what its checksum has to be. */
-export type RestoreSource = { readonly sha256?: string } & (
+/** This is a file with its checksum, or the folder of an archive with a point in it. */
+export type RestoreSource = { readonly sha256?: string; readonly pointInTime?: PointInTimeSpec } & (
   | { readonly url: string }
   | { readonly location: BackupLocation; readonly object: string }
 )
 
-/** Builds the state in memory, and writes to no volume of the cluster. */
+/** Writes to no volume of the cluster. A point in time is checked by restoring it to scratch space. */
 export function buildRestoreCheck(context: RestoreContext, source: RestoreSource): KubeObject {
   const name = restoreCheckName(context.cluster.metadata.name)
-  return job(context, source, { name, command: 'verify', args: [] })
+  if (source.pointInTime === undefined)
+    return job(context, source, { name, command: 'verify', args: [] })
+  const args = founderFlags(context, `${SCRATCH.mountPath}/check`)
+  return job(context, source, { name, command: 'restore', args })
 }
 
 /** Leaves a volume alone that has data. */
 export function buildRestoreJob(context: RestoreContext, source: RestoreSource): KubeObject {
-  const { cluster, token } = context
-  const { name, peerUrl } = initialMembers(cluster, 1)[0]!
+  const { name } = context.cluster.metadata
   return job(context, source, {
-    name: restoreJobName(cluster.metadata.name),
+    name: restoreJobName(name),
     command: 'restore',
-    args: [
-      `--data-dir=${DATA_DIRECTORY}`,
-      `--name=${name}`,
-      `--initial-cluster=${name}=${peerUrl}`,
-      `--initial-cluster-token=${token}`,
-      `--initial-advertise-peer-urls=${peerUrl}`,
-      '--if-blank',
-    ],
-    claim: claimName(cluster.metadata.name, 0),
+    args: [...founderFlags(context, DATA_DIRECTORY), '--if-blank'],
+    claim: claimName(name, 0),
   })
+}
+
+function founderFlags({ cluster, token }: RestoreContext, directory: string): readonly string[] {
+  const { name, peerUrl } = initialMembers(cluster, 1)[0]!
+  return [
+    `--data-dir=${directory}`,
+    `--name=${name}`,
+    `--initial-cluster=${name}=${peerUrl}`,
+    `--initial-cluster-token=${token}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+  ]
+}
+
+function sourceFlags({ sha256, pointInTime }: RestoreSource): readonly string[] {
+  if (pointInTime === undefined) return sha256 === undefined ? [] : [`--sha256=${sha256}`]
+  const { to, timeline } = pointInTime
+  return [
+    `--to=${to}`,
+    ...(timeline === undefined ? [] : [`--timeline=${timeline}`]),
+    '--output=json',
+  ]
 }
 
 /** As the StatefulSet would make it for the first member. */
@@ -94,10 +116,10 @@ function job(context: RestoreContext, source: RestoreSource, task: Task): KubeOb
       backoffLimit: TRIES - 1,
       podFailurePolicy: { rules: [{ action: 'FailJob', onExitCodes }] },
       ttlSecondsAfterFinished: RESTORE_RETRY_SECONDS,
-      template: {
+      template: sharingClaim('url' in source ? {} : source.location, {
         metadata: { labels: { ...labels, [RESTORE_JOB_LABEL]: name }, ...defined({ annotations }) },
         spec: podOf(context, source, task),
-      },
+      }),
     },
   })
 }
@@ -105,11 +127,12 @@ function job(context: RestoreContext, source: RestoreSource, task: Task): KubeOb
 /** It holds the state in memory as a member does, and its volume is bound where it runs: so it gets a member's resources and place. */
 function podOf(context: RestoreContext, source: RestoreSource, { command, args, claim }: Task) {
   const { cluster } = context
-  const access: LocationAccess =
+  const storage: LocationAccess =
     'url' in source
       ? { args: [literal(source.url)], volumes: [], volumeMounts: [] }
       : locationAccess(source.location, source.object, { readOnly: true })
-  const checksum = source.sha256 === undefined ? [] : [`--sha256=${source.sha256}`]
+  const access = withArchiveKey(storage, source.pointInTime?.encryptionKeySecretRef)
+  const tool = source.pointInTime === undefined ? 'backup' : 'archive'
   const claims = claim === undefined ? [] : [claim]
   const platform = jobPlatformOf(cluster, context.options.assignedIds)
   return withAdditions(platform.pod, {
@@ -123,7 +146,7 @@ function podOf(context: RestoreContext, source: RestoreSource, { command, args, 
       {
         name: RESTORE_CONTAINER,
         ...imageOf(context),
-        args: ['backup', command, ...access.args, ...checksum, ...args],
+        args: [tool, command, ...access.args, ...sourceFlags(source), ...args],
         env: [
           ...memberEnvironment(cluster),
           { name: 'TMPDIR', value: SCRATCH.mountPath },

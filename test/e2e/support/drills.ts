@@ -15,7 +15,8 @@ function shellBlocks(text: string): readonly string[] {
 }
 
 function inNamespace(namespace: string): string {
-  return `kubectl() { command kubectl --namespace '${namespace}' "$@"; }`
+  // kubectl takes no flags before the name of a plugin.
+  return `kubectl() { command kubectl "$1" --namespace '${namespace}' "\${@:2}"; }`
 }
 
 /** All at once: what is put in is not replaced again. */

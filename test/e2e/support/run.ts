@@ -13,6 +13,7 @@ export const SHARING_SCENARIOS = [
   'upgrade',
   'application',
   'backups',
+  'archive',
   'platforms',
   'bootstrap',
   'deletion',

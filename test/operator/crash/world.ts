@@ -378,6 +378,7 @@ export class World implements Gate, Scene {
             : Promise.resolve({ kind: 'refused', code: 'UNAUTHENTICATED', detail: 'no user' }),
       },
       auth: { call: (url, request, { token }) => this.#changeAuth(url, request, { token, trust }) },
+      archivers: { archive: () => Promise.resolve({ kind: 'silent', detail: 'ECONNREFUSED' }) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },

@@ -8,6 +8,8 @@ const URL = 'https://example.org/demo.snap?signature=1'
 const REQUEST = { requestId: 'first', acceptDataLoss: true }
 
 const restore = (fields: Json): Json => ({ bootstrap: { restore: fields } })
+const restoreTo = (to: unknown): Json =>
+  restore({ location: BUCKET, object: 'prod/demo/archive', pointInTime: { to } })
 const RESTORE = restore({ url: URL })
 const ADOPT = { bootstrap: { adopt: {} } }
 
@@ -18,6 +20,10 @@ export const DAY_TWO_ACCEPTED: readonly (readonly [string, Json])[] = [
   ['a restore from a bucket', restore({ location: BUCKET, object: 'prod/demo.snap' })],
   ['a restore from a volume', restore({ location: VOLUME, object: 'my file.snap' })],
   ['a restore from a URL', restore({ url: URL, sha256: 'aB'.repeat(32) })],
+  ['an archive', { backup: { ...BUCKET, archive: {} } }],
+  ['a restore to a time', restoreTo('2027-01-31T14:05:00.5+01:00')],
+  ['a restore to a revision', restoreTo(42)],
+  ['a restore to the latest point', restoreTo('latest')],
   ['an adoption', ADOPT],
   ['an adoption of one cluster', { bootstrap: { adopt: { clusterId: '0123456789abcdef' } } }],
 ]
@@ -25,6 +31,10 @@ export const DAY_TWO_ACCEPTED: readonly (readonly [string, Json])[] = [
 export const DAY_TWO_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   ['a required backup to nowhere', { update: { backupBefore: 'Required' } }, /needs spec\.backup/],
   ['two places for backups', { backup: { ...VOLUME, ...BUCKET } }, /exactly one of s3 and pvc/],
+  ['an archive to nowhere', { backup: { archive: {} } }, /exactly one of s3 and pvc/],
+  ['a retention in weeks', { backup: { ...VOLUME, archive: { retention: '2w' } } }, /m, h or d/],
+  ['a time without a zone', restoreTo('2027-01-31T14:05:00'), /a time with its zone/],
+  ['a point in a file', restore({ url: URL, pointInTime: { to: 1 } }), /needs location/],
   ['an empty bootstrap', { bootstrap: {} }, /exactly one of restore and adopt/],
   ['a restore of nothing', restore({}), /exactly one of backupRef, location and url/],
   ['a restore of two files', restore({ url: URL, backupRef: { name: 'a' } }), /exactly one of/],

@@ -179,6 +179,7 @@ export class RealScene {
       members: this.members,
       membership: { change: () => Promise.resolve({ kind: 'unknown', detail: 'nobody answers' }) },
       auth: { call: (_url, request, { token }) => Promise.resolve(this.auth.call(request, token)) },
+      archivers: { archive: () => Promise.resolve({ kind: 'silent', detail: 'ECONNREFUSED' }) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },
       clock: this.#clock,

@@ -64,6 +64,36 @@ export function backupCases(scene: Scene): void {
     ])
   })
 
+  test('restore --to takes place, key and timeline from the cluster, and refuses what is out of reach', async () => {
+    const encryptionKeySecretRef = { name: 'key' }
+    await prepare('archived', { backup: { ...LOCATION, archive: { encryptionKeySecretRef } } })
+    const [earliest, from, to] = [3, 5, 8].map((day) => ({
+      revision: day,
+      time: `2020-01-0${day}T00:00:00.000Z`,
+    }))
+    const timeline = '0123456789abcdef-1'
+    const archive = { url: 'pvc://backups/a', timeline, earliest, lastGap: { from, to } }
+    await scene.must('PATCH', `${pathOf('archived', 'raftclusters')}/demo/status`, {
+      status: { archive },
+    })
+    const command = 'restore copy -n archived --archive demo --dry-run --to'
+    expect(parse(await scene.plugin.must(`${command} 2020-01-09T01:00+01`))).toHaveProperty(
+      'spec.bootstrap.restore',
+      {
+        location: LOCATION,
+        object: 'archived/demo/archive',
+        pointInTime: { to: '2020-01-09T00:00:00.000Z', timeline, encryptionKeySecretRef },
+      },
+    )
+    for (const [point, message] of [
+      ['2', 'is before timeline'],
+      ['2020-01-06T00:00Z', 'is in a gap'],
+      ['9999-01-01T00:00Z', 'is in the future'],
+    ]) {
+      expect((await scene.plugin.run(`${command} ${point}`)).stderr).toContain(message)
+    }
+  })
+
   test('restore takes the newest good backup and the old spec, and a dry run makes nothing', async (context) => {
     const services = { client: { type: 'LoadBalancer' } }
     await prepare('restored', { replicas: 5, paused: true, storage: { size: '2Gi' }, services })

@@ -6,11 +6,13 @@ import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { storageText } from '../facts/volumes.ts'
 import type { Model } from '../steps/model.ts'
+import { archiveEvents } from './archive.ts'
 import { RESIZE_REASONS } from './storage.ts'
 
 export function dataEvents(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
   return [
     ...restoreEvents(model.cluster.status, after),
+    ...archiveEvents(model.cluster.status, after),
     ...recoveryEvents(model, after),
     ...sleepEvents(model),
     ...volumeEvents(model, after),

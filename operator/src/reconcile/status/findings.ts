@@ -14,6 +14,7 @@ import type { Model } from '../steps/model.ts'
 import { monitoringReady } from '../steps/monitoring.ts'
 import { laterThan } from '../operations/operation.ts'
 import { withAbsence } from './absence.ts'
+import { archiveOf } from './archive.ts'
 import { backupHealthy } from './backups.ts'
 import { bootstrapped } from './first-start.ts'
 import { recoveryRequired } from './recovery.ts'
@@ -38,6 +39,7 @@ type ClusterHealth = Health<Degradation> | undefined
 export function findingsOf(model: Model): readonly Finding[] {
   const [tls, auth, monitoring] = [tlsReady(model), authReady(model), monitoringReady(model)]
   const backup = backupHealthy(model)
+  const archive = archiveOf(model).finding
   const health = model.hasFormed ? clusterHealth(model, tls) : undefined
   return withAbsence(model, [
     quorumAvailable(model, health),
@@ -50,6 +52,7 @@ export function findingsOf(model: Model): readonly Finding[] {
     ...(auth === undefined ? [] : [auth]),
     ...(monitoring === undefined ? [] : [monitoring]),
     ...(backup === undefined ? [] : [backup]),
+    ...(archive === undefined ? [] : [archive]),
     degraded(model, health),
     recoveryRequired(model),
     conflict(model),

@@ -62,6 +62,15 @@ const TROUBLES: readonly Trouble[] = [
     'NameConflict',
   ],
   ['BackupHealthy', 'BackupFailed', 'VerifyFailed', 'Overdue', 'InvalidSchedule'],
+  [
+    'ArchiveHealthy',
+    'ArchiveUnsupported',
+    'ArchiverDown',
+    'ArchiveLate',
+    'ArchiveFailing',
+    'ArchiveGap',
+    'ClockSkew',
+  ],
   ['StorageReady', 'QuotaTooLarge'],
 ]
 

@@ -17,6 +17,7 @@ import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
 import { deletionStep, isRecreating } from '../steps/deletion.ts'
 import { absenceOf } from './absence.ts'
+import { archiveOf } from './archive.ts'
 import { lastBackupOf } from './backups.ts'
 import { RESIZE_REASONS } from './storage.ts'
 import { volumeSizeOf } from '../facts/volumes.ts'
@@ -105,6 +106,7 @@ function dataStatus(model: Model): RaftClusterStatus {
         : undefined,
     recovery: record && { ...record, message: record.message.slice(0, MESSAGE_LENGTH_MAX) },
     lastBackup: lastBackupOf(model),
+    archive: archiveOf(model).record,
   })
 }
 

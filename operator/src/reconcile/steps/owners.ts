@@ -6,7 +6,13 @@ import { authRecordName } from '../../api/auth.ts'
 import { authorityName, leafName, type LeafUse } from '../../api/certificates.ts'
 import type { KubeObject, ResourceType } from '../../api/kube-object.ts'
 import { belongsTo, isOwnerless } from '../../api/labels.ts'
-import { CERTIFICATES, POD_MONITORS, PROMETHEUS_RULES, SECRETS } from '../../api/resource-types.ts'
+import {
+  CERTIFICATES,
+  DEPLOYMENTS,
+  POD_MONITORS,
+  PROMETHEUS_RULES,
+  SECRETS,
+} from '../../api/resource-types.ts'
 import { CHILDREN } from '../../resources/children.ts'
 import { type Action, isHeld, NOTHING, SECRET_OWNERS, type StepResult, stop } from '../actions.ts'
 import type { SecretFacts } from '../observed.ts'
@@ -31,6 +37,7 @@ export function ownUnowned(model: Model): readonly Action[] {
   const others: readonly (readonly [ResourceType, KubeObject | undefined])[] = [
     ...CHILDREN.map(({ title, type }) => [type, ours.get(title)] as const),
     [CERTIFICATES, tls?.request?.live],
+    [DEPLOYMENTS, observed.archiver?.deployment],
     [POD_MONITORS, monitors?.podMonitor.live],
     [PROMETHEUS_RULES, monitors?.prometheusRule.live],
   ]

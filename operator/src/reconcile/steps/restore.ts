@@ -120,15 +120,15 @@ function seed(facts: Facts, spec: RestoreSpec): Progress {
       : { source, sha256, sizeBytes, revision }
   const file = sourceOf(facts, spec)
   if ('phase' in file) return { ...file, ...checked }
-  return checked === undefined ? check(facts, file) : { ...fill(facts, file, checked), ...checked }
+  return checked === undefined ? check(facts, file) : { ...checked, ...fill(facts, file, checked) }
 }
 
 /** Or why it is not known. */
 function sourceOf({ cluster, observed }: Facts, spec: RestoreSpec): RestoreSource | Progress {
-  const { backupRef, location = {}, object = '', url } = spec
+  const { backupRef, location = {}, object = '', url, pointInTime } = spec
   const checksum = defined({ sha256: spec.sha256?.toLowerCase() })
   if (url !== undefined) return { url, ...checksum }
-  if (backupRef === undefined) return { location, object, ...checksum }
+  if (backupRef === undefined) return { location, object, ...checksum, ...defined({ pointInTime }) }
   const backup = observed.restore?.backup
   const named = `RaftBackup ${backupRef.name} of spec.bootstrap.restore.backupRef`
   if (backup === undefined)
@@ -154,21 +154,30 @@ function failed(message: string): Progress {
 
 function check(facts: Facts, file: RestoreSource): Progress {
   const job = buildRestoreCheck(contextOf(facts), file)
-  const outcome = run(facts, job, { phase: 'Checking', doing: 'reads the file and checks it' })
+  const what = file.pointInTime === undefined ? 'file' : 'archive'
+  const outcome = run(facts, job, { phase: 'Checking', doing: `reads the ${what} and checks it` })
   if ('phase' in outcome) return outcome
-  if (outcome.result !== 'verified')
+  if (outcome.result !== 'verified' && outcome.result !== 'restored')
     return failed(`Job ${job.metadata.name} says ${outcome.result}`)
-  const against = whyUnfit(facts, outcome)
+  const found = outcome.result === 'restored' ? outcome.source : outcome
+  const against = whyUnfit(facts, found)
   if (against !== undefined) return failed(against)
-  const { location, sha256, sizeBytes, revision } = outcome
+  const { location, sha256, sizeBytes, revision } = found
   const source = location.slice(0, SOURCE_LENGTH_MAX)
-  return { phase: 'Restoring', message: 'the file is sound', source, sha256, sizeBytes, revision }
+  return {
+    phase: 'Restoring',
+    message: `the ${what} is sound`,
+    source,
+    sha256,
+    sizeBytes,
+    revision,
+  }
 }
 
 /** Why a sound file would not become the cluster that the spec describes. */
 function whyUnfit(
   { cluster }: Facts,
-  { sizeBytes, authEnabled }: Extract<JobResult, { result: 'verified' }>,
+  { sizeBytes, authEnabled }: { readonly sizeBytes: number; readonly authEnabled: boolean },
 ): string | undefined {
   const { storage, auth } = cluster.spec
   // A member writes its next snapshot beside the last one.
@@ -213,7 +222,10 @@ function fill(facts: Facts, file: RestoreSource, { sha256 }: Checked): Progress 
   const job = buildRestoreJob(context, { ...file, sha256 })
   const outcome = run(facts, job, { phase: 'Restoring', doing: `writes the data to ${claim.name}` })
   if ('phase' in outcome) return outcome
-  return { phase: 'Starting', message: 'the first member starts on the restored data' }
+  // The latest point of an archive that is still being written has moved since the check.
+  const hasMoved = file.pointInTime !== undefined && outcome.result === 'restored'
+  const message = 'the first member starts on the restored data'
+  return { phase: 'Starting', message, ...(hasMoved ? { revision: outcome.source.revision } : {}) }
 }
 
 function contextOf({ cluster, observed, token }: Facts) {
@@ -222,7 +234,7 @@ function contextOf({ cluster, observed, token }: Facts) {
 
 /** What the Job has said when it succeeded, or how far it is. One that was made of another spec is made anew. */
 function run(
-  { observed }: Facts,
+  { cluster, observed }: Facts,
   object: KubeObject,
   { phase, doing }: { readonly phase: RestoreStatus['phase']; readonly doing: string },
 ): JobResult | Progress {
@@ -251,7 +263,9 @@ function run(
   const why = result === undefined ? trouble : `${result.detail} (${result.code}): ${result.cure}`
   if (state === 'Active')
     return why === undefined ? going : { phase, message: `${going.message}: ${why}` }
-  const hint = "it needs spec.version 0.2.0 or later, and a member's memory in spec.resources"
+  const isArchive = cluster.spec.bootstrap?.restore?.pointInTime !== undefined
+  const version = isArchive ? 'a spec.version with feature level 2' : 'spec.version 0.2.0 or later'
+  const hint = `it needs ${version}, and a member's memory in spec.resources`
   const cause = result === undefined ? `${why ?? 'its pods are gone'}; ${hint}` : why
   return failed(
     `Job ${name} failed: ${cause}. It is tried again after ${RESTORE_RETRY_SECONDS} s, or when it is deleted`,

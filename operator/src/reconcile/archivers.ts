@@ -1,0 +1,139 @@
+// Observes the archiver of each cluster that has one. A pass starts a request for its report and
+// uses the answer to an earlier one, so an unreachable archiver never delays a reconcile.
+
+import { parseBackupMessage } from '../../../lib/backup-result.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import { ARCHIVER_CONTAINER, ARCHIVER_LABEL, ARCHIVER_PORT, archiverName } from '../api/archive.ts'
+import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
+import { TEMPLATE_ANNOTATION } from '../api/labels.ts'
+import { memberBaseUrl } from '../api/member-url.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import { DEPLOYMENTS, PODS } from '../api/resource-types.ts'
+import { isKubeError, saidBy } from '../kube/errors.ts'
+import { type EventQuery, warningAbout } from '../kube/obstacles.ts'
+import type { ArchiverAnswer, ArchiverClient } from '../member-client/member-client.ts'
+import type { ArchiverObserved } from './observed.ts'
+import { readJobPod } from './pod-facts.ts'
+
+const PODS_MAX = 100
+/** Passes come every ten seconds, so an older answer means that some have been missed. */
+const ANSWER_AGE_MS_MAX = 45_000
+
+interface Contact {
+  /** The archiver last answered at this time, or was first looked for. */
+  heardAtMs: number
+  request?: Promise<void> | undefined
+  last?: { readonly podUid: string | undefined; readonly answer: ArchiverAnswer }
+}
+
+interface Deployment {
+  readonly spec?: { readonly template?: { readonly metadata?: ObjectMeta } }
+  readonly status?: { readonly conditions?: readonly Readonly<Record<string, string>>[] }
+}
+
+interface PodStatus {
+  readonly phase?: string
+  readonly podIP?: string
+  readonly containerStatuses?: readonly {
+    readonly name: string
+    readonly lastState?: { readonly terminated?: { readonly message?: string } }
+  }[]
+}
+
+export class Archivers {
+  readonly #client: ArchiverClient
+  readonly #clock: Clock
+  /** The key is the uid of the RaftCluster. */
+  readonly #contacts = new Map<string, Contact>()
+
+  constructor(client: ArchiverClient, clock: Clock) {
+    this.#client = client
+    this.#clock = clock
+  }
+
+  /** Makes no request for a cluster that neither wants an archiver nor may still have one. */
+  async look(
+    { metadata, spec, status }: RaftCluster,
+    query: EventQuery,
+  ): Promise<ArchiverObserved | undefined> {
+    if (spec.backup?.archive === undefined && status.archive === undefined) return undefined
+    const { api, namespace, signal } = query
+    const { name, uid } = metadata
+    let deployment: KubeObject | undefined
+    try {
+      deployment = await api.get(DEPLOYMENTS, { namespace, name: archiverName(name) }, { signal })
+    } catch (error) {
+      if (isKubeError(error, 'forbidden')) return { forbidden: saidBy(error) }
+      throw error
+    }
+    if (deployment === undefined) {
+      this.forget(uid)
+      return {}
+    }
+    const labelSelector = `${ARCHIVER_LABEL}=${name}`
+    const { items } = await api.list(PODS, { namespace, labelSelector, limit: PODS_MAX, signal })
+    const pod = items.find((one) => isCurrent(one, deployment as Deployment))
+    const contact = this.#contacts.get(uid) ?? { heardAtMs: this.#clock.monotonicMs() }
+    this.#contacts.set(uid, contact)
+    const silentMs = this.#clock.monotonicMs() - contact.heardAtMs
+    const found = { deployment, silentSeconds: silentMs / 1000 }
+    if (pod === undefined) return { ...found, trouble: whyNoPod(deployment as Deployment) }
+    const trouble = await troubleOf(pod, query)
+    if (trouble !== undefined) return { ...found, trouble }
+    const answer = contact.last?.podUid === pod.metadata.uid ? contact.last?.answer : undefined
+    this.#ask(pod, contact)
+    if (answer?.kind === 'silent') {
+      const cure = `network policies must let the operator reach its port ${ARCHIVER_PORT}`
+      return { ...found, trouble: `its pod does not answer (${answer.detail}), and ${cure}` }
+    }
+    return silentMs > ANSWER_AGE_MS_MAX ? found : defined({ ...found, report: answer?.report })
+  }
+
+  forget(uid: string): void {
+    this.#contacts.delete(uid)
+  }
+
+  #ask(pod: KubeObject, contact: Contact): void {
+    const ip = statusOf(pod).podIP
+    const url = memberBaseUrl({ ...defined({ ip }), container: 'running' }, ARCHIVER_PORT)
+    if (url === undefined) return
+    const ask = async () => {
+      const answer = await this.#client.archive(url)
+      contact.last = { podUid: pod.metadata.uid, answer }
+      if (answer.kind === 'answered') contact.heardAtMs = this.#clock.monotonicMs()
+      contact.request = undefined
+    }
+    contact.request ??= ask()
+  }
+}
+
+function statusOf(pod: KubeObject): PodStatus {
+  return pod['status'] ?? {}
+}
+
+/** A pod of an earlier template may be reporting on another location. */
+function isCurrent(pod: KubeObject, { spec }: Deployment): boolean {
+  const { annotations, deletionTimestamp } = pod.metadata
+  const { phase } = statusOf(pod)
+  if (deletionTimestamp !== undefined || phase === 'Failed' || phase === 'Succeeded') return false
+  const wanted = spec?.template?.metadata?.annotations?.[TEMPLATE_ANNOTATION]
+  return annotations?.[TEMPLATE_ANNOTATION] === wanted
+}
+
+function whyNoPod({ status }: Deployment): string {
+  const refusal = status?.conditions?.find(({ type }) => type === 'ReplicaFailure')?.['message']
+  return refusal === undefined ? 'it has no pod' : `Kubernetes refused its pod: ${refusal}`
+}
+
+async function troubleOf(pod: KubeObject, query: EventQuery): Promise<string | undefined> {
+  const { said, trouble } = readJobPod(pod, ARCHIVER_CONTAINER)
+  if (trouble === undefined) return undefined
+  const { phase, containerStatuses } = statusOf(pod)
+  const own = containerStatuses?.find(({ name }) => name === ARCHIVER_CONTAINER)
+  const last = parseBackupMessage(said ?? own?.lastState?.terminated?.message)
+  if (last?.result === 'failed') return `${last.detail} (${last.code}): ${last.cure}`
+  if (phase !== 'Pending') return trouble
+  const { uid = '', creationTimestamp: createdAt } = pod.metadata
+  return (await warningAbout({ uid, createdAt }, query)) ?? trouble
+}

@@ -1,0 +1,239 @@
+// Derives `status.archive`, the condition ArchiveHealthy and its events. A report changes every
+// second, so the status takes it over only twice a minute, or when it brings news. Pure.
+
+import type { ArchivePoint, ArchiveReport, ArchiveSpan } from '../../../../lib/archive-report.ts'
+import { defined } from '../../../../lib/defined.ts'
+import {
+  ARCHIVE_LEVEL,
+  archiveFolder,
+  archiverName,
+  type ArchiveStatus,
+} from '../../api/archive.ts'
+import { urlIn } from '../../api/backup.ts'
+import { CONDITION_REASONS, conditionOf, type FindingOf } from '../../api/conditions.ts'
+import { EVENT_REASONS } from '../../api/event-reasons.ts'
+import { belongsTo } from '../../api/labels.ts'
+import type { RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
+import { archiveAccess } from '../../resources/archiver.ts'
+import type { PlannedEvent } from '../actions.ts'
+import type { Model } from '../steps/model.ts'
+
+const type = 'ArchiveHealthy'
+const REFRESH_SECONDS = 30
+const LATE_SECONDS = 30
+/** A new pod has this long to give its first report. */
+const SILENT_SECONDS_MAX = 60
+const SKEW_SECONDS_MAX = 5
+
+type Finding = FindingOf<typeof type>
+
+/** These reasons hold across a restart of the archiver or the operator, until a report ends them. */
+const LASTING: ReadonlySet<string> = new Set([
+  'ArchiveLate',
+  'ArchiverDown',
+  'ArchiveFailing',
+  'ArchiveGap',
+  'ClockSkew',
+])
+
+export function archiveOf(model: Model): {
+  readonly finding?: Finding
+  readonly record?: ArchiveStatus
+} {
+  const { cluster, observed } = model
+  const { backup } = cluster.spec
+  const { deployment, report } = observed.archiver ?? {}
+  const stored = cluster.status.archive
+  if (backup?.archive === undefined) {
+    // The record tells the next pass that a Deployment is still to be deleted.
+    const isLeft = deployment !== undefined && belongsTo(deployment, cluster.metadata)
+    return isLeft ? defined({ record: stored }) : {}
+  }
+  const url = urlIn(backup, archiveFolder(cluster.metadata))
+  const place = { url, undoFlags: `--archive=${archiveAccess(cluster, backup).args.join(' ')}` }
+  const kept: ArchiveStatus = stored?.url === url ? { ...stored, ...place } : place
+  const obstacle = obstacleOf(model)
+  if (obstacle !== undefined) return { finding: obstacle, record: kept }
+  // In the pass that moves the archive, the report is still about the old location.
+  if (report === undefined || stored?.url !== url) return { finding: unheard(model), record: kept }
+  const finding = judge(report, cluster)
+  const before = findingBefore(cluster)
+  const record = {
+    ...(report.timeline === undefined ? kept : { ...place, ...contentsOf(report) }),
+    observedAt: observed.now,
+    lagSeconds: Math.round(report.lagSeconds),
+  }
+  const ageMs = Math.abs(Date.parse(observed.now) - Date.parse(kept.observedAt ?? ''))
+  const isSame =
+    before?.reason === finding.reason &&
+    record.timeline === kept.timeline &&
+    record.gapCount === kept.gapCount
+  return isSame && ageMs < REFRESH_SECONDS * 1000
+    ? { finding: before, record: kept }
+    : { finding, record }
+}
+
+/** The API server refuses a status with unknown fields, which a newer archiver may report. */
+function contentsOf(report: ArchiveReport): Partial<ArchiveStatus> {
+  const { timeline, window, earliest, gapCount, lastGap, sizeBytes } = report
+  return defined({
+    timeline,
+    window: window && spanOf(window),
+    earliest: earliest && pointOf(earliest),
+    gapCount,
+    lastGap: lastGap && spanOf(lastGap),
+    clockSkewSeconds: Math.round(report.clockSkewSeconds) || 0,
+    sizeBytes,
+  })
+}
+
+function spanOf({ from, to }: ArchiveSpan): ArchiveSpan {
+  return { from: pointOf(from), to: pointOf(to) }
+}
+
+function pointOf({ revision, time }: ArchivePoint): ArchivePoint {
+  return { revision, time }
+}
+
+function failing(reason: Finding['reason'], message: string): Finding {
+  return { type, status: 'False', reason, message }
+}
+
+function starting(cluster: RaftCluster, message: string): Finding {
+  const before = findingBefore(cluster)
+  if (before !== undefined && LASTING.has(before.reason)) return before
+  return { type, status: 'Unknown', reason: 'ArchiveStarting', message }
+}
+
+function findingBefore({ status }: RaftCluster): Finding | undefined {
+  const before = conditionOf(status.conditions, type)
+  const reason = CONDITION_REASONS[type].find((one) => one === before?.reason)
+  return before && reason && { type, status: before.status, reason, message: before.message }
+}
+
+/** Says why no archiver is meant to run, or can be created. */
+function obstacleOf({ cluster, observed, electorate, isAsleep }: Model): Finding | undefined {
+  const { deployment, forbidden } = observed.archiver ?? {}
+  if (isAsleep) {
+    return {
+      type,
+      status: 'Unknown',
+      reason: 'Hibernated',
+      message: 'the archive is kept, and goes on when the cluster wakes',
+    }
+  }
+  if (forbidden !== undefined) {
+    return failing('ArchiverDown', `${forbidden}: upgrade the operator's chart, which grants this`)
+  }
+  if (deployment !== undefined) {
+    if (belongsTo(deployment, cluster.metadata)) return undefined
+    return failing(
+      'ArchiverDown',
+      `Deployment ${deployment.metadata.name} does not belong to this RaftCluster, which needs the name: rename or delete it`,
+    )
+  }
+  const leader = electorate.leader?.member.report
+  if (leader === undefined) return starting(cluster, 'the archiver starts once the cluster serves')
+  const { featureLevel = 0, knownFeatureLevel = 0 } = leader
+  if (featureLevel < ARCHIVE_LEVEL) {
+    const cure =
+      knownFeatureLevel < ARCHIVE_LEVEL
+        ? 'upgrade spec.version'
+        : `the level rises once every member has run this version for ${cluster.spec.update.progressDeadlineSeconds} s (spec.update.progressDeadlineSeconds)`
+    return failing(
+      'ArchiveUnsupported',
+      `the archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${featureLevel}: ${cure}`,
+    )
+  }
+  if (cluster.spec.paused) {
+    return failing('ArchiverDown', 'no archiver is created while spec.paused is set: unset it')
+  }
+  const { rejection } = observed
+  if (rejection === undefined) return starting(cluster, 'the archiver is being created')
+  return failing(
+    'ArchiverDown',
+    `there is no archiver, and the request to ${rejection.what} was refused: ${rejection.message}`,
+  )
+}
+
+function unheard({ cluster, observed }: Model): Finding {
+  const { silentSeconds = 0, trouble } = observed.archiver ?? {}
+  const why = trouble ?? 'it has not answered yet'
+  if (silentSeconds < SILENT_SECONDS_MAX)
+    return starting(cluster, `waiting for the archiver: ${why}`)
+  return failing('ArchiverDown', `the archiver gives no report: ${why}; ${seeLogs(cluster)}`)
+}
+
+function seeLogs({ metadata: { name, namespace } }: RaftCluster): string {
+  return `see \`kubectl logs deployment/${archiverName(name)} -n ${namespace}\``
+}
+
+/** The most urgent finding comes first. A short failure to follow the log is normal in a failover. */
+function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
+  const { failures, lagSeconds, clockSkewSeconds, lastGap, gapCount } = report
+  const cause = failures[0] && failureText(failures[0])
+  if (lagSeconds >= LATE_SECONDS) {
+    const slow = `give the archiver more CPU in spec.backup.archive.resources, and ${seeLogs(cluster)}`
+    return failing(
+      'ArchiveLate',
+      `the archive is ${Math.round(lagSeconds)} s behind: ${cause ?? slow}`,
+    )
+  }
+  const failure = failures.find(({ task }) => task !== 'log')
+  if (failure !== undefined) {
+    const what = failure.task === 'base' ? 'store a base snapshot' : 'delete expired files'
+    return failing('ArchiveFailing', `the archiver cannot ${what}: ${failureText(failure)}`)
+  }
+  if (report.window === undefined) {
+    return starting(cluster, cause ?? 'the archiver is storing its first base snapshot')
+  }
+  if (report.needsBase) {
+    return failing(
+      'ArchiveGap',
+      `nothing after ${report.window.to.time} can be restored until the archiver has stored a new base snapshot, which it does by itself`,
+    )
+  }
+  if (Math.abs(clockSkewSeconds) > SKEW_SECONDS_MAX) {
+    const how = `${Math.round(Math.abs(clockSkewSeconds))} s ${clockSkewSeconds > 0 ? 'ahead of' : 'behind'}`
+    return failing(
+      'ClockSkew',
+      `the cluster's clock is ${how} the archiver's, so a restore to a time may miss by as much: synchronize the clocks of the nodes`,
+    )
+  }
+  if (gapCount > 0 && lastGap !== undefined) return failing('ArchiveGap', gapText(lastGap))
+  const message = `the archive follows the cluster in timeline ${report.timeline}`
+  return { type, status: 'True', reason: 'Archiving', message }
+}
+
+function failureText({ detail, code, cure }: ArchiveReport['failures'][number]): string {
+  return `${detail} (${code}): ${cure}`
+}
+
+function gapText({ from, to }: ArchiveSpan): string {
+  return `the archive lacks the log between ${from.time} (revision ${from.revision}) and ${to.time} (revision ${to.revision}): restore to a point outside this gap, and keep the archiver and its storage available`
+}
+
+export function archiveEvents(
+  before: RaftClusterStatus,
+  after: RaftClusterStatus,
+): readonly PlannedEvent[] {
+  const [was, is] = [before, after].map(({ conditions }) => conditionOf(conditions, type))
+  const events: PlannedEvent[] = []
+  const action = 'Archive'
+  // A new gap is reported even while the condition has a more urgent reason, or an older gap.
+  const gap = after.archive?.lastGap
+  if (gap !== undefined && gap.to.time !== before.archive?.lastGap?.to.time) {
+    events.push({
+      type: 'Warning',
+      reason: 'ArchiveGap',
+      action,
+      message: gapText(gap),
+      occasion: gap.to.time,
+    })
+  }
+  if (is === undefined || is.status === 'Unknown' || is.reason === was?.reason) return events
+  const reason = EVENT_REASONS.find((one) => one === is.reason)
+  if (reason === undefined || reason === events[0]?.reason) return events
+  const { status, message } = is
+  return [...events, { type: status === 'True' ? 'Normal' : 'Warning', reason, action, message }]
+}

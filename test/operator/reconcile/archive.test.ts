@@ -1,0 +1,195 @@
+// Follows the archiver through the life of a cluster, with the real observer and planner. The test
+// plays the API server, the archiver's pod and the clock.
+
+import { expect, test } from 'vitest'
+import type { ArchiveReport } from '../../../lib/archive-report.ts'
+import { conditionOf } from '../../../operator/src/api/conditions.ts'
+import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
+import { CLUSTER_LABEL } from '../../../operator/src/api/labels.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { KubeApi } from '../../../operator/src/kube/kube-api.ts'
+import type { ArchiverAnswer } from '../../../operator/src/member-client/member-client.ts'
+import { describeAction } from '../../../operator/src/reconcile/actions.ts'
+import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
+import { plan } from '../../../operator/src/reconcile/plan.ts'
+import { NOW, observationOf, type Scene } from '../support/observation.ts'
+
+const VOLUME = { pvc: { claimName: 'backups' } }
+const ON = { backup: { ...VOLUME, archive: {} } }
+const UPDATE = 'update archiver Deployment demo-archive'
+const DELETE = 'delete archiver Deployment demo-archive'
+const point = (revision: number) => ({ revision, time: new Date(revision * 1000).toISOString() })
+const span = (from: number, to: number) => ({ from: point(from), to: point(to) })
+const FULL = { code: 'STORAGE_FULL', detail: 'the volume is full', cure: 'enlarge it' } as const
+const REPORT: ArchiveReport = {
+  timeline: '0123456789abcdef-1',
+  window: span(10, 20),
+  gapCount: 0,
+  needsBase: false,
+  lagSeconds: 0.4,
+  clockSkewSeconds: -0.1,
+  sizeBytes: 100,
+  failures: [],
+}
+
+class Life {
+  deployment: KubeObject | undefined
+  status: RaftClusterStatus | undefined
+  podStatus: object = { phase: 'Running', podIP: '127.0.0.1' }
+  /** Without a report, requests hang. */
+  report: ArchiveReport | undefined = REPORT
+  #nowMs = Date.parse(NOW)
+  archivers = this.newObserver()
+
+  static async running(): Promise<Life> {
+    const life = new Life()
+    await life.passes(3)
+    return life
+  }
+
+  get pod(): KubeObject {
+    const { template } = this.deployment!['spec'] as { template: KubeObject }
+    return { ...template, metadata: { ...template.metadata, uid: 'pod' }, status: this.podStatus }
+  }
+
+  newObserver(): Archivers {
+    const archive = () =>
+      new Promise<ArchiverAnswer>((resolve) => {
+        if (this.report !== undefined) resolve({ kind: 'answered', report: this.report })
+      })
+    return new Archivers({ archive }, { wallMs: () => this.#nowMs, monotonicMs: () => this.#nowMs })
+  }
+
+  /** Passes are ten seconds apart. */
+  async passes(count: number, scene: Partial<Scene> = {}) {
+    const [actions, events]: [string[], string[]] = [[], []]
+    const api = {
+      get: () => Promise.resolve(this.deployment),
+      list: () => Promise.resolve({ items: [this.pod] }),
+    } as unknown as KubeApi
+    const everyMember = { featureLevel: 2, knownFeatureLevel: 2 }
+    const seen = observationOf({ story: '', edit: ON, everyMember, ...scene })
+    for (let pass = 0; pass < count; pass++) {
+      const nowMs = (this.#nowMs += 10_000)
+      const cluster = { ...seen.cluster, status: this.status ?? seen.cluster.status }
+      const query = { api, namespace: 'prod', nowMs, signal: new AbortController().signal }
+      const archiver = await this.archivers.look(cluster, query)
+      const planned = plan({
+        ...seen,
+        cluster,
+        now: new Date(nowMs).toISOString(),
+        ...(archiver && { archiver }),
+      })
+      this.status = planned.status
+      events.push(...planned.events.map(({ reason }) => reason))
+      actions.push(...planned.actions.map(describeAction))
+      for (const action of planned.actions) {
+        if (!('resource' in action) || action.resource.kind !== 'Deployment') continue
+        this.deployment = action.type === 'apply' ? action.object : undefined
+      }
+    }
+    return { ...conditionOf(this.status?.conditions, 'ArchiveHealthy'), actions, events }
+  }
+}
+
+test('turning the archive on and off touches nothing but the archiver, which is no member', async () => {
+  const life = new Life()
+  expect(await life.passes(3)).toMatchObject({
+    status: 'True',
+    actions: ['create archiver Deployment demo-archive'],
+    events: ['Archiving'],
+  })
+  expect(life.status?.archive).toMatchObject({
+    url: 'pvc://backups/prod/demo/archive',
+    window: REPORT.window,
+  })
+  expect(life.pod.metadata.labels).not.toHaveProperty([CLUSTER_LABEL])
+  expect(await life.passes(2, { edit: { backup: VOLUME } })).toEqual({
+    actions: [DELETE],
+    events: [],
+  })
+  expect(life.status?.archive).toBeUndefined()
+})
+
+test('old members get a condition and no archiver', async () => {
+  const everyMember = { featureLevel: 1, knownFeatureLevel: 1 }
+  expect(await new Life().passes(2, { everyMember })).toMatchObject({
+    message: expect.stringContaining('upgrade spec.version'),
+    actions: [],
+    events: ['ArchiveUnsupported'],
+  })
+})
+
+test("another owner's Deployment is neither changed nor deleted", async () => {
+  const life = await Life.running()
+  life.deployment = { ...life.deployment!, metadata: { name: 'demo-archive' } }
+  expect(await life.passes(1)).toMatchObject({ reason: 'ArchiverDown', actions: [] })
+  expect(await life.passes(1, { edit: {} })).toMatchObject({ actions: [] })
+})
+
+test('a moving window changes the status only on every third pass', async () => {
+  const life = await Life.running()
+  const before = life.status
+  life.report = { ...REPORT, window: span(10, 30) }
+  await life.passes(2)
+  expect(life.status).toEqual(before)
+  await life.passes(1)
+  expect(life.status?.archive?.window).toEqual(span(10, 30))
+})
+
+test.each<[string, Partial<ArchiveReport>, string]>([
+  ['ArchiveLate', { lagSeconds: 40, failures: [{ task: 'log', ...FULL }] }, 'enlarge it'],
+  ['ArchiveFailing', { failures: [{ task: 'base', ...FULL }] }, 'the volume is full'],
+  ['ArchiveGap', { gapCount: 1, lastGap: span(5, 10) }, '(revision 5)'],
+  ['ClockSkew', { clockSkewSeconds: -90 }, '90 s behind'],
+])(
+  '%s is reported once, outlasts a restart of the operator, and ends',
+  async (reason, change, text) => {
+    const life = await Life.running()
+    life.report = { ...REPORT, ...change }
+    expect(await life.passes(6)).toMatchObject({
+      status: 'False',
+      message: expect.stringContaining(text),
+      events: [reason],
+    })
+    expect(life.status).toMatchObject({ phase: 'Healthy', problem: reason })
+    life.archivers = life.newObserver()
+    expect(await life.passes(1)).toMatchObject({ reason, events: [] })
+    life.report = REPORT
+    expect(await life.passes(2)).toMatchObject({ status: 'True' })
+  },
+)
+
+test('an archiver that hangs delays no pass, and the window stays known', async () => {
+  const life = await Life.running()
+  life.report = undefined
+  expect(await life.passes(7)).toMatchObject({ status: 'False', events: ['ArchiverDown'] })
+  expect(life.status?.archive?.window).toEqual(REPORT.window)
+})
+
+test('a crash loop is explained by the termination message', async () => {
+  const life = await Life.running()
+  const lastState = { terminated: { message: JSON.stringify({ result: 'failed', ...FULL }) } }
+  const state = { waiting: { reason: 'CrashLoopBackOff' } }
+  life.podStatus = { containerStatuses: [{ name: 'archiver', state, lastState }] }
+  expect((await life.passes(7)).message).toContain('the volume is full (STORAGE_FULL): enlarge it')
+})
+
+test('the archiver follows scaling and upgrades, and ignores a lost pod', async () => {
+  const life = await Life.running()
+  expect((await life.passes(1, { pod: { 1: 'absent' } })).actions).not.toContain(UPDATE)
+  life.status = { ...life.status, version: '0.3.0' }
+  await life.passes(1)
+  expect(JSON.stringify(life.pod)).toContain('raftbase/member:0.3.0')
+  await life.passes(1, { roster: ['0', '1', '2', '3', '4'] })
+  expect(JSON.stringify(life.pod)).toContain('http://demo-4.')
+})
+
+test('the archiver ends after the members of a hibernating cluster, and returns with them', async () => {
+  const life = await Life.running()
+  const edit = { ...ON, replicas: 0 }
+  expect((await life.passes(2, { edit })).actions).not.toContain(DELETE)
+  expect(await life.passes(9, { edit, pods: 'none' })).toMatchObject({ reason: 'Hibernated' })
+  expect([life.deployment, life.status?.archive?.window]).toEqual([undefined, REPORT.window])
+  expect(await life.passes(4)).toMatchObject({ status: 'True' })
+})
