@@ -57,6 +57,9 @@ export interface BackupState {
   readonly hash: string
   readonly featureLevel: number
   readonly authEnabled: boolean
+  /** Both are set for a point of an archive. Its `sha256` then names the point, not a file. */
+  readonly timeline?: string
+  readonly time?: string
 }
 
 export interface BackupTaken extends BackupFacts {
@@ -127,6 +130,7 @@ export interface BackupProgress {
     | 'connecting'
     | 'uploading'
     | 'downloading'
+    | 'replaying'
     | 'verifying'
     | 'restoring'
     | 'deleting'

@@ -2,7 +2,6 @@
 // end, so nothing here may throw or wait.
 
 import { accessSync, constants, writeFileSync } from 'node:fs'
-import type { BackupMessage } from './backup-result.ts'
 import { RaftbaseError } from './errors.ts'
 import { whyUnwritable } from './text-file.ts'
 
@@ -38,9 +37,14 @@ interface UnwrittenFile {
   readonly reason: string
 }
 
+/** How a command of `backup` or `archive` ended. backup-result.ts has the other fields. */
+export interface CommandResult {
+  readonly result: string
+}
+
 /** Returns why it could not be written; nothing where there is nowhere to write. */
 export function writeTerminationMessage(
-  message: TerminationMessage | BackupMessage,
+  message: TerminationMessage | CommandResult,
   path: string | undefined,
 ): UnwrittenFile | undefined {
   if (path === undefined && !isWritable(SYSTEM_FILE)) return undefined

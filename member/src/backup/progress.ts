@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { Server } from 'node:http'
 import { answeringServer } from '../../../lib/answering-server.ts'
 import type { BackupProgress } from '../../../lib/backup-result.ts'
-import { systemTimers } from '../../../lib/clock.ts'
+import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { listenError, listenHost } from '../../../lib/listen.ts'
 import type { HostPort } from '../config/address.ts'
 import { BackupFailure } from './failure.ts'
@@ -12,13 +12,16 @@ import { BackupFailure } from './failure.ts'
 const PERIOD_MS = 5000
 const JSON_TYPE = { 'content-type': 'application/json' }
 
+type Print = (line: BackupProgress | { readonly warning: string }) => void
+
 export class Progress {
-  readonly #print: (line: object) => void
-  readonly #timer = systemTimers.every(PERIOD_MS, () => this.#print(this.#now))
+  readonly #print: Print
+  readonly #timer: TimerHandle
   #now: BackupProgress = { phase: 'connecting', bytes: 0 }
   #server: Server | undefined
 
-  constructor(print: (line: object) => void) {
+  constructor(print: Print, periodMs = PERIOD_MS) {
+    this.#timer = systemTimers.every(periodMs, () => print(this.#now))
     this.#print = print
   }
 

@@ -12,6 +12,7 @@ import { DiskFileSystem } from '../wal/disk.ts'
 import { SnapshotStore } from '../wal/snapshot-file.ts'
 import { BackupFailure, directoryFailure } from './failure.ts'
 import type { Progress } from './progress.ts'
+import { loadBackup } from './reading.ts'
 import { restoreInto } from './restore.ts'
 import type { BackupSource, StorageContext } from './storage.ts'
 
@@ -55,7 +56,10 @@ export async function rehearseRestore(
       raiseRevisionBy: 0,
       compacts: false,
     },
-    () => Promise.resolve({ ...options, sha256: stored.sha256, phase: 'verifying' }),
+    {
+      ...options,
+      load: () => loadBackup({ ...options, sha256: stored.sha256, phase: 'verifying' }),
+    },
   )
   // The state of the restore is garbage by now: two of them need not fit into memory.
   globalThis.gc?.()

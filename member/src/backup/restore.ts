@@ -11,7 +11,8 @@ import { isMembersOwn, restoreDirectory } from '../node/snapshots/restore.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { readMetadata, RESTORED_FILE } from '../wal/metadata.ts'
 import { directoryFailure } from './failure.ts'
-import { loadBackup, type LoadOptions } from './reading.ts'
+import type { Progress } from './progress.ts'
+import type { LoadedBackup } from './reading.ts'
 
 /** The member that a restore makes. */
 export interface RestoreTarget {
@@ -24,21 +25,24 @@ export interface RestoreTarget {
   readonly ifBlank: boolean
 }
 
-/** Called only once the directory is found blank. */
-type OpenBackup = () => Promise<LoadOptions>
+interface Loading {
+  /** This is called only once the directory is found blank. */
+  readonly load: () => Promise<LoadedBackup>
+  readonly progress: Progress
+}
 
 export async function restoreBackup(
   target: RestoreTarget,
-  open: OpenBackup,
+  loading: Loading,
 ): Promise<BackupRestored | RestoreSkipped> {
   const clusterId = target.ifBlank ? await ownClusterId(target) : undefined
   if (clusterId !== undefined) return { result: 'skipped', reason: 'HasData', clusterId }
-  return restoreInto(target, open)
+  return restoreInto(target, loading)
 }
 
 export async function restoreInto(
   target: Omit<RestoreTarget, 'ifBlank'>,
-  open: OpenBackup,
+  loading: Loading,
 ): Promise<BackupRestored> {
   const { directory } = target
   const startMs = systemClock.monotonicMs()
@@ -49,10 +53,9 @@ export async function restoreInto(
     file: '',
     freeBytes: async () => (await roomOf(directory))?.freeBytes,
     load: async () => {
-      const reading = await open()
-      const { snapshot, contents } = await loadBackup(reading)
+      const { snapshot, contents } = await loading.load()
       source = contents
-      reading.progress.begin('restoring')
+      loading.progress.begin('restoring')
       return snapshot
     },
   }

@@ -23,6 +23,8 @@ interface CommandArgument {
 export interface Command {
   /** The words that call it: `member add`. */
   readonly name: string
+  /** Whether the group's word alone calls it too, before a path or a URL. */
+  readonly isDefault?: boolean
   /** One line for lists: an imperative without a full stop. */
   readonly summary: string
   readonly arguments: readonly CommandArgument[]

@@ -2,6 +2,7 @@
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../config/settings.ts'
+import { ARCHIVE_COMMANDS } from './archive-commands.ts'
 import { BACKUP_COMMANDS } from './backup-commands.ts'
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
@@ -16,6 +17,7 @@ const GROUPS = new Map([
   ['leader', 'hand the leadership of a running cluster over'],
   ['snapshot', 'save the whole state to a file, verify it, make a new cluster from it'],
   ['backup', 'keep snapshots in S3 or on a volume, and restore from there; for Jobs'],
+  ['archive', 'store the log continuously, and restore to any time or revision'],
 ])
 
 const COMMANDS: readonly Command[] = [
@@ -69,6 +71,7 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
   ...SNAPSHOT_COMMANDS,
+  ...ARCHIVE_COMMANDS,
   ...BACKUP_COMMANDS,
   MIGRATE_COMMAND,
   {

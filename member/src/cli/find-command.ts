@@ -20,13 +20,19 @@ export function findCommand(argv: readonly string[], table: CommandTable): Found
     if (command !== undefined) return { kind: 'command', command, rest: argv.slice(1) }
     return unknown('raftbase', first, topLevelNames(table))
   }
+  const implied = commandsOf(first, table).find(({ isDefault }) => isDefault === true)
+  // A bare word is more likely a mistyped command than a directory.
+  const location = second?.startsWith('-') === true ? argv.join(' ') : (second ?? '')
+  if (implied !== undefined && /[./]/.test(location)) {
+    return { kind: 'command', command: implied, rest: argv.slice(1) }
+  }
   if (second === undefined || second.startsWith('-')) {
     return { kind: 'group', group: first, rest: argv.slice(1) }
   }
   const command = commands.find(({ name }) => name === `${first} ${second}`)
   if (command !== undefined) return { kind: 'command', command, rest: argv.slice(2) }
   const names = commandsOf(first, table).map(({ name }) => name.slice(first.length + 1))
-  return unknown(`raftbase ${first}`, second, names)
+  return unknown(`raftbase ${first}`, second, names, implied && 'write a directory as ./NAME')
 }
 
 export function commandsOf(group: string, { commands }: CommandTable): readonly Command[] {
@@ -50,9 +56,14 @@ const INSTEAD: ReadonlyMap<string, string> = new Map([
   ['snapshot status', 'did you mean verify?'],
 ])
 
-function unknown(prefix: string, word: string, names: readonly string[]): FoundCommand {
+function unknown(
+  prefix: string,
+  word: string,
+  names: readonly string[],
+  advice = `see ${prefix} --help`,
+): FoundCommand {
   const meant = suggest(word, names)
-  const guess = meant === undefined ? `see ${prefix} --help` : `did you mean ${meant}?`
+  const guess = meant === undefined ? advice : `did you mean ${meant}?`
   const hint = INSTEAD.get(`${prefix} ${word}`.slice('raftbase '.length)) ?? guess
   const problem = `${prefix}: ${quoteGiven(word.slice(0, 64))} is not a command; ${hint}\n`
   return { kind: 'unknown', problem }

@@ -1,6 +1,7 @@
 // `raftbase snapshot restore`.
 
 import { resolve } from 'node:path'
+import { describeInitialCluster } from '../../../lib/identity.ts'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
 import { parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
 import type { RestoreTarget } from '../backup/restore.ts'
@@ -126,10 +127,8 @@ async function restore(request: RestoreRequest): Promise<Printed> {
   return { json, text: describe(request, restored) }
 }
 
-function describe(
-  { directory, name, token, file, members }: RestoreRequest,
-  { identity, source, revision }: RestoredMember,
-): string {
+function describe(request: RestoreRequest, { identity, source, revision }: RestoredMember): string {
+  const { directory, name, file } = request
   const pairs = renderPairs([
     ['DATA DIRECTORY', directory],
     ['MEMBER', `${name} ${identity.memberId}`],
@@ -138,13 +137,17 @@ function describe(
     ['KEYS', String(source.keyCount)],
     ['FROM', `${file}, of cluster ${source.clusterId} at revision ${source.revision}`],
   ])
+  return pairs + describeStart(request)
+}
+
+export function describeStart({ directory, name, token, members }: RestoreTarget): string {
   const { peerUrls } = members.find((member) => member.name === name)!
   // A name can be advertised, and not be listened on.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
   const flags = [
     `-name ${name} -data-dir ${directory}`,
     ...(canListen ? [`-peer-url ${peerUrls.join(',')}`] : []),
-    `-initial-cluster-token ${token} -initial-cluster ${identity.initialCluster}`,
+    `-initial-cluster-token ${token} -initial-cluster ${describeInitialCluster(members)}`,
   ]
-  return `${pairs}Start it with: raftbase ${flags.join(' ')}\n`
+  return `Start it with: raftbase ${flags.join(' ')}\n`
 }

@@ -144,6 +144,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     root: 'member/src/node/',
     facade: [
       'loop/driver.ts',
+      'loop/apply-entry.ts',
+      'state-check/state-hash.ts',
       'types.ts',
       'serial-table.ts',
       'log-page.ts',

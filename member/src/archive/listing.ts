@@ -1,0 +1,19 @@
+// Lists the timelines at a location for the commands that read an archive.
+
+import { BackupFailure } from '../backup/failure.ts'
+import { type Timeline, timelinesOf } from './catalog.ts'
+import type { ArchiveStore } from './ports.ts'
+
+/** `wanted` is a timeline's name or a lineage. Rejects with BACKUP_NOT_FOUND if there is none. */
+export async function listTimelines(store: ArchiveStore, wanted?: string): Promise<Timeline[]> {
+  const prefix = wanted === undefined ? '' : `${wanted}${wanted.includes('-') ? '/' : '-'}`
+  const timelines = timelinesOf(await store.list(prefix))
+  if (timelines.length > 0) return timelines
+  if (wanted === undefined) {
+    const cure = 'give the location that "raftbase archive" writes to, without a timeline\'s folder'
+    throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no archive`, { cure })
+  }
+  throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no timeline ${wanted}`, {
+    cure: 'correct the location, or give a -timeline that "raftbase archive status" shows',
+  })
+}

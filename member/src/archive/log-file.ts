@@ -1,0 +1,103 @@
+// The content of a log file: one batch for each upload, so merging files is concatenating them.
+// A batch is six varints (after, index, revision, time, whether it ends at the cluster's head, and
+// its checksum plus one or 0), and then its entries as the WAL encodes them, each behind its length.
+
+import { Buffer } from 'node:buffer'
+import { BackupFailure } from '../backup/failure.ts'
+import type { Entry } from '../raft/types.ts'
+import { entrySize, readEntry, writeEntry } from '../wire/raft-codec.ts'
+import { isMalformed, malformed, Reader } from '../wire/reader.ts'
+import { Writer } from '../wire/writer.ts'
+import type { LogFile, Position } from './catalog.ts'
+import type { ArchiveKeys } from './keys.ts'
+import type { ArchiveStore } from './ports.ts'
+import { unseal } from './sealed-file.ts'
+
+/** This is far above a full batch plus the largest entry. */
+const CONTENT_BYTES_MAX = 256 * 1024 * 1024
+const HEADER_BYTES_MAX = 64
+const LENGTH_BYTES_MAX = 5
+
+export interface Archive {
+  readonly store: ArchiveStore
+  readonly keys: ArchiveKeys
+  /** This is called for each file that is read and has no encryption. */
+  readonly onPlain?: () => void
+}
+
+export interface BatchEnd extends Position {
+  /** Only then is the revision exact. */
+  readonly isHead: boolean
+  /** The `checksumOf` the entry at `index`, where it is known. */
+  readonly checksum: number | undefined
+}
+
+export interface Batch {
+  readonly entries: readonly Entry[]
+  readonly end: BatchEnd
+}
+
+export function encodeBatch({ entries, end }: Batch): Uint8Array {
+  let capacity = HEADER_BYTES_MAX
+  for (const entry of entries) capacity += LENGTH_BYTES_MAX + entrySize(entry)
+  const writer = new Writer(capacity)
+  const { index, revision, timeMs, isHead, checksum = -1 } = end
+  const header = [index - entries.length, index, revision, timeMs, Number(isHead), checksum + 1]
+  for (const value of header) writer.safeUint(value)
+  for (const entry of entries) {
+    writer.safeUint(entrySize(entry))
+    writeEntry(writer, entry)
+  }
+  return writer.finish()
+}
+
+/** Resolves only once the whole file is verified. */
+export async function readLogContent(archive: Archive, { name }: LogFile): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of unseal(archive.store.read(name), { ...archive, name })) {
+    bytes += chunk.length
+    if (bytes > CONTENT_BYTES_MAX) throw damaged(name, 'it is larger than any log file')
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks, bytes)
+}
+
+/** Throws BACKUP_DAMAGED unless the batches are consecutive and span what the name says. */
+export function* batchesOf(file: LogFile, content: Uint8Array): Generator<Batch, void, undefined> {
+  const reader = new Reader(content)
+  let index = file.after
+  try {
+    do {
+      const batch = readBatch(reader, index)
+      index = batch.end.index
+      yield batch
+    } while (reader.remaining > 0)
+    if (index !== file.index) malformed('it ends at another index than its name says')
+  } catch (error) {
+    throw isMalformed(error) ? damaged(file.name, (error as Error).message) : error
+  }
+}
+
+export function damaged(name: string, reason: string): BackupFailure {
+  return new BackupFailure('BACKUP_DAMAGED', `${name} is damaged: ${reason}`, {
+    cure: 'put back a good copy of the file, or choose a point that does not need it',
+  })
+}
+
+function readBatch(reader: Reader, after: number): Batch {
+  if (reader.safeUint() !== after) malformed('its batches are not consecutive')
+  const [index, revision, timeMs] = [reader.safeUint(), reader.safeUint(), reader.safeUint()]
+  const isHead = reader.bool()
+  const stored = reader.safeUint()
+  const entries: Entry[] = []
+  for (let next = after + 1; next <= index; next++) {
+    const outerEnd = reader.enter()
+    const entry = readEntry(reader)
+    reader.leave(outerEnd)
+    if (entry.index !== next) malformed('its entries are not consecutive')
+    entries.push(entry)
+  }
+  const checksum = stored === 0 ? undefined : stored - 1
+  return { entries, end: { index, revision, timeMs, isHead, checksum } }
+}

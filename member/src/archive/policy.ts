@@ -1,0 +1,69 @@
+// Decides when a base is due and which files have expired. Pure.
+
+import { type ArchiveFile, type BaseFile, isBase, sizeOf, type Timeline } from './catalog.ts'
+
+const MIB = 1024 * 1024
+/** Applying an entry takes about as long as loading this much of a base. */
+const ENTRY_COST_BYTES = 256
+/** A time this far ahead of every clock came from a wrong one. */
+const FUTURE_MS = 3_600_000
+
+export interface ArchivePolicy {
+  readonly retentionMs: number
+  readonly baseIntervalMs: number
+  /** The longest that a change waits for its upload. */
+  readonly intervalMs: number
+  /** A base is also due once the log behind the last is this large, and twice as large as that. */
+  readonly baseLogBytes: number
+  /** The archiver stops reading while this much waits for the storage. */
+  readonly batchBytes: number
+  /** This many small files are merged into one. */
+  readonly mergedFiles: number
+  /** Merged files stay this long for those who have listed them. Cleanup runs as often. */
+  readonly cleanupMs: number
+}
+
+export const DEFAULT_POLICY: ArchivePolicy = {
+  retentionMs: 7 * 86_400_000,
+  baseIntervalMs: 86_400_000,
+  intervalMs: 1000,
+  baseLogBytes: 512 * MIB,
+  batchBytes: 4 * MIB,
+  mergedFiles: 256,
+  cleanupMs: 60_000,
+}
+
+export function isBaseDue({ needsBase, windows }: Timeline, policy: ArchivePolicy): boolean {
+  if (needsBase) return true
+  const { bases, logs, to } = windows.at(-1)!
+  const base = bases.at(-1)!
+  const intervalMs = Math.min(policy.baseIntervalMs, policy.retentionMs)
+  if (Math.abs(to.timeMs - base.timeMs) >= intervalMs) return true
+  const merged = logs.findLast(({ kind }) => kind === 'merged')?.index ?? 0
+  const behind = logs.filter(({ index }) => index > base.index)
+  // Files that were just merged must not count twice.
+  const cost = Math.max(
+    sizeOf(behind.filter(({ kind, index }) => kind === 'merged' || index > merged)),
+    sizeOf(behind.filter(({ kind }) => kind === 'log')),
+    (to.index - base.index) * ENTRY_COST_BYTES,
+  )
+  return cost >= Math.max(policy.baseLogBytes, 2 * base.sizeBytes)
+}
+
+/**
+ * Returns the base that the oldest retained moment needs, and the files before it. `clocksMs` are
+ * the cluster's time and the archiver's: a file expires only if it is old by both.
+ */
+export function findExpired(
+  { files }: Timeline,
+  { retentionMs, clocksMs }: { readonly retentionMs: number; readonly clocksMs: readonly number[] },
+): { readonly kept: BaseFile; readonly expired: readonly ArchiveFile[] } | undefined {
+  const cutoffMs = Math.min(...clocksMs) - retentionMs
+  const futureMs = Math.max(...clocksMs) + FUTURE_MS
+  const firstRetained = files.findIndex(({ timeMs }) => timeMs > cutoffMs && timeMs < futureMs)
+  const old = firstRetained < 0 ? files : files.slice(0, firstRetained)
+  const kept = old.filter(isBase).findLast(({ timeMs }) => timeMs <= cutoffMs)
+  if (kept === undefined) return undefined
+  const expired = old.slice(0, old.indexOf(kept))
+  return expired.some(isBase) ? { kept, expired } : undefined
+}

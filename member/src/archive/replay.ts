@@ -1,0 +1,218 @@
+// Builds the state that a cluster had at a point: it loads a base and applies the archived log with
+// the members' own code. It writes nothing, and needs the memory of a member.
+
+import { invariant } from '../../../lib/assert.ts'
+import { hasCode } from '../../../lib/errors.ts'
+import { requestIn } from '../apply/request.ts'
+import type { StateMachine } from '../apply/state-machine.ts'
+import { BackupFailure, isFailure } from '../backup/failure.ts'
+import type { Progress } from '../backup/progress.ts'
+import type { StorageContext } from '../backup/storage.ts'
+import { applyEntry } from '../node/loop/apply-entry.ts'
+import type { Entry } from '../raft/types.ts'
+import { loadBase, tooNew } from './base-file.ts'
+import { type LogFile, showPosition, sizeOf, type Timeline, timelineOf } from './catalog.ts'
+import { listTimelines } from './listing.ts'
+import { type Archive, type Batch, batchesOf, readLogContent } from './log-file.ts'
+import {
+  describeReach,
+  type ExactPoint,
+  logsBetween,
+  planRestore,
+  type RestorePlan,
+  type RestorePoint,
+} from './restore-plan.ts'
+
+const READ_AHEAD_FILES = 8
+const READ_AHEAD_BYTES = 16 * 1024 * 1024
+const DETOURS_MAX = 32
+const COMPACTION_RECORDS = 10_000
+/** The members have logged each entry that they skipped. */
+const QUIET = { error: (): void => undefined }
+
+export interface ReplayOptions extends Archive, StorageContext {
+  readonly progress: Pick<Progress, 'begin' | 'add'>
+  /** A timeline's name, or a lineage. */
+  readonly timeline?: string | undefined
+}
+
+export interface LoadedPoint {
+  readonly stateMachine: StateMachine
+  readonly timeline: string
+  readonly clusterId: string
+}
+
+export async function loadPoint(
+  options: ReplayOptions & { readonly point: RestorePoint },
+): Promise<LoadedPoint> {
+  const timelines = await listTimelines(options.store, options.timeline)
+  const { timeline, point, base } = planRestore(timelines, options.point)
+  const replay = new Replay(options, timelines.find(({ name }) => name === timeline)!)
+  return { stateMachine: await replay.reach(point), timeline, clusterId: base.clusterId }
+}
+
+/** Goes around a file that is gone or unreadable if others, such as an older base, replace it. */
+export class Replay {
+  /** The names of the files that were read whole. */
+  readonly verified = new Set<string>()
+  readonly #options: ReplayOptions
+  readonly #unusable = new Set<string>()
+  #timeline: Timeline
+  #state: StateMachine | undefined
+  #currentName = ''
+  #hasWarnedOfPlain = false
+
+  constructor(options: ReplayOptions, timeline: Timeline) {
+    this.#options = { ...options, onPlain: () => this.#onPlain() }
+    this.#timeline = timeline
+  }
+
+  /** The next point is reached from its nearest base. */
+  reset(): void {
+    this.#state = undefined
+    globalThis.gc?.()
+  }
+
+  /** Continues from the point reached before, which must not be a later one. */
+  async reach(point: ExactPoint): Promise<StateMachine> {
+    let obstacle: BackupFailure | undefined
+    for (let detours = 0; ; detours++) {
+      try {
+        const plan = planRestore([this.#timeline], point)
+        if (obstacle !== undefined && obstacle.code !== 'BACKUP_NOT_FOUND') {
+          this.#options.warn(`${obstacle.message}; trying other files`)
+        }
+        return await this.#follow(plan)
+      } catch (error) {
+        if (obstacle !== undefined && isFailure(error, 'POINT_UNAVAILABLE')) {
+          throw this.#withReach(obstacle, point)
+        }
+        if (!isUnusable(error)) throw error
+        if (detours === DETOURS_MAX) throw this.#withReach(error, point)
+        obstacle = error
+        await this.#avoid(this.#currentName)
+      }
+    }
+  }
+
+  /** Lists anew, because the archiver may have merged the file into another. */
+  async #avoid(file: string): Promise<void> {
+    this.#unusable.add(file)
+    const { name } = this.#timeline
+    const [listed] = await listTimelines(this.#options.store, name)
+    const usable = listed!.files.filter((one) => !this.#unusable.has(one.name))
+    this.#timeline = timelineOf(name, usable)
+  }
+
+  #withReach(cause: BackupFailure, point: ExactPoint): BackupFailure {
+    const state = this.#state
+    const reach =
+      state === undefined
+        ? describeReach([this.#timeline], point)
+        : `the last point that can be reached is ${showPosition({ revision: state.store.revision, timeMs: state.timeMs })}`
+    return new BackupFailure(cause.code, `${cause.message}; ${reach}`, { cure: cause.cure, cause })
+  }
+
+  async #follow(plan: RestorePlan): Promise<StateMachine> {
+    const { window, point, index, crossing } = plan
+    const state = await this.#startOf(plan)
+    const revision = point.kind === 'revision' ? point.revision : Infinity
+    const isDone = (): boolean => state.appliedIndex >= index || state.store.revision >= revision
+    const logs = isDone() ? [] : logsBetween(window, { after: state.appliedIndex, index })
+    const last = crossing === undefined ? [] : [crossing]
+    this.#options.progress.begin('replaying', sizeOf([...logs, ...last]))
+    for await (const batch of this.#batches(logs)) {
+      this.#apply(state, batch, isDone)
+      if (isDone()) break
+    }
+    invariant(isDone(), 'the planned files end early', { index, reached: state.appliedIndex })
+    if (point.kind === 'time') await this.#applyUpTo(state, last, point.timeMs)
+    if (point.kind === 'revision' && state.store.revision !== revision) {
+      const detail = `revision ${revision} never existed: the cluster skipped to ${state.store.revision}`
+      throw new BackupFailure('POINT_UNAVAILABLE', detail, { cure: 'choose another revision' })
+    }
+    return state
+  }
+
+  async #startOf({ base, window }: RestorePlan): Promise<StateMachine> {
+    if (this.#state !== undefined) {
+      if (this.#state.appliedIndex >= window.from.index) return this.#state
+      this.reset()
+    }
+    this.#currentName = base.name
+    this.#options.progress.begin('downloading', base.sizeBytes)
+    this.#state = await loadBase(this.#options, base, (bytes) => this.#count(bytes))
+    this.verified.add(base.name)
+    return this.#state
+  }
+
+  /** An entry of a later batch was not committed at that time, whatever its timestamp says. */
+  async #applyUpTo(state: StateMachine, files: readonly LogFile[], timeMs: number): Promise<void> {
+    for await (const batch of this.#batches(files)) {
+      const isLast = batch.end.timeMs >= timeMs
+      this.#apply(state, batch, ({ data }) => isLast && (requestIn(data)?.timeMs ?? 0) > timeMs)
+      if (isLast) return
+    }
+  }
+
+  #apply(state: StateMachine, { entries, end }: Batch, stopsAt: (entry: Entry) => boolean): void {
+    try {
+      for (const entry of entries) {
+        if (entry.index <= state.appliedIndex) continue
+        if (stopsAt(entry)) break
+        applyEntry(state, entry, QUIET)
+      }
+    } catch (error) {
+      if (!hasCode(error, 'PROTOCOL_MISMATCH')) throw error
+      // The state has counted the entry without applying it, so no other file may continue it.
+      for (const { name } of this.#timeline.files) this.#unusable.add(name)
+      throw tooNew(this.#currentName)
+    }
+    while (state.maintain(COMPACTION_RECORDS));
+    const { revision } = state.store
+    if (!end.isHead || state.appliedIndex !== end.index || revision === end.revision) return
+    throw differs(`${this.#currentName} leads to revision ${revision}, not ${end.revision}`)
+  }
+
+  async *#batches(files: readonly LogFile[]): AsyncGenerator<Batch, void, undefined> {
+    const ahead: Promise<Uint8Array>[] = []
+    let aheadBytes = 0
+    let next = 0
+    for (const file of files) {
+      while (next < files.length && ahead.length < READ_AHEAD_FILES) {
+        if (aheadBytes >= READ_AHEAD_BYTES) break
+        const reading = readLogContent(this.#options, files[next]!)
+        // A failure counts when its file's turn comes. The point may lie before that.
+        reading.catch(() => undefined)
+        ahead.push(reading)
+        aheadBytes += files[next++]!.sizeBytes
+      }
+      this.#currentName = file.name
+      const content = await ahead.shift()!
+      aheadBytes -= file.sizeBytes
+      this.verified.add(file.name)
+      this.#count(file.sizeBytes)
+      yield* batchesOf(file, content)
+    }
+  }
+
+  #count(bytes: number): void {
+    this.#options.signal.throwIfAborted()
+    this.#options.progress.add(bytes)
+  }
+
+  #onPlain(): void {
+    if (this.#hasWarnedOfPlain || this.#options.keys.length === 0) return
+    this.#hasWarnedOfPlain = true
+    this.#options.warn('some files are not encrypted, so the key does not prove who wrote them')
+  }
+}
+
+export function differs(detail: string): BackupFailure {
+  const cure = 'restore from a later base, and report this as a bug in raftbase'
+  return new BackupFailure('VERIFY_FAILED', detail, { cure })
+}
+
+function isUnusable(error: unknown): error is BackupFailure {
+  return isFailure(error, 'BACKUP_NOT_FOUND', 'BACKUP_DAMAGED', 'BACKUP_TOO_NEW', 'KEY_MISSING')
+}

@@ -1,0 +1,61 @@
+// Proves that a timeline can be restored. It replays the log from each base to the next, where the
+// two states must have the same hash, and verifies the checksums of all other files.
+
+import type { StateMachine } from '../apply/state-machine.ts'
+import { BackupFailure, isFailure } from '../backup/failure.ts'
+import { hashState } from '../node/state-check/state-hash.ts'
+import { checkFile } from './base-file.ts'
+import { showPosition, sizeOf, type Timeline, type Window } from './catalog.ts'
+import { differs, Replay, type ReplayOptions } from './replay.ts'
+
+/** A gap that the archiver recorded is no failure. Files that the storage lost are one. */
+export async function verifyTimeline(options: ReplayOptions, timeline: Timeline): Promise<void> {
+  const { name, windows, gaps } = timeline
+  if (windows.length === 0) {
+    const cure = 'let the archiver take one, or delete a timeline that was abandoned'
+    throw new BackupFailure('VERIFY_FAILED', `timeline ${name} has no base`, { cure })
+  }
+  const replay = new Replay(options, timeline)
+  for (const window of windows) await verifyWindow(replay, window)
+  const loss = gaps.find(({ isLoss }) => isLoss)
+  if (loss !== undefined) {
+    const detail = `timeline ${name} lacks files before ${showPosition(loss.to)}; the last point that can be reached before them is ${showPosition(loss.from)}`
+    const cure = 'put the files back, and check that nothing but the archiver deletes there'
+    throw new BackupFailure('BACKUP_NOT_FOUND', detail, { cure })
+  }
+  const rest = windows
+    .flatMap(({ bases, logs }) => [...bases, ...logs])
+    .filter((file) => !replay.verified.has(file.name))
+  options.progress.begin('verifying', sizeOf(rest))
+  for (const file of rest) {
+    options.signal.throwIfAborted()
+    try {
+      await checkFile(options, file, (bytes) => options.progress.add(bytes))
+    } catch (error) {
+      // The archiver has merged it meanwhile, and the replay did not need it.
+      if (!isFailure(error, 'BACKUP_NOT_FOUND')) throw error
+    }
+  }
+}
+
+async function verifyWindow(replay: Replay, { bases, to }: Window): Promise<void> {
+  const hashAt = (index: number): Promise<string> =>
+    replay.reach({ kind: 'index', index }).then(hashOf)
+  let replayed: string | undefined
+  for (const [i, { name, index }] of bases.entries()) {
+    replay.reset()
+    const stored = await hashAt(index)
+    if (replayed !== undefined && replayed !== stored) {
+      throw differs(`the log leads to the hash ${replayed}, but ${name} has ${stored}`)
+    }
+    replayed = await hashAt((bases[i + 1] ?? to).index)
+  }
+}
+
+function hashOf(state: StateMachine): string {
+  const slices = hashState(state)
+  for (;;) {
+    const step = slices.next()
+    if (step.done === true) return step.value
+  }
+}

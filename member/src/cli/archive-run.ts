@@ -1,0 +1,97 @@
+// `raftbase archive run`: the archiver as a process. It logs as a member does.
+
+import type { Server } from 'node:http'
+import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
+import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { createLogger } from '../../../lib/logger.ts'
+import { parseDuration } from '../../../lib/typed-text.ts'
+import { Archiver } from '../archive/archiver.ts'
+import { ClusterLog } from '../archive/cluster-log.ts'
+import { type ArchivePolicy, DEFAULT_POLICY } from '../archive/policy.ts'
+import { serveStatus } from '../archive/status-server.ts'
+import { BackupFailure } from '../backup/failure.ts'
+import { type HostPort, parseListenAddress } from '../config/address.ts'
+import { readArchiveFlags } from './archive-flags.ts'
+import { readClientFlags } from './client-settings.ts'
+import { type CommandFlags, readCommandFlags } from './command-flags.ts'
+import type { Command } from './command.ts'
+import { Reporter } from './storage-command.ts'
+
+/** After a signal, the archiver has this long to store the rest of the log. */
+const GRACE_MS = 5000
+
+/** Returns the exit code. */
+export async function runArchiver(command: Command, argv: readonly string[]): Promise<number> {
+  const found = readCommandFlags(command, argv)
+  if ('exitCode' in found) return found.exitCode
+  const { flags } = found
+  const run = readArchiver(flags)
+  const reporter = new Reporter(command, flags, { isText: true })
+  if (flags.problems.length > 0) return reporter.refuse(flags)
+  return run().then(
+    () => EXIT_CLEAN,
+    (error: unknown) => reporter.fail(error),
+  )
+}
+
+function readArchiver(flags: CommandFlags): () => Promise<void> {
+  // A missing argument has been reported.
+  const open = readArchiveFlags(flags, { field: 'LOCATION', text: flags.words[0] ?? '.' })
+  const access = readClientFlags(flags)
+  const policy = readPolicy(flags)
+  const address = flags.read<HostPort | undefined>('status-addr', undefined, parseListenAddress)
+  return async () => {
+    const log = createLogger({ level: 'info' })
+    const ended = new AbortController()
+    const { signal } = ended
+    const archive = await open({
+      signal,
+      warn: (detail) => log.warn({ detail }, 'storage warning'),
+    })
+    const source = new ClusterLog({ access, signal })
+    const world = { source, log, clock: systemClock, timers: systemTimers }
+    const archiver = new Archiver({
+      ...archive,
+      ...world,
+      policy,
+      failsFast: address === undefined,
+    })
+    let server: Server | undefined
+    let grace: TimerHandle | undefined
+    const end = (): void => {
+      const cure = 'start it again: it continues where the archive ends'
+      ended.abort(new BackupFailure('INTERRUPTED', 'the archiver was stopped', { cure }))
+    }
+    const onSignal = (): void => {
+      archiver.stop()
+      if (grace === undefined) grace = systemTimers.after(GRACE_MS, end)
+      else end()
+    }
+    process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
+    try {
+      server = address && (await serveStatus(address, { report: () => archiver.report(), log }))
+      await archiver.run()
+      log.info({ ...archiver.report().window?.to }, 'archiver stopped')
+    } finally {
+      process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
+      grace?.cancel()
+      end()
+      source.close()
+      server?.close().closeAllConnections()
+    }
+  }
+}
+
+function readPolicy(flags: CommandFlags): ArchivePolicy {
+  const read = (name: string, field: keyof ArchivePolicy, minMs: number): number =>
+    flags.read(name, DEFAULT_POLICY[field], (text) => {
+      const parsed = parseDuration(text)
+      return parsed.ok && parsed.value < minMs ? { ok: false, reason: 'is too short' } : parsed
+    })
+  return {
+    ...DEFAULT_POLICY,
+    retentionMs: read('retention', 'retentionMs', 1000),
+    baseIntervalMs: read('base-interval', 'baseIntervalMs', 1000),
+    intervalMs: read('interval', 'intervalMs', 50),
+  }
+}
