@@ -9,7 +9,7 @@ import type { DeleteRequest, Interval, PutRequest, TxnRequest } from '../mvcc/st
 import type { MemberId } from '../raft/types.ts'
 import type * as kv from '../wire/kv.gen.ts'
 import * as wire from '../wire/request.gen.ts'
-import { isMalformed } from '../wire/reader.ts'
+import { isMalformed, Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
 import { type AlarmChange, fromAlarmChange, toAlarmChange } from './alarms.ts'
 import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
@@ -36,6 +36,9 @@ export const AUTH_LEVEL = 1
 export const RAISE_LEVEL = 1
 
 export const TRIM_LEVEL = 2
+
+/** From this level on, the state has a time, a lineage and a revision table. */
+export const TIME_LEVEL = 2
 
 /** Requests above 16 MiB and member names above 63 characters need this level. */
 export const WIDE_LIMITS_LEVEL = 2
@@ -110,6 +113,8 @@ interface ReplicatedRequest {
   readonly quotaBytes?: number
   /** Absent: nobody, who is refused while authentication is on. */
   readonly caller?: Caller | undefined
+  /** Members leave this out: the leader adds it with `RequestEncoder.stamp`. */
+  readonly timeMs?: number
   readonly request: RequestBody
 }
 
@@ -120,6 +125,8 @@ export interface DecodedRequest {
   readonly quotaBytes: number
   readonly level: number
   readonly caller: Caller | undefined
+  /** The leader's timestamp, or 0 if the entry has the time of the one before. */
+  readonly timeMs: number
   /** Undefined: none that this version knows. */
   readonly request: RequestBody | undefined
 }
@@ -147,6 +154,11 @@ const CALLER_OVERHEAD_BYTES = 32
 const SHARED_BYTES = 64 * 1024
 const SHARED_REQUEST_BYTES_MAX = SHARED_BYTES / 8
 
+/** These are the protobuf tags of `Request.time_ms` and `Request.finalize`. */
+const TIME_TAG = 19 << 3
+const FINALIZE_TAG = (10 << 3) | 2
+const STAMP_BYTES_MAX = 10
+
 export function encodeRequest(request: ReplicatedRequest): Uint8Array {
   const w = new Writer(capacityFor(request))
   writeRequest(w, request)
@@ -165,14 +177,30 @@ export class RequestEncoder {
   encode(request: ReplicatedRequest): Uint8Array {
     const capacity = capacityFor(request)
     if (capacity === undefined || capacity > SHARED_REQUEST_BYTES_MAX) return encodeRequest(request)
+    const w = this.#sharedWriter(capacity)
+    writeRequest(w, request)
+    this.#used += w.length
+    return w.finish()
+  }
+
+  /** Returns a copy of an encoded request, with a timestamp. */
+  stamp(data: Uint8Array, timeMs: number): Uint8Array {
+    const capacity = data.length + STAMP_BYTES_MAX
+    const isShared = capacity <= SHARED_REQUEST_BYTES_MAX
+    const w = isShared ? this.#sharedWriter(capacity) : new Writer(capacity)
+    w.raw(data)
+    w.uint32(TIME_TAG)
+    w.safeUint(timeMs)
+    if (isShared) this.#used += w.length
+    return w.finish()
+  }
+
+  #sharedWriter(capacity: number): Writer {
     if (capacity > this.#memory.length - this.#used) {
       this.#memory = Buffer.allocUnsafeSlow(SHARED_BYTES)
       this.#used = 0
     }
-    const w = new Writer(capacity, this.#memory, this.#used)
-    writeRequest(w, request)
-    this.#used += w.length
-    return w.finish()
+    return new Writer(capacity, this.#memory, this.#used)
   }
 }
 
@@ -221,6 +249,7 @@ function writeRequest(w: Writer, request: ReplicatedRequest): void {
     level: levelOf(body),
     op: toWire(body),
     caller: request.caller === undefined ? undefined : fromCaller(request.caller),
+    timeMs: request.timeMs ?? 0,
   })
 }
 
@@ -265,13 +294,14 @@ function branchPutsWithLease(ops: TxnRequest['success']): boolean {
 
 /** Throws WIRE_MALFORMED. Keys and values are views into `bytes`. */
 export function decodeRequest(bytes: Uint8Array): DecodedRequest {
-  const { origin, sequence, quotaBytes, level, op, caller } = wire.decodeRequest(bytes)
+  const { origin, sequence, quotaBytes, level, op, caller, timeMs } = wire.decodeRequest(bytes)
   return {
     origin,
     sequence,
     quotaBytes: quotaBytes === 0 ? DEFAULT_QUOTA_BYTES : quotaBytes,
     level,
     caller,
+    timeMs,
     request: op === undefined ? undefined : fromWire(op),
   }
 }
@@ -285,6 +315,21 @@ export function requestIn(data: Uint8Array): DecodedRequest | undefined {
     if (isMalformed(error)) return undefined
     throw error
   }
+}
+
+/** Whether an encoded request asks to raise the feature level. Its body is not decoded. */
+export function isFinalize(data: Uint8Array): boolean {
+  const r = new Reader(data)
+  try {
+    for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+      if (tag === FINALIZE_TAG) return true
+      r.skip(tag)
+    }
+  } catch (error) {
+    // A malformed request is skipped and reported when it is applied.
+    if (!isMalformed(error)) throw error
+  }
+  return false
 }
 
 export function encodeConfChangeContext(context: ConfChangeContext): Uint8Array {

@@ -5,18 +5,17 @@
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { type AuthState, AuthStore } from '../auth/auth-store.ts'
+import { AuthStore } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import { type Refusal, type SlicedTxn, Store, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
-import { isMalformed } from '../wire/reader.ts'
-import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
+import { type AlarmChange, Alarms } from './alarms.ts'
 import { levelOfNames } from './long-names.ts'
+import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
 import { type JudgedState, refusalOfRequest } from './needs.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { footprintBytes, Quota } from './quota.ts'
 import {
-  type ConfChangeContext,
   type DecodedRequest,
   FEATURE_LEVEL,
   type FinalizeRequest,
@@ -25,12 +24,15 @@ import {
   type MemberRecord,
   RAISED_REVISION_MAX,
   type RequestBody,
-  decodeConfChangeContext,
+  TIME_LEVEL,
   requestCost,
   requestIn,
 } from './request.ts'
+import type { RevisionTable } from './revision-table.ts'
 import { hasTooLarge, isTooLarge } from './sizes.ts'
+import type { StateMachineOptions } from './state-options.ts'
 import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.ts'
+import { TimeState } from './time-state.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
 export { whyNameTooLong } from './long-names.ts'
@@ -38,28 +40,6 @@ export { type JudgedState, type Need, refusalOfNeed, refusalOfRequest } from './
 export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
-
-interface StateMachineOptions {
-  readonly members: readonly MemberRecord[]
-  /** Invariant: names exactly the members that have a record. */
-  readonly confState: ConfState
-  /** Of a restored state; a new one is empty and at index 0. */
-  readonly restored?: RestoredPosition
-  /** The highest feature level this program understands; tests bring their own. */
-  readonly knownLevel?: number
-}
-
-interface RestoredPosition {
-  readonly store: Store
-  readonly index: number
-  readonly term: number
-  readonly membershipEpoch: number
-  readonly removed: readonly MemberId[]
-  readonly level: number
-  readonly leases: readonly LeaseGrant[]
-  readonly alarms?: readonly RaisedAlarm[]
-  readonly auth?: AuthState | undefined
-}
 
 export interface WorkedAhead {
   readonly decoded: DecodedRequest | undefined
@@ -74,6 +54,7 @@ export class StateMachine {
   readonly #quota: Quota
   readonly #alarms: Alarms
   readonly #auth: AuthStore
+  readonly #time: TimeState
   readonly #members = new Map<MemberId, MemberRecord>()
   /** By id: the seconds that each was granted for. In the order of their grants, which is the same on all members. */
   readonly #leases: Map<string, number>
@@ -98,6 +79,7 @@ export class StateMachine {
     this.#quota = new Quota(this.#store, this.#leases)
     this.#alarms = new Alarms(restored?.alarms)
     this.#auth = new AuthStore(restored?.auth)
+    this.#time = new TimeState(this.#store, restored)
     this.#appliedIndex = restored?.index ?? 0
     this.#appliedTerm = restored?.term ?? 0
     this.#membershipEpoch = restored?.membershipEpoch ?? 0
@@ -146,6 +128,23 @@ export class StateMachine {
 
   get auth(): JudgedState['auth'] {
     return this.#auth
+  }
+
+  /** The last timestamp in the log since feature level 2, or 0. */
+  get timeMs(): number {
+    return this.#time.timeMs
+  }
+
+  /**
+   * These 16 hex digits tell apart clusters that were created or restored with the same flags. The
+   * request that raises the level to 2 fixes them, and so does the first request after `refound`.
+   */
+  get lineage(): string | undefined {
+    return this.#time.lineage
+  }
+
+  get revisions(): Pick<RevisionTable, 'describe' | 'at' | 'capture'> {
+    return this.#time.revisions
   }
 
   /** What counts against the quota. */
@@ -212,6 +211,13 @@ export class StateMachine {
       this.#checkKnown(this.#level)
       return undefined
     }
+    const { revision } = this.#store
+    const result = this.#applyRequest(decoded, ahead)
+    if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revision, this.#auth)
+    return result
+  }
+
+  #applyRequest(decoded: DecodedRequest, ahead: WorkedAhead | undefined): ApplyResult {
     const { origin, sequence, level, caller, request } = decoded
     this.#checkKnown(level)
     if (level > this.#level || request === undefined) {
@@ -283,11 +289,12 @@ export class StateMachine {
     const { members, confState, raiseRevisionBy, compacts } = options
     const store = this.#store
     store.raiseRevision(raiseRevisionBy)
+    const time = this.#time.refound(store.revision - raiseRevisionBy)
     if (compacts && store.compactRevision < store.revision) {
       const compacted = store.compact(store.revision)
       invariant(compacted.ok, 'the latest revision cannot be compacted')
     }
-    const position = { index: this.#appliedIndex, term: this.#appliedTerm }
+    const position = { ...time, index: this.#appliedIndex, term: this.#appliedTerm }
     const level = Math.max(this.#level, levelOfNames(members))
     const { leases, auth } = this.#header()
     const restored = { ...position, store, membershipEpoch: 0, removed: [], level, leases, auth }
@@ -308,6 +315,9 @@ export class StateMachine {
       leases,
       alarms: this.#alarms.all,
       auth: this.#auth.state,
+      timeMs: this.timeMs,
+      lineage: this.lineage,
+      revisionBlocks: this.revisions.capture(),
     }
   }
 
@@ -471,24 +481,4 @@ export class StateMachine {
       if (!this.#members.has(id)) this.#members.set(id, blankRecord(id))
     }
   }
-}
-
-function decodeContext(context: Uint8Array): ConfChangeContext | undefined {
-  try {
-    return decodeConfChangeContext(context)
-  } catch (error) {
-    // As for a request: the change itself is in force, its members stay without a description on all members alike.
-    if (isMalformed(error)) return undefined
-    throw error
-  }
-}
-
-function blankRecord(id: MemberId): MemberRecord {
-  return { id, name: '', peerUrls: [], clientUrls: [], apiUrls: [], version: '', level: 0 }
-}
-
-function lowestLevel(members: ReadonlyMap<MemberId, MemberRecord>): number {
-  let lowest = Number.MAX_SAFE_INTEGER
-  for (const { level } of members.values()) lowest = Math.min(lowest, level)
-  return lowest
 }

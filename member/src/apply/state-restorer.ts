@@ -6,18 +6,29 @@ import { StoreRestorer } from '../mvcc/restore.ts'
 import type { Store } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
-import { type StateHeader as WireHeader, decodeStateHeader } from '../wire/state.gen.ts'
+import { decodeStateHeader } from '../wire/state.gen.ts'
 import { toAlarm } from './alarms.ts'
 import { toAuthState } from './auth-convert.ts'
 import { FEATURE_LEVEL, toMemberRecord } from './request.ts'
+import { RevisionBlock } from './revision-block.ts'
 import { StateMachine } from './state-machine.ts'
-import { HEADER_LENGTH_BYTES, STATE_FORMAT, type StateHeader } from './state-snapshot.ts'
+import {
+  HEADER_LENGTH_BYTES,
+  STATE_FORMAT,
+  STATE_FORMAT_TIMED,
+  type StateHeader,
+} from './state-snapshot.ts'
 
 /** Above what any membership, all leases and all users need: a longer header is damage, and is not collected. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024
 
+interface ReadHeader extends Omit<StateHeader, 'revisionBlocks'> {
+  readonly revisionBlockCount: number
+}
+
 /** What a state machine is built from. */
-interface RestoredState extends StateHeader {
+interface RestoredState extends ReadHeader {
+  readonly revisionBlocks: readonly RevisionBlock[]
   readonly store: Store
 }
 
@@ -46,51 +57,69 @@ export class StateMachineRestorer {
 
 class StateReader {
   readonly #store = new StoreRestorer()
-  /** This collects the length of the header first, and then the header. */
+  /** This collects a length first, and then the header or block of that length. */
   #pending = new Uint8Array(HEADER_LENGTH_BYTES)
   #filled = 0
   #hasLength = false
-  #header: StateHeader | undefined
+  #header: ReadHeader | undefined
+  readonly #blocks: RevisionBlock[] = []
 
   /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {
-    if (this.#header !== undefined) {
-      this.#store.addChunk(bytes)
-      return
+    let rest = bytes
+    while (this.#blocks.length !== this.#header?.revisionBlockCount) {
+      const taken = rest.subarray(0, this.#pending.length - this.#filled)
+      this.#pending.set(taken, this.#filled)
+      this.#filled += taken.length
+      if (this.#filled < this.#pending.length) return
+      this.#takePending()
+      rest = rest.subarray(taken.length)
     }
-    const taken = bytes.subarray(0, this.#pending.length - this.#filled)
-    this.#pending.set(taken, this.#filled)
-    this.#filled += taken.length
-    if (this.#filled < this.#pending.length) return
+    this.#store.addChunk(rest)
+  }
+
+  #takePending(): void {
     if (this.#hasLength) {
-      this.#header = readHeader(this.#pending)
+      if (this.#header === undefined) this.#header = readHeader(this.#pending)
+      else this.#addBlock(decode('revision table', () => RevisionBlock.decode(this.#pending)))
+      this.#pending = new Uint8Array(HEADER_LENGTH_BYTES)
     } else {
       const length = new DataView(this.#pending.buffer).getUint32(0, true)
       if (length > HEADER_BYTES_MAX) corrupt('header is too long', { length })
       this.#pending = new Uint8Array(length)
-      this.#filled = 0
-      this.#hasLength = true
     }
-    this.addChunk(bytes.subarray(taken.length))
+    this.#filled = 0
+    this.#hasLength = !this.#hasLength
+  }
+
+  #addBlock(block: RevisionBlock): void {
+    const last = this.#blocks.at(-1)
+    if (block.firstRevision < (last?.lastRevision ?? 0)) corrupt('revision table is out of order')
+    last?.seal()
+    this.#blocks.push(block)
   }
 
   /** The state, once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
   finish(): RestoredState {
     if (this.#header === undefined) corrupt('snapshot ends early')
-    return { ...this.#header, store: this.#store.finish() }
+    const store = this.#store.finish()
+    const lastRevision = this.#blocks.at(-1)?.lastRevision ?? 0
+    if (lastRevision > store.revision + 1) corrupt('revision table is ahead of the keys')
+    return { ...this.#header, revisionBlocks: this.#blocks, store }
   }
 }
 
-function readHeader(bytes: Uint8Array): StateHeader {
-  const header = decode(bytes)
+function readHeader(bytes: Uint8Array): ReadHeader {
+  const header = decode('header', () => decodeStateHeader(bytes))
   const { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth } = header
-  if (format > STATE_FORMAT) {
+  if (format > STATE_FORMAT_TIMED) {
     throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {
-      details: { formatVersion: format, formatVersionMax: STATE_FORMAT },
+      details: { formatVersion: format, formatVersionMax: STATE_FORMAT_TIMED },
     })
   }
-  if (format !== STATE_FORMAT) corrupt('unknown state format', { format })
+  if (format < STATE_FORMAT) corrupt('unknown state format', { format })
   if (meta === undefined) corrupt('snapshot without a position')
+  if (!/^([0-9a-f]{16})?$/.test(header.lineage)) corrupt('lineage is malformed')
   return {
     meta,
     members: members.map(toMemberRecord),
@@ -100,15 +129,18 @@ function readHeader(bytes: Uint8Array): StateHeader {
     leases,
     alarms: alarms.map(toAlarm),
     auth: auth && toAuthState(auth),
+    timeMs: header.timeMs,
+    lineage: header.lineage === '' ? undefined : header.lineage,
+    revisionBlockCount: header.revisionBlockCount,
   }
 }
 
-function decode(bytes: Uint8Array): WireHeader {
+function decode<T>(part: string, read: () => T): T {
   try {
-    return decodeStateHeader(bytes)
+    return read()
   } catch (cause) {
     if (!isMalformed(cause)) throw cause
-    throw new RaftbaseError('SNAPSHOT_CORRUPT', 'snapshot header is malformed', { cause })
+    throw new RaftbaseError('SNAPSHOT_CORRUPT', `snapshot ${part} is malformed`, { cause })
   }
 }
 

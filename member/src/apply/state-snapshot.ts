@@ -2,6 +2,7 @@
 //
 //   length of the header in bytes (32-bit little-endian)
 //   header (StateHeader in member/proto/state.proto): position, membership, members by id
+//   only in format 2: the blocks of the revision table (revision-block.ts), each behind its length
 //   the stream of the key space (mvcc/snapshot.ts), to the end
 
 import type { AuthState } from '../auth/auth-store.ts'
@@ -15,7 +16,10 @@ import type { MemberRecord } from './request.ts'
 
 /** Of everything in the stream but the key space, which names its own. */
 export const STATE_FORMAT = 1
+/** This format is written only for a state with a revision table, which needs feature level 2. */
+export const STATE_FORMAT_TIMED = 2
 export const HEADER_LENGTH_BYTES = 4
+const SECTIONS_PER_CHUNK = 32
 
 export interface StateHeader {
   readonly meta: SnapshotMeta
@@ -31,6 +35,10 @@ export interface StateHeader {
   readonly alarms: readonly RaisedAlarm[]
   /** Undefined until the cluster has had a user or a role. */
   readonly auth: AuthState | undefined
+  readonly timeMs: number
+  readonly lineage: string | undefined
+  /** The encoded header has only their count. */
+  readonly revisionBlocks: readonly Uint8Array[]
 }
 
 export class StateSnapshot {
@@ -47,16 +55,13 @@ export class StateSnapshot {
 
   /** An upper bound of what chunks() yields, in bytes, the header aside. */
   get bytes(): number {
-    return this.#store.bytes
+    return this.#store.bytes + sectionBytes(this.#header.revisionBlocks)
   }
 
   /** The stream in pieces of bounded size, made when asked for; writes go on meanwhile. Each belongs to the caller. */
   *chunks(): Generator<Uint8Array, void, undefined> {
-    const header = encoded(this.#header)
-    const first = new Uint8Array(HEADER_LENGTH_BYTES + header.length)
-    new DataView(first.buffer).setUint32(0, header.length, true)
-    first.set(header, HEADER_LENGTH_BYTES)
-    yield first
+    const sections = [encoded(this.#header), ...this.#header.revisionBlocks]
+    while (sections.length > 0) yield chunkOf(sections.splice(0, SECTIONS_PER_CHUNK))
     yield* this.#store.chunks()
   }
 
@@ -66,19 +71,36 @@ export class StateSnapshot {
   }
 }
 
-/** FNV-1a over the header, begun with the hash of the key space. */
+function sectionBytes(sections: readonly Uint8Array[]): number {
+  return sections.reduce((sum, { length }) => sum + HEADER_LENGTH_BYTES + length, 0)
+}
+
+function chunkOf(sections: readonly Uint8Array[]): Uint8Array {
+  const chunk = new Uint8Array(sectionBytes(sections))
+  let offset = 0
+  for (const section of sections) {
+    new DataView(chunk.buffer).setUint32(offset, section.length, true)
+    chunk.set(section, offset + HEADER_LENGTH_BYTES)
+    offset += HEADER_LENGTH_BYTES + section.length
+  }
+  return chunk
+}
+
+/** FNV-1a over the header and the revision table, begun with the hash of the key space. */
 export function hashOfHeader(header: StateHeader, storeHash: number): number {
   let hash = storeHash | 0
-  for (const byte of encoded(header)) {
-    hash = Math.imul(hash ^ byte, 0x0100_0193)
+  for (const section of [encoded(header), ...header.revisionBlocks]) {
+    for (const byte of section) hash = Math.imul(hash ^ byte, 0x0100_0193)
   }
   return hash >>> 0
 }
 
 function encoded(header: StateHeader): Uint8Array {
   return encodeStateHeader({
-    format: STATE_FORMAT,
+    format: header.revisionBlocks.length === 0 ? STATE_FORMAT : STATE_FORMAT_TIMED,
     ...header,
+    lineage: header.lineage ?? '',
+    revisionBlockCount: header.revisionBlocks.length,
     alarms: header.alarms.map(fromAlarm),
     auth: header.auth && fromAuthState(header.auth),
   })

@@ -46,6 +46,11 @@ export interface Request {
     | undefined
   /** Left out until the cluster has had a user or a role. */
   readonly caller: Caller | undefined
+  /**
+   * The cluster time in ms since 1970, which the leader appends. A request without it has the time
+   * of the one before. It is ignored below level 2.
+   */
+  readonly timeMs: number
 }
 
 /** A Request with every field that `fields` does not name at its default. */
@@ -57,6 +62,7 @@ export function newRequest(fields: Partial<Request> = {}): Request {
     level: fields.level ?? 0,
     op: fields.op,
     caller: fields.caller,
+    timeMs: fields.timeMs ?? 0,
   }
 }
 
@@ -177,6 +183,10 @@ export function writeRequest(w: Writer, m: Request): void {
     writeCaller(w, m.caller)
     w.end(mark)
   }
+  if (m.timeMs !== 0) {
+    w.uint32(152)
+    w.safeUint(m.timeMs)
+  }
 }
 
 export function readRequest(r: Reader): Request {
@@ -186,6 +196,7 @@ export function readRequest(r: Reader): Request {
   let level = 0
   let op: Request['op']
   let caller: Caller | undefined
+  let timeMs = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 9:
@@ -284,11 +295,14 @@ export function readRequest(r: Reader): Request {
         r.leave(outerEnd)
         break
       }
+      case 152:
+        timeMs = r.safeUint()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { origin, sequence, quotaBytes, level, op, caller }
+  return { origin, sequence, quotaBytes, level, op, caller, timeMs }
 }
 
 export function encodeRequest(m: Request): Uint8Array {

@@ -35,6 +35,11 @@ export interface StateHeader {
   readonly alarms: readonly RaisedAlarm[]
   /** Left out until the cluster has had a user or a role. */
   readonly auth: AuthState | undefined
+  /** The last timestamp of the log. This field and those below are left out below level 2. */
+  readonly timeMs: number
+  readonly lineage: string
+  /** So many blocks of the revision table follow the header. Only format 2 has any. */
+  readonly revisionBlockCount: number
 }
 
 /** A StateHeader with every field that `fields` does not name at its default. */
@@ -49,6 +54,9 @@ export function newStateHeader(fields: Partial<StateHeader> = {}): StateHeader {
     leases: fields.leases ?? [],
     alarms: fields.alarms ?? [],
     auth: fields.auth,
+    timeMs: fields.timeMs ?? 0,
+    lineage: fields.lineage ?? '',
+    revisionBlockCount: fields.revisionBlockCount ?? 0,
   }
 }
 
@@ -101,6 +109,18 @@ export function writeStateHeader(w: Writer, m: StateHeader): void {
     writeAuthState(w, m.auth)
     w.end(mark)
   }
+  if (m.timeMs !== 0) {
+    w.byte(80)
+    w.safeUint(m.timeMs)
+  }
+  if (m.lineage !== '') {
+    w.byte(90)
+    w.string(m.lineage)
+  }
+  if (m.revisionBlockCount !== 0) {
+    w.byte(96)
+    w.uint32(m.revisionBlockCount)
+  }
 }
 
 export function readStateHeader(r: Reader): StateHeader {
@@ -113,6 +133,9 @@ export function readStateHeader(r: Reader): StateHeader {
   const leases: LeaseGrant[] = []
   const alarms: RaisedAlarm[] = []
   let auth: AuthState | undefined
+  let timeMs = 0
+  let lineage = ''
+  let revisionBlockCount = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -163,11 +186,20 @@ export function readStateHeader(r: Reader): StateHeader {
         r.leave(outerEnd)
         break
       }
+      case 80:
+        timeMs = r.safeUint()
+        break
+      case 90:
+        lineage = r.string()
+        break
+      case 96:
+        revisionBlockCount = r.uint32()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth }
+  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount }
 }
 
 export function encodeStateHeader(m: StateHeader): Uint8Array {

@@ -19,7 +19,13 @@ export function* hashState(state: StateMachine, sliceRecords = SLICE_RECORDS): S
   const hash = createHash('sha256').update(JSON.stringify(describeCluster(state)))
   const leases = leaseRecords([...state.leases.keys()], [...state.leases.values()])
   const auth = authRecords(state.auth.state)
+  const blocks = state.revisions.capture()
+  if (state.lineage !== undefined) hash.update(`${state.lineage} ${state.timeMs}`)
   hash.update(yield* state.store.fingerprint(sliceRecords))
+  for (const block of blocks) {
+    hash.update(block)
+    yield
+  }
   let count = 0
   for (const records of [leases, auth]) {
     for (const record of records) {
