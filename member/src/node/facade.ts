@@ -73,8 +73,10 @@ export interface ServingMember {
   readonly isLearner: boolean
   readonly stateMachine: Pick<
     StateMachine,
-    'store' | 'leases' | 'level' | 'isNew' | 'alarms' | 'auth'
+    'store' | 'leases' | 'level' | 'isNew' | 'alarms' | 'auth' | 'timeMs' | 'lineage' | 'revisions'
   >
+  /** The median of the members' clocks, in whole ms since 1970. Only history may depend on it. */
+  clusterTimeMs(): number
   readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
   status(): NodeStatus

@@ -1,5 +1,6 @@
 // Parts of a member whose options are long and hold no decision.
 
+import { TIME_LEVEL } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
@@ -189,6 +190,10 @@ export function createPublisher(
   return new Publisher({
     record: { id, name, level: settings.knownLevel, ...attributes },
     recorded: () => member.stateMachine().members.get(id),
+    lacksLineage: () => {
+      const { level, lineage } = member.stateMachine()
+      return level >= TIME_LEVEL && lineage === undefined
+    },
     propose: (request) => member.requests.propose(request, call, (result) => result),
     timers,
     log,

@@ -196,6 +196,10 @@ export class Member implements MemberView, ServingMember {
     return this.#driver.leaderSilenceMs
   }
 
+  clusterTimeMs(): number {
+    return this.#driver.clusterClock.nowMs()
+  }
+
   get isLearner(): boolean {
     return this.clusterChanges.isLearner
   }

@@ -14,6 +14,8 @@ interface PublisherOptions {
   readonly record: MemberRecord
   /** What the state machine holds about this member now. */
   readonly recorded: () => MemberRecord | undefined
+  /** A recovered cluster needs one request to fix its lineage, even if the record is up to date. */
+  readonly lacksLineage?: () => boolean
   readonly propose: (request: { type: 'memberAttributes' } & MemberRecord) => Promise<unknown>
   readonly timers: Timers
   readonly log: Logger
@@ -75,7 +77,7 @@ export class Publisher {
   #isRecorded(): boolean {
     const { record } = this.#options
     const recorded = this.#options.recorded()
-    if (recorded === undefined) return false
+    if (recorded === undefined || this.#options.lacksLineage?.() === true) return false
     const areSame = recorded.peerUrls.join(' ') === record.peerUrls.join(' ')
     this.#werePeerUrlsRecorded ||= areSame || record.peerUrls.length === 0
     return this.#werePeerUrlsRecorded && describe(recorded) === describe(record)

@@ -36,6 +36,7 @@ import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
 import { RequestCarrier } from '../requests/request-carrier.ts'
 import type { Snapshotter } from '../snapshots/snapshotter.ts'
+import { Stamper } from '../time/stamper.ts'
 import type { Ticker } from './ticker.ts'
 import { logTrace } from './trace-log.ts'
 
@@ -91,6 +92,8 @@ export class Driver implements TransportHandler {
   readonly #persister: Persister
   readonly #disk: DiskWatch
   readonly #requests: RequestCarrier
+  readonly #stamper: Stamper
+  readonly clusterClock: { nowMs(): number }
   #scheduled = false
   /** Whether the core was already given the elapsed time for the scheduled turn. */
   #isTimeSeen = false
@@ -115,7 +118,13 @@ export class Driver implements TransportHandler {
     const { flushSlowMs, flushHungMs, unappliedBytesMax: unstoredBytesMax } = options
     const [persister, raft] = [this.#persister, this.#raft]
     this.#disk = new DiskWatch({ persister, raft, flushSlowMs, flushHungMs, unstoredBytesMax })
-    this.#requests = new RequestCarrier({ ...options, disk: this.#disk })
+    this.clusterClock = { nowMs: () => Math.max(1, Math.floor(options.clock.wallMs())) }
+    this.#stamper = new Stamper({ ...options, clusterClock: this.clusterClock })
+    this.#requests = new RequestCarrier({
+      ...options,
+      disk: this.#disk,
+      raft: { status: () => raft.status(), propose: (batch) => this.#stamper.propose(batch) },
+    })
   }
 
   get leader(): MemberId | undefined {
@@ -173,7 +182,7 @@ export class Driver implements TransportHandler {
 
   /** Into this leader's own log, in its own term, or not at all: what leadership does by itself. */
   proposeHere(data: Uint8Array): ProposeResult {
-    return this.#ask(() => this.#raft.propose([data]))
+    return this.#ask(() => this.#stamper.propose([data]))
   }
 
   /** Resolves once the own log is durable up to `index`. */
