@@ -46,6 +46,11 @@ export function randomId(): string {
   return randomBytes(8).toString('hex')
 }
 
+/** Returns bytes from the system's secure generator. A salt must never come from a seed. */
+export function randomSalt(bytes: number): Uint8Array {
+  return randomBytes(bytes)
+}
+
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
 
 /** From the system's entropy: a secret. */
