@@ -2,22 +2,25 @@
 // where that name is taken. Its mark is FILE.mark: it comes before the file and goes after it, so no backup is without one.
 
 import { createHash } from 'node:crypto'
-import type { Stats } from 'node:fs'
-import { link, lstat, open, readdir, rename, rm } from 'node:fs/promises'
+import { open, readdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { codeOf } from '../../../lib/connection-reason.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
 import { parseJson } from '../../../lib/json-text.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { readAtMost, whyUnreadable, whyUnwritable } from '../../../lib/text-file.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
-import { BackupFailure, exists, notFound } from './failure.ts'
+import { notFound } from './failure.ts'
 import type { BackupStore, Content, Mark, StorageContext, Stored } from './storage.ts'
+import {
+  discard,
+  giveName,
+  isMissing,
+  READ_BYTES,
+  statOf,
+  volumeFailure,
+  writeFlushed,
+} from './volume.ts'
 
-const READ_BYTES = 1024 * 1024
 const MARK_BYTES_MAX = 4096
-/** What file systems without hard links answer, such as SMB and many that run on FUSE. */
-const NO_LINKS: ReadonlySet<string | undefined> = new Set(['EPERM', 'ENOTSUP', 'ENOSYS'])
 
 export class FileStore implements BackupStore {
   readonly location: string
@@ -40,7 +43,9 @@ export class FileStore implements BackupStore {
       const stream = file.createReadStream({ highWaterMark: READ_BYTES })
       return { chunks: this.#reading(stream), sizeBytes: size === 0 ? undefined : size, path }
     } catch (error) {
-      throw isMissing(error) ? notFound(this.location) : this.#failure(error, whyUnreadable)
+      throw isMissing(error)
+        ? notFound(this.location)
+        : volumeFailure(error, this.location, whyUnreadable)
     }
   }
 
@@ -51,7 +56,7 @@ export class FileStore implements BackupStore {
       const mark = found.isFile() ? this.#readMark() : undefined
       return { mark, sizeBytes: found.size, encryption: 'none' }
     } catch (error) {
-      throw this.#failure(error, whyUnreadable)
+      throw volumeFailure(error, this.location, whyUnreadable)
     }
   }
 
@@ -60,20 +65,22 @@ export class FileStore implements BackupStore {
     const directory = dirname(this.location)
     try {
       await this.#fs.makeDirectory(directory)
-      const sha256 = await writeFlushed(data, chunks)
+      const hash = createHash('sha256')
+      await writeFlushed(data, chunks, (chunk) => void hash.update(chunk))
+      const sha256 = hash.digest('hex')
       await writeFlushed(note, [Buffer.from(`${JSON.stringify({ ...mark, sha256 })}\n`)])
       await giveName(note, this.#markPath)
       await this.#fs.flushDirectory(directory)
       await giveName(data, this.location).catch(async (error: unknown) => {
-        if (this.#readMark()?.sha256 === sha256) await this.#discard(this.#markPath)
+        if (this.#readMark()?.sha256 === sha256) await discard(this.#markPath, this.#context)
         throw error
       })
       await this.#fs.flushDirectory(directory)
     } catch (error) {
-      throw this.#failure(error, whyUnwritable)
+      throw volumeFailure(error, this.location, whyUnwritable)
     } finally {
-      await this.#discard(data)
-      await this.#discard(note)
+      await discard(data, this.#context)
+      await discard(note, this.#context)
     }
   }
 
@@ -81,7 +88,7 @@ export class FileStore implements BackupStore {
     try {
       await this.#fs.flushDirectory(dirname(this.location))
     } catch (error) {
-      throw this.#failure(error, whyUnwritable)
+      throw volumeFailure(error, this.location, whyUnwritable)
     }
   }
 
@@ -91,7 +98,7 @@ export class FileStore implements BackupStore {
       await this.#fs.flushDirectory(dirname(this.location))
       await rm(this.#markPath, { force: true })
     } catch (error) {
-      throw this.#failure(error, whyUnwritable)
+      throw volumeFailure(error, this.location, whyUnwritable)
     }
   }
 
@@ -109,7 +116,7 @@ export class FileStore implements BackupStore {
       const isAlone = (await statOf(this.location)) === undefined
       if (isAlone && this.#readMark()?.id === id) await rm(this.#markPath, { force: true })
     } catch (error) {
-      throw this.#failure(error, whyUnwritable)
+      throw volumeFailure(error, this.location, whyUnwritable)
     }
   }
 
@@ -120,7 +127,7 @@ export class FileStore implements BackupStore {
         yield chunk
       }
     } catch (error) {
-      throw this.#failure(error, whyUnreadable)
+      throw volumeFailure(error, this.location, whyUnreadable)
     }
   }
 
@@ -144,73 +151,4 @@ export class FileStore implements BackupStore {
       typeof id === 'string' && typeof revision === 'number' && typeof sha256 === 'string'
     return isMark ? { id, revision, sha256 } : undefined
   }
-
-  async #discard(path: string): Promise<void> {
-    try {
-      if ((await statOf(path)) !== undefined) await rm(path, { force: true })
-    } catch (error) {
-      this.#context.warn(`${path} may be left behind: ${String(error)}`)
-    }
-  }
-
-  /** Errors that are not the system's are returned as they are. */
-  #failure(cause: unknown, why: (code: string | undefined) => string): unknown {
-    const system = (cause instanceof RaftbaseError ? cause.cause : cause) as NodeJS.ErrnoException
-    if (system?.syscall === undefined) return cause
-    const detail = `${this.location} ${why(system.code)}`
-    if (system.code === 'ENOSPC' || system.code === 'EDQUOT') {
-      const cure = 'enlarge the volume, or keep fewer backups'
-      return new BackupFailure('STORAGE_FULL', detail, { cure, cause })
-    }
-    if (['EACCES', 'EPERM', 'EROFS'].includes(system.code ?? '')) {
-      const cure = 'mount the volume so that this user may use it (fsGroup, readOnly)'
-      return new BackupFailure('STORAGE_DENIED', detail, { cure, cause })
-    }
-    const cure = 'check the path and the volume'
-    const isOfPath = ['EISDIR', 'ENOTDIR', 'ENAMETOOLONG'].includes(system.code ?? '')
-    return new BackupFailure(isOfPath ? 'CONFIG_INVALID' : 'STORAGE_FAILED', detail, {
-      cure,
-      cause,
-    })
-  }
-}
-
-/** Returns the SHA-256 of what it wrote. */
-async function writeFlushed(
-  path: string,
-  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-): Promise<string> {
-  const hash = createHash('sha256')
-  await using file = await open(path, 'wx', 0o600)
-  for await (const chunk of chunks) {
-    hash.update(chunk)
-    await file.appendFile(chunk)
-  }
-  await file.sync()
-  return hash.digest('hex')
-}
-
-/** A rename would replace what has the name. Without links, a look comes right before it. */
-async function giveName(from: string, to: string): Promise<void> {
-  try {
-    await link(from, to)
-  } catch (error) {
-    if (codeOf(error) === 'EEXIST') throw exists(to)
-    if (!NO_LINKS.has(codeOf(error))) throw error
-    if ((await statOf(to)) !== undefined) throw exists(to)
-    await rename(from, to)
-  }
-}
-
-async function statOf(path: string): Promise<Stats | undefined> {
-  try {
-    return await lstat(path)
-  } catch (error) {
-    if (isMissing(error)) return undefined
-    throw error
-  }
-}
-
-function isMissing(error: unknown): boolean {
-  return codeOf(error) === 'ENOENT'
 }

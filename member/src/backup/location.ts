@@ -9,6 +9,8 @@ export const ENCRYPTIONS = ['auto', 'none', 'AES256', 'aws:kms'] as const
 
 /** S3's limit for a key. */
 const NAME_BYTES_MAX = 1024
+/** This leaves room for the names of an archive's folders and files. */
+const PREFIX_BYTES_MAX = 800
 const SHOWN_URL_LENGTH_MAX = 512
 
 export interface S3Location {
@@ -18,16 +20,40 @@ export interface S3Location {
 }
 
 export type StoreLocation = S3Location | { readonly kind: 'file'; readonly path: string }
+/** The path is a directory. The key is a prefix without a final slash, and may be empty. */
+export type ArchiveLocation = StoreLocation
 export type Location = StoreLocation | { readonly kind: 'url'; readonly url: URL }
 
 export function parseLocation(text: string, workingDirectory: string): Parsed<Location> {
-  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[1]?.toLowerCase()
-  if (scheme === 'http' || scheme === 'https') {
+  if (isUrl(text)) {
     const url = URL.parse(text)
     return url === null ? refused('is no valid URL') : { ok: true, value: { kind: 'url', url } }
   }
-  if (/\p{Cc}/u.test(text)) return refused('has a control character in it')
   if (text.endsWith('/')) return refused('names a folder: add the name of the backup')
+  const parsed = parseStore(text, workingDirectory)
+  const isBucket = parsed.ok && parsed.value.kind === 's3' && parsed.value.key === ''
+  return isBucket ? refused('names only a bucket: add the key of the backup') : parsed
+}
+
+export function parseArchiveLocation(
+  text: string,
+  workingDirectory: string,
+): Parsed<ArchiveLocation> {
+  if (text === '') return refused('is empty')
+  if (isUrl(text)) return refused('is an http or https URL, whose files cannot be listed')
+  // As a path, this would put the archive on the local disk without anybody noticing.
+  if (/^s3(?::(?!\/\/)|\/\/)/i.test(text)) return refused('looks like a mistyped s3://')
+  if (Buffer.byteLength(text) > PREFIX_BYTES_MAX) return refused('is too long')
+  return parseStore(text.replace(/(?<=[^:/])\/+$/, ''), workingDirectory)
+}
+
+function isUrl(text: string): boolean {
+  return /^https?:\/\//i.test(text)
+}
+
+function parseStore(text: string, workingDirectory: string): Parsed<StoreLocation> {
+  if (/\p{Cc}/u.test(text)) return refused('has a control character in it')
+  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[1]?.toLowerCase()
   if (scheme === 's3') return parseObject(text.slice('s3://'.length))
   if (scheme !== undefined) return refused(`begins with ${scheme}://, which is not supported`)
   if (Buffer.byteLength(text) > NAME_BYTES_MAX) return refused('is too long')
@@ -35,11 +61,10 @@ export function parseLocation(text: string, workingDirectory: string): Parsed<Lo
   return path.ok ? { ok: true, value: { kind: 'file', path: path.value } } : path
 }
 
-function parseObject(text: string): Parsed<Location> {
+function parseObject(text: string): Parsed<S3Location> {
   const [bucket = '', ...segments] = text.split('/')
   const key = segments.join('/')
   if (!/^[A-Za-z0-9][\w.-]{1,254}$/.test(bucket)) return refused('has no valid name of a bucket')
-  if (key === '') return refused('names only a bucket: add the key of the backup')
   // Servers and proxies disagree on which object such a key means.
   if (segments.some((segment) => ['', '.', '..'].includes(segment))) {
     return refused('has an empty part, "." or ".." in its key')

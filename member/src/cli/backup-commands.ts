@@ -11,7 +11,7 @@ function setting(name: string, fields: Omit<CommandSetting, 'name' | 'aliases'>)
   return { name, aliases: [], ...fields }
 }
 
-const COMMON: readonly CommandSetting[] = [
+export const STORAGE_SETTINGS: readonly CommandSetting[] = [
   setting('s3-endpoint', {
     help: 'address of the S3 API',
     fallback: "AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon's",
@@ -44,6 +44,23 @@ const COMMON: readonly CommandSetting[] = [
     fallback: 'those that Node.js trusts',
     accepted: 'a PEM file',
   }),
+]
+
+export const S3_WRITE_SETTINGS: readonly CommandSetting[] = [
+  setting('s3-encryption', {
+    help: "encryption at the server; auto: the bucket's default, else AES256 where it is offered",
+    fallback: 'auto',
+    accepted: ENCRYPTIONS.join(', '),
+    words: ENCRYPTIONS,
+  }),
+  setting('s3-kms-key-id', {
+    help: 'key for -s3-encryption aws:kms',
+    fallback: "the server's",
+    accepted: 'the id, alias or ARN of a key',
+  }),
+]
+
+export const JOB_SETTINGS: readonly CommandSetting[] = [
   setting('progress-addr', {
     help: 'where to answer GET /progress, without TLS',
     fallback: 'nowhere',
@@ -55,6 +72,14 @@ const COMMON: readonly CommandSetting[] = [
     accepted: 'a path',
   }),
 ]
+
+export const KEY_FILE_SETTING: CommandSetting = setting('encryption-key-file', {
+  help: "the archive's keys, one on each line: the first encrypts, and all decrypt",
+  fallback: 'no encryption',
+  accepted: 'a file with 256-bit keys, as "openssl rand -hex 32" prints them',
+})
+
+const COMMON: readonly CommandSetting[] = [...STORAGE_SETTINGS, ...JOB_SETTINGS]
 
 const ID = setting('id', {
   help: 'required: the mark of this backup, which no other one has',
@@ -75,17 +100,7 @@ const TAKE: readonly CommandSetting[] = [
     fallback: 'no verification',
     accepted: 'a directory with room for twice the backup',
   }),
-  setting('s3-encryption', {
-    help: "encryption at the server; auto: the bucket's default, else AES256 where it is offered",
-    fallback: 'auto',
-    accepted: ENCRYPTIONS.join(', '),
-    words: ENCRYPTIONS,
-  }),
-  setting('s3-kms-key-id', {
-    help: 'key for -s3-encryption aws:kms',
-    fallback: "the server's",
-    accepted: 'the id, alias or ARN of a key',
-  }),
+  ...S3_WRITE_SETTINGS,
 ]
 
 /** The result is always JSON. */

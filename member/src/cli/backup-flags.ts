@@ -15,7 +15,7 @@ import type { CommandFlags } from './command-flags.ts'
 
 const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
 /** Stands in for one that is refused. */
-const NOWHERE: StoreLocation = { kind: 'file', path: '' }
+export const NOWHERE: StoreLocation = { kind: 'file', path: '' }
 
 /** Of a backup that is read. */
 export function readSourceLocation(flags: CommandFlags): Location {
