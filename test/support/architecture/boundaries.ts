@@ -425,7 +425,7 @@ export const PACKAGE_HOMES: readonly {
     homes: ['member/package/bundle.ts', 'operator/bundle.ts', 'operator/plugin/build.ts'],
   },
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
-  { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-store.ts'] },
+  { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-client.ts'] },
   { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
   { name: 'croner', homes: ['lib/cron.ts'] },
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
