@@ -53,7 +53,7 @@ export class DirectoryStore implements ArchiveStore {
         const harmless = TIMELINE_FOLDER.test(folder) ? GONE : [...GONE, 'EACCES', 'EPERM']
         lists.push((await tolerating(harmless, this.#listFolder(folder, prefix))) ?? [])
       }
-      return lists.flat().sort((a, b) => (a.name < b.name ? -1 : 1))
+      return lists.flat().toSorted((a, b) => (a.name < b.name ? -1 : 1))
     } catch (error) {
       const { path = this.location } = error as NodeJS.ErrnoException
       throw this.#failure(error, path, whyUnreadable)

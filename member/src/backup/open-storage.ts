@@ -13,7 +13,8 @@ import { BackupFailure } from './failure.ts'
 import { FileStore } from './file-store.ts'
 import type { Location, StoreLocation } from './location.ts'
 import { readProxies } from './proxy.ts'
-import type { S3Credentials, S3Settings } from './s3-store.ts'
+import type { S3Client, S3Credentials, S3Secrets, S3Settings } from './s3-client.ts'
+import { s3Store } from './s3-store.ts'
 import type { BackupSource, BackupStore, StorageContext } from './storage.ts'
 import { UrlSource } from './url-source.ts'
 
@@ -42,9 +43,17 @@ export async function openSource(location: Location, opening: Opening): Promise<
 
 export async function openStore(location: StoreLocation, opening: Opening): Promise<BackupStore> {
   if (location.kind === 'file') return new FileStore(location.path, opening)
-  const credentials = opening.usesAmbientCredentials ? undefined : readCredentials(opening)
-  const ca = await readAuthorities(opening)
-  const { S3Store } = await import('./s3-store.ts').catch((cause: unknown) => {
+  return s3Store(await openS3Client(opening), location)
+}
+
+/** Reads credentials and CAs, and contacts nothing. */
+export async function openS3Client(opening: Opening): Promise<S3Client> {
+  const reload = async (): Promise<S3Secrets> => ({
+    credentials: opening.usesAmbientCredentials ? undefined : readCredentials(opening),
+    ca: await readAuthorities(opening),
+  })
+  const secrets = await reload()
+  const library = await import('./s3-client.ts').catch((cause: unknown) => {
     // The sources import the library, and the bundle requires it.
     const code = codeOf(cause)
     if (code !== 'ERR_MODULE_NOT_FOUND' && code !== 'MODULE_NOT_FOUND') throw cause
@@ -54,7 +63,7 @@ export async function openStore(location: StoreLocation, opening: Opening): Prom
     })
   })
   const proxies = readProxies(process.env)
-  return new S3Store({ ...opening.s3, location, credentials, ca, proxies }, opening)
+  return new library.S3Client({ ...opening.s3, secrets, reload, proxies }, opening)
 }
 
 function readCredentials({ credentialsDirectory: directory }: StorageSettings): S3Credentials {

@@ -86,3 +86,31 @@ function judge(
   }
   return ['STORAGE_FAILED', 'check that the endpoint is that of an S3 API, and read its log']
 }
+
+/** The HTTP status behind a failure of a request. */
+export function statusIn(error: unknown): number | undefined {
+  return error instanceof BackupFailure && error.cause !== undefined
+    ? statusOf(error.cause)
+    : undefined
+}
+
+/** The server will not do this, as opposed to: it cannot now. */
+export function isRefusal(error: unknown): boolean {
+  return [400, 403, 405, 501].includes(statusIn(error) ?? 0)
+}
+
+/**
+ * Servers without conditional requests answer 501, or 400 with a code of their choice. Other codes
+ * of 400, such as RequestTimeout, are no reason to give up the condition.
+ */
+export function refusesCondition(error: unknown): boolean {
+  if (statusIn(error) !== 400) return statusIn(error) === 501
+  const { name } = (error as BackupFailure).cause as Error
+  return /NotImplemented|NotSupported|Unsupported|^Invalid(Argument|Request|Header)/.test(name)
+}
+
+export function unencrypted(detail: string): BackupFailure {
+  return new BackupFailure('ENCRYPTION_UNAVAILABLE', detail, {
+    cure: 'set this encryption up at the storage, or choose "auto", which takes what is offered',
+  })
+}

@@ -60,16 +60,22 @@ export interface BackupStore extends BackupSource {
   removeLeftovers(id: string): Promise<void>
 }
 
+interface Download {
+  readonly server: string
+  readonly signal: AbortSignal
+  readonly stallTimeoutMs?: number | undefined
+}
+
 /** The body of an answer. It is given up when `signal` aborts or the server falls silent. */
 export async function* arriving(
   body: Readable,
-  { server, signal }: { readonly server: string; readonly signal: AbortSignal },
+  { server, signal, stallTimeoutMs = STALL_TIMEOUT_MS }: Download,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const stop = (): void => void body.destroy()
   signal.addEventListener('abort', stop)
   try {
     signal.throwIfAborted()
-    yield* untilStalled(body, { stallTimeoutMs: STALL_TIMEOUT_MS })
+    yield* untilStalled(body, { stallTimeoutMs })
   } catch (error) {
     signal.throwIfAborted()
     const isCut = (error as NodeJS.ErrnoException).code === 'ECONNRESET'

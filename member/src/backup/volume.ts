@@ -70,7 +70,10 @@ export function volumeFailure(
   const system = (cause instanceof RaftbaseError ? cause.cause : cause) as NodeJS.ErrnoException
   if (system?.syscall === undefined) {
     if (!hasCode(cause, 'DISK_FAILED')) return cause
-    return new BackupFailure('STORAGE_FAILED', cause.message, { cure: CHECK_VOLUME, cause })
+    return new BackupFailure('STORAGE_FAILED', (cause as Error).message, {
+      cure: CHECK_VOLUME,
+      cause,
+    })
   }
   const detail = `${path} ${why(system.code)}`
   if (system.code === 'ENOSPC' || system.code === 'EDQUOT') {

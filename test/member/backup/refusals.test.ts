@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { readProxies } from '../../../member/src/backup/proxy.ts'
-import { S3Store } from '../../../member/src/backup/s3-store.ts'
+import { S3Client } from '../../../member/src/backup/s3-client.ts'
+import { s3Store } from '../../../member/src/backup/s3-store.ts'
 import {
   backup,
   ID,
@@ -57,21 +58,22 @@ async function bucket(statuses: Readonly<Record<string, number>>, settings = {})
     if (key !== undefined) answer.setHeader('x-amz-server-side-encryption', 'aws:kms')
     asked.resume().on('end', () => answer.writeHead(status).end(`<${root}>${body}</${root}>`))
   })
-  const store = new S3Store(
+  const secrets = { credentials: { accessKeyId: 'test', secretAccessKey: 'test' }, ca: undefined }
+  const client = new S3Client(
     {
-      location: { kind: 's3', bucket: 'backups', key: KEY },
       endpoint,
       region: 'us-east-1',
       isPathStyle: true,
       encryption: 'none',
       kmsKeyId: undefined,
-      credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
-      ca: undefined,
+      secrets,
+      reload: async () => secrets,
       proxies: readProxies({}),
       ...settings,
     },
     { signal: new AbortController().signal, warn() {} },
   )
+  const store = s3Store(client, { kind: 's3', bucket: 'backups', key: KEY })
   const write = () => store.write({ id: ID, revision: 1 }, Readable.from([Buffer.of(1)]))
   return { store, write, changes: () => steps.filter((step) => !/^(GET|HEAD)/.test(step)) }
 }
