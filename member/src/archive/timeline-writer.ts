@@ -63,7 +63,7 @@ export class TimelineWriter {
     const { index, revision, timeMs } = batch.end
     const content = encodeBatch(batch)
     const facts = { kind, after: index - batch.entries.length, index, revision, timeMs }
-    const file = await this.write(facts, [content])
+    const file = { ...(await this.write(facts, [content])), ...facts }
     // The names must keep showing where the time stepped back.
     const hasSteppedBack = timeMs < (this.#small.at(-1)?.file.timeMs ?? 0) - STEP_BACK_MS
     if (kind === 'log' && !hasSteppedBack && content.length < SMALL_BYTES_MAX) {
@@ -75,10 +75,7 @@ export class TimelineWriter {
     this.#small = []
   }
 
-  async write<Facts extends FileFacts>(
-    facts: Facts,
-    content: Chunks,
-  ): Promise<Facts & ArchiveFile> {
+  async write(facts: FileFacts, content: Chunks): Promise<ArchiveFile> {
     const { store, keys } = this.#options
     const name = nameOf(this.name, facts)
     const sizeBytes = await store.write(name, seal(content, { name, keys })).catch((error) => {
