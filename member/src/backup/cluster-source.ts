@@ -3,14 +3,16 @@
 // are asked: behind a tunnel, an address that a member advertises may be that of another cluster.
 
 import { reasonOf } from '../../../lib/connection-reason.ts'
+import { hasCode } from '../../../lib/errors.ts'
 import {
   ANSWER_GRACE_MS,
   type ClusterAccess,
   ClusterClient,
 } from '../rest-client/cluster-client.ts'
-import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
+import { isOfUser, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
 import type { Download } from '../rest-client/request.ts'
 import type { Status } from '../rest/contract.ts'
+import { PortableSnapshotDecoder } from '../wal/portable-snapshot.ts'
 import { BackupFailure, isFailure } from './failure.ts'
 
 /** How long one member may wait for the majority's confirmation. */
@@ -20,6 +22,11 @@ const ROUND_PAUSES = 10
 export interface Offer {
   readonly member: string
   readonly serverVersion: string
+  /** These two reach the same member while the offer is being stored. */
+  readonly members: MemberClient
+  readonly apiUrl: string
+  readonly clusterId: string
+  readonly index: number
   readonly revision: number
   readonly chunks: AsyncIterable<Uint8Array>
 }
@@ -78,14 +85,18 @@ async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Can
     }),
   )
   const found = answers.flat()
-  if (new Set(found.map(({ status }) => status.clusterId)).size > 1) {
-    const each = found.map(({ apiUrl, status }) => `${apiUrl} is of ${status.clusterId}`).join(', ')
-    throw new BackupFailure('CONFIG_INVALID', `-endpoints names several clusters: ${each}`, {
-      cure: 'name the members of one cluster only',
-    })
-  }
+  mustBeOneCluster(new Map(found.map(({ apiUrl, status }) => [apiUrl, status.clusterId])))
   const isFollower = ({ status }: Candidate): boolean => status.role === 'follower'
   return [...found.filter(isFollower), ...found.filter((one) => !isFollower(one))]
+}
+
+/** Takes the cluster of each endpoint. Throws CONFIG_INVALID if they differ. */
+export function mustBeOneCluster(clusters: ReadonlyMap<string, string | undefined>): void {
+  if (new Set(clusters.values()).size <= 1) return
+  const each = [...clusters].map(([apiUrl, cluster]) => `${apiUrl} is of ${cluster}`).join(', ')
+  throw new BackupFailure('CONFIG_INVALID', `-endpoints names several clusters: ${each}`, {
+    cure: 'name the members of one cluster only',
+  })
 }
 
 async function attempt<T>(
@@ -112,6 +123,10 @@ async function attempt<T>(
     return await store({
       member: status.name,
       serverVersion: status.version,
+      members: cluster.members,
+      apiUrl,
+      clusterId: String(status.clusterId),
+      index: Number(download.headers['raftbase-raft-index']),
       revision: Number(download.headers['raftbase-revision']),
       chunks: chunksOf(download),
     })
@@ -128,18 +143,45 @@ async function* chunksOf(download: Download): AsyncGenerator<Uint8Array, void, u
   }
 }
 
+/** Passes the snapshot on, and throws unless it is whole and is the one that was offered. */
+export async function* verifiedChunks(offer: Offer): AsyncGenerator<Uint8Array, void, undefined> {
+  const decoder = new PortableSnapshotDecoder()
+  try {
+    for await (const chunk of offer.chunks) {
+      decoder.push(chunk)
+      yield chunk
+    }
+    const { clusterId, meta } = decoder.finish().header
+    if (clusterId !== offer.clusterId || meta.index !== offer.index) {
+      throw unreachable('the snapshot is not the one that the member announced')
+    }
+  } catch (cause) {
+    if (hasCode(cause, 'SNAPSHOT_CORRUPT')) throw unreachable(reasonOf(cause))
+    if (!hasCode(cause, 'SNAPSHOT_REFUSED')) throw cause
+    const cure = `use raftbase ${offer.serverVersion}, as the member does`
+    throw new BackupFailure('BACKUP_TOO_NEW', reasonOf(cause), { cure, cause })
+  }
+}
+
 /** Throws where the caller is refused: every member has the same users and authorities. */
 function reasonOrDenial(error: unknown): string {
+  const denial = denialOf(error)
+  if (denial !== undefined) throw denial
+  return reasonOf(error)
+}
+
+/** Returns undefined unless a member has refused the user or the certificate. */
+export function denialOf(error: unknown): BackupFailure | undefined {
   const isOfCertificate =
     error instanceof ProblemError && error.problem.code === 'CERTIFICATE_REFUSED'
-  if (!isOfUser(error) && !isOfCertificate) return reasonOf(error)
-  throw new BackupFailure('CLUSTER_DENIED', `the cluster refuses the backup: ${reasonOf(error)}`, {
+  if (!isOfUser(error) && !isOfCertificate) return undefined
+  return new BackupFailure('CLUSTER_DENIED', `the cluster refuses the backup: ${reasonOf(error)}`, {
     cure: 'give a certificate that the members trust and, with authentication, a user with the role root',
     cause: error,
   })
 }
 
-function unreachable(detail: string): BackupFailure {
+export function unreachable(detail: string): BackupFailure {
   return new BackupFailure('CLUSTER_UNREACHABLE', detail, {
     cure: 'check that the members can be reached and that a majority of them runs',
   })

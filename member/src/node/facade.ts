@@ -6,6 +6,8 @@ import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { AuthNode } from './auth-node.ts'
 import type { Access } from './auth/access.ts'
+import type { LogFeed } from './feed/log-feed.ts'
+import type { LogPage, LogRequest } from './log-page.ts'
 import type { KeyNode } from './key-node.ts'
 import type { Exporter } from './snapshots/exporter.ts'
 import type { ClusterChanges } from './cluster/cluster-changes.ts'
@@ -82,6 +84,7 @@ export interface ServingMember {
   status(): NodeStatus
   readonly clusterChanges: Pick<ClusterChanges, 'change' | 'members'>
   readonly exporter: Pick<Exporter, 'hash' | 'open'>
+  readonly feed: Pick<LogFeed, 'readEncoded' | 'heldBytes'>
   readonly requests: Pick<
     Requests,
     'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices'
@@ -114,6 +117,11 @@ export interface ServingMember {
     request: { consistency: Consistency },
     options: CallOptions,
   ): Promise<SnapshotExport>
+  /**
+   * Returns a page of the committed log, to root only. Rejects as `get` does, with
+   * LEVEL_UNSUPPORTED below feature level 2, with NOT_READY and with DISK_FAILED.
+   */
+  readLog(request: LogRequest, options: CallOptions): Promise<LogPage>
   /** Hands leadership to `target` (or the most caught-up voter) and waits until it is confirmed. Leader only: NOT_LEADER. */
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
   /**

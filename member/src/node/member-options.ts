@@ -9,7 +9,7 @@ import type { FileSystem } from '../wal/file-system.ts'
 import type { LoginOptions } from './auth-node.ts'
 import type { DataDirectory } from './start/data-directory.ts'
 import type { Founder, KnownBy } from './start/founding.ts'
-import type { NodeObserver } from './types.ts'
+import type { DiskRoom, NodeObserver } from './types.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface MemberOptions {
@@ -39,6 +39,8 @@ export interface MemberOptions {
   /** Absent where nobody logs in with a password, as in a benchmark. */
   readonly logins?: LoginOptions
   readonly fs: FileSystem
+  /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
+  readonly diskRoom?: () => Promise<DiskRoom | undefined>
   readonly transport: Transport
   readonly clock: Clock
   readonly timers: Timers

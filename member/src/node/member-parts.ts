@@ -5,13 +5,14 @@ import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
+import { withRoom } from '../wal/making-room.ts'
 import { Yielder } from './yielder.ts'
 import { Contacts } from './start/contacts.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
-import { FounderGate } from './start/founder-gate.ts'
+import { FounderGate, mustAskFounders } from './start/founder-gate.ts'
 import type { MemberOptions } from './member-options.ts'
-import { record, type Recovered, restoreState } from './start/recovery.ts'
+import { record, recover, type Recovered, restoreState } from './start/recovery.ts'
 import { finalizedLevel } from './requests/outcomes.ts'
 import { Proposals } from './requests/proposals.ts'
 import { Publisher } from './cluster/publisher.ts'
@@ -25,6 +26,38 @@ export interface Queues {
   readonly proposals: Proposals<ApplyResult>
   /** What waits until a leader is confirmed. */
   readonly reads: Reads
+}
+
+/** Reads the data directory for `build`, and releases the directory if either of them fails. */
+export async function withRecovered<T>(
+  options: MemberOptions,
+  build: (options: MemberOptions, recovered: Recovered) => T,
+): Promise<T> {
+  try {
+    const recovered = await recover({
+      ...options,
+      isUnrecorded: mustAskFounders(options),
+      onFlush: (durationMs, bytes) => options.metrics?.flushed(durationMs, bytes),
+    })
+    return build({ ...options, directory: makingRoomIn(options, recovered) }, recovered)
+  } catch (error) {
+    await options.directory.release()
+    throw error
+  }
+}
+
+/** The marks in the data directory also go before the log that is held for an archiver. */
+function makingRoomIn(
+  { directory }: MemberOptions,
+  { wal }: Recovered,
+): MemberOptions['directory'] {
+  const makeRoom = () => wal.dropHeld()
+  return {
+    ...directory,
+    bury: () => withRoom(makeRoom, () => directory.bury()),
+    markCopy: () => withRoom(makeRoom, () => directory.markCopy()),
+    markDiverged: (evidence) => withRoom(makeRoom, () => directory.markDiverged(evidence)),
+  }
 }
 
 export function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queues {

@@ -13,8 +13,10 @@ import { ClusterChanges } from './cluster/cluster-changes.ts'
 import type { Driver } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
 import type { Contacts } from './start/contacts.ts'
-import { type FounderGate, mustAskFounders } from './start/founder-gate.ts'
+import type { FounderGate } from './start/founder-gate.ts'
 import type { FirstLevel } from './cluster/first-level.ts'
+import { LogFeed } from './feed/log-feed.ts'
+import type { LogPage, LogRequest } from './log-page.ts'
 import type { Identity } from './identity.ts'
 import type {
   CallOptions,
@@ -54,10 +56,11 @@ import {
   createSnapshotter,
   createTicker,
   type Queues,
+  withRecovered,
 } from './member-parts.ts'
 import { Membership, type MembershipCall } from './cluster/membership.ts'
 import type { Publisher } from './cluster/publisher.ts'
-import { type Recovered, recover } from './start/recovery.ts'
+import type { Recovered } from './start/recovery.ts'
 import { Requests } from './requests/requests.ts'
 import type { MemberView, ServingMember } from './facade.ts'
 import type { Snapshotter } from './snapshots/snapshotter.ts'
@@ -86,6 +89,7 @@ export class Member implements MemberView, ServingMember {
   readonly #gate: FounderGate
   readonly #snapshotter: Snapshotter
   readonly exporter: Exporter
+  readonly feed: LogFeed
   readonly #publisher: Publisher
   readonly #compactor: AutoCompactor
   readonly stateCheck: StateCheck
@@ -102,17 +106,7 @@ export class Member implements MemberView, ServingMember {
 
   /** Reads the data directory and builds the member; nothing runs or listens yet. */
   static async open(options: MemberOptions): Promise<Member> {
-    try {
-      const recovered = await recover({
-        ...options,
-        isUnrecorded: mustAskFounders(options),
-        onFlush: (durationMs, bytes) => options.metrics?.flushed(durationMs, bytes),
-      })
-      return new Member(options, recovered)
-    } catch (error) {
-      await options.directory.release()
-      throw error
-    }
+    return withRecovered(options, (parts, recovered) => new Member(parts, recovered))
   }
 
   private constructor(options: MemberOptions, recovered: Recovered) {
@@ -154,6 +148,7 @@ export class Member implements MemberView, ServingMember {
     this.#snapshotter = createSnapshotter(options, recovered, parts)
     const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
     this.exporter = new Exporter({ ...options, ...parts, ...exporting })
+    this.feed = new LogFeed({ ...options, ...parts, wal: recovered.wal, member: this })
     this.#leaderWatch = new LeaderWatch(options.timers)
     const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
     this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })
@@ -231,6 +226,7 @@ export class Member implements MemberView, ServingMember {
   async start(): Promise<void> {
     this.#setPeers()
     await this.#options.transport.start(this.#gate)
+    this.feed.start()
     this.#driver.start()
     this.#gate.start()
     this.contacts.start()
@@ -266,6 +262,7 @@ export class Member implements MemberView, ServingMember {
     this.watching.stop()
     this.contacts.stop()
     this.firstLevel.stop()
+    this.feed.stop()
     const error = new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
     this.leases.close(error)
     this.#queues.proposals.close(error)
@@ -313,6 +310,10 @@ export class Member implements MemberView, ServingMember {
     await this.requests.confirm(request.consistency, options)
     this.access.mustHave(options.caller, ROOT)
     return this.exporter.open()
+  }
+
+  readLog(request: LogRequest, options: CallOptions): Promise<LogPage> {
+    return this.feed.read(request, options)
   }
 
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId> {

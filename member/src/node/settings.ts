@@ -2,7 +2,7 @@
 
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
-import { TXN_KEYS_DEFAULT } from '../config/limits.ts'
+import { ARCHIVE_HOLD_BYTES_DEFAULT, TXN_KEYS_DEFAULT } from '../config/limits.ts'
 import type { StateCheckConfig } from '../config/state-check-config.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
@@ -31,6 +31,9 @@ export interface NodeSettings {
   readonly txnKeysMax: number
   readonly snapshotLogBytes: number
   readonly segmentBytes: number
+  /** The log is held for an archiver up to this size, and for this long after its last request. */
+  readonly archiveHoldBytes: number
+  readonly archiveHoldMs: number
   /**
    * A follower takes no entries while more bytes than this wait to be applied, and a leader
    * proposes none while more wait for its disk.
@@ -60,6 +63,7 @@ export interface UserSettings {
   readonly electionMs: number
   readonly requestBytesMax: number
   readonly txnKeysMax?: number
+  readonly archiveHoldBytes?: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
   /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
@@ -110,6 +114,8 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.snapshotLogBytes
     },
     segmentBytes: 64 * MIB,
+    archiveHoldBytes: user.archiveHoldBytes ?? ARCHIVE_HOLD_BYTES_DEFAULT,
+    archiveHoldMs: 3_600_000,
     // What waits for one fsync becomes one record of the log, which holds at most 512 MiB.
     unappliedBytesMax: Math.min(256 * MIB, queueBytes),
     exportedBytesMax: memoryLimitBytes / 8,

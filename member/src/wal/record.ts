@@ -183,6 +183,20 @@ export function decodePayload(payload: Uint8Array, flags: number): LogRecord {
   return { snapshot, entries, hardState }
 }
 
+/** Consecutive entries as a record stores them: each is preceded by its length. */
+export interface EncodedEntries {
+  readonly count: number
+  readonly bytes: Uint8Array
+}
+
+/** Returns a view into `payload`, which still ends with the record's padding. */
+export function entriesOfPayload(payload: Uint8Array, flags: number): EncodedEntries {
+  const reader = new Reader(payload)
+  if (flags & HAS_HARD_STATE) reader.bytes()
+  if (flags & HAS_SNAPSHOT) reader.bytes()
+  return { count: reader.safeUint(), bytes: reader.rest() }
+}
+
 /** Differs between any two offsets of a segment; the header names the sequence besides. */
 function seedOf({ salt, offset }: RecordPlace): number {
   return (salt ^ offset) >>> 0

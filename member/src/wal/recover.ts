@@ -8,6 +8,8 @@ import type { Prng } from '../../../lib/prng.ts'
 import type { HardState, Index, SnapshotMeta, Term } from '../raft/types.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 import { removeIfPresent } from './files.ts'
+import { HOLD_FILE } from './hold.ts'
+import { type Extent, LogIndex } from './log-index.ts'
 import type { LogRecord } from './record.ts'
 import { eraseTail, inspectTail, writeAgain } from './repair.ts'
 import { replaySegment } from './replay.ts'
@@ -41,16 +43,14 @@ export interface Repair {
   readonly bytes: number
 }
 
-export interface SegmentStart {
-  readonly sequence: number
-  /** Of the log when the segment was begun. */
-  readonly lastIndex: Index
-}
-
 /** A log that has been read to its end. */
 export interface LogTail {
   readonly writer: SegmentWriter
-  readonly segments: readonly SegmentStart[]
+  readonly segments: readonly SegmentHeader[]
+  /** It covers the segments that were replayed. */
+  readonly index: LogIndex
+  /** Whether the log was held for an archiver when it was last open. */
+  readonly isHeld: boolean
   readonly spares: readonly string[]
   readonly hardState: HardState | undefined
   readonly lastIndex: Index
@@ -80,7 +80,8 @@ export async function recoverLog(
       ? await createLog(options, writerOptions)
       : await readLog(options, writerOptions, headers)
   try {
-    return { ...log, spares: await cleanUp({ fs, directory, names, sparesMax }) }
+    const isHeld = names.includes(HOLD_FILE)
+    return { ...log, isHeld, spares: await cleanUp({ fs, directory, names, sparesMax }) }
   } catch (error) {
     await log.writer.close()
     throw error
@@ -116,7 +117,7 @@ async function readHeaders(
 async function createLog(
   options: RecoverOptions,
   writerOptions: SegmentWriterOptions,
-): Promise<Omit<LogTail, 'spares'>> {
+): Promise<Omit<LogTail, 'spares' | 'isHeld'>> {
   const { fs, directory, identity, after, prng } = options
   const lastIndex = after?.index ?? 0
   const lastTerm = after?.term ?? 0
@@ -135,7 +136,8 @@ async function createLog(
   const writer = await SegmentWriter.create(writerOptions, header, undefined)
   return {
     writer,
-    segments: [{ sequence, lastIndex }],
+    segments: [header],
+    index: new LogIndex(header),
     hardState: undefined,
     lastIndex,
     lastTerm,
@@ -148,19 +150,25 @@ async function readLog(
   options: RecoverOptions,
   writerOptions: SegmentWriterOptions,
   headers: readonly SegmentHeader[],
-): Promise<Omit<LogTail, 'spares'>> {
+): Promise<Omit<LogTail, 'spares' | 'isHeld'>> {
   const { fs, directory, after, onBatch } = options
   const first = firstNeeded(headers, after?.index ?? 0)
   const view = new LogView({ start: headers[first]!, after, onBatch })
+  const index = new LogIndex(headers[first]!)
   mustReachBack(options, headers[first]!)
   for (let i = first; i < headers.length - 1; i++) {
-    await readSealed(options, { header: headers[i]!, end: headers[i + 1]!.previousEnd, view })
+    await readSealed(options, {
+      header: headers[i]!,
+      end: headers[i + 1]!.previousEnd,
+      view,
+      index,
+    })
   }
   const header = headers.at(-1)!
   const path = join(directory, segmentName(header.sequence))
   const file = await fs.open(path, 'readWrite')
   try {
-    const last = await readLast(options, { header, file, view })
+    const last = await readLast(options, { header, file, view, index })
     const { tail, flushedThrough, size, mark, tornBytes } = last
     const mustRestart = await view.finish()
     await eraseTail(file, tail, tornBytes)
@@ -170,7 +178,8 @@ async function readLog(
     await fs.flushDirectory(directory)
     return {
       writer: new SegmentWriter(writerOptions, { file, header, tail, room: size, mark }),
-      segments: headers.map(({ sequence, lastIndex }) => ({ sequence, lastIndex })),
+      segments: headers,
+      index,
       hardState: view.hardState,
       lastIndex: view.lastIndex,
       lastTerm: view.lastTerm,
@@ -204,17 +213,18 @@ function mustReachBack({ directory, after }: RecoverOptions, oldest: SegmentHead
 interface SegmentToRead {
   readonly header: SegmentHeader
   readonly view: LogView
+  readonly index: LogIndex
 }
 
 /** A segment that others follow was flushed to its end before the next one began: whatever is wrong in it is damage. */
 async function readSealed(
   { fs, directory }: RecoverOptions,
-  { header, end, view }: SegmentToRead & { readonly end: number },
+  { header, end, ...takers }: SegmentToRead & { readonly end: number },
 ): Promise<void> {
   const path = join(directory, segmentName(header.sequence))
   const file = await fs.open(path, 'read')
   try {
-    const read = await replaySegment({ file, header, end, onRecord: recordTaker(view, file) })
+    const read = await replaySegment({ file, header, end, onRecord: recordTaker(takers, file) })
     if (read.end === end) return
     const details = { file: path, offset: read.end, flushedThrough: end }
     throw walCorrupt('record does not validate though it was flushed', details)
@@ -225,11 +235,11 @@ async function readSealed(
 
 async function readLast(
   { directory }: RecoverOptions,
-  { header, file, view }: SegmentToRead & { readonly file: FileHandle },
+  { header, file, ...takers }: SegmentToRead & { readonly file: FileHandle },
 ) {
   const size = await file.size()
   const mark = await readMark(file, header)
-  const onRecord = recordTaker(view, file)
+  const onRecord = recordTaker(takers, file)
   const read = await replaySegment({ file, header, end: size, onRecord })
   const tail = read.end
   const flushedThrough = Math.max(read.flushedThrough, mark.flushed)
@@ -241,8 +251,11 @@ async function readLast(
   return { tail, flushedThrough, size, mark, tornBytes }
 }
 
-function recordTaker(view: LogView, file: FileHandle) {
-  return (record: LogRecord, offset: number) => view.take(record, { file: file.path, offset })
+function recordTaker({ view, index }: Omit<SegmentToRead, 'header'>, file: FileHandle) {
+  return (record: LogRecord, extent: Extent) => {
+    index.add(record, extent)
+    return view.take(record, { file: file.path, offset: extent.offset })
+  }
 }
 
 /** Removes what an unfinished creation left, and spares beyond those that are kept. */

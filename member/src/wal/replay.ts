@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { isMalformed } from '../wire/reader.ts'
 import type { FileHandle } from './file-system.ts'
+import type { Extent } from './log-index.ts'
 import {
   decodePayload,
   isPayloadValid,
@@ -22,7 +23,7 @@ interface ReplayOptions {
   /** Records end here at the latest: the end of the file, or where the next segment says. */
   readonly end: number
   /** Byte fields of the record are views that the next record overwrites: a caller that keeps one copies it. */
-  readonly onRecord: (record: LogRecord, offset: number) => void | Promise<void>
+  readonly onRecord: (record: LogRecord, extent: Extent) => void | Promise<void>
 }
 
 interface Replayed {
@@ -59,7 +60,8 @@ export async function replaySegment(options: ReplayOptions): Promise<Replayed> {
     }
     const payload = window.subarray(at + RECORD_HEADER_BYTES, at + size)
     if (!isPayloadValid(payload, recordHeader, place)) return reached()
-    const pending = onRecord(decode(payload, recordHeader.flags, { file, offset }), offset)
+    const extent = { segment: header, offset, end: offset + size }
+    const pending = onRecord(decode(payload, recordHeader.flags, { file, offset }), extent)
     if (pending !== undefined) await pending
     at += size
     offset += size

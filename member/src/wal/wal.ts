@@ -11,12 +11,17 @@ import type { Prng } from '../../../lib/prng.ts'
 import type { Entry, HardState, Index, SnapshotMeta, Term } from '../raft/types.ts'
 import type { FileSystem } from './file-system.ts'
 import { namesIn, removeIfPresent } from './files.ts'
-import { type LogTail, recoverLog, type Repair, type SegmentStart } from './recover.ts'
+import { coveredBytes, type Hold, recordHold } from './hold.ts'
+import type { LogIndex } from './log-index.ts'
+import { LogReader } from './log-reader.ts'
+import { makingRoom } from './making-room.ts'
+import { type LogTail, recoverLog, type Repair } from './recover.ts'
 import { type LogRecord, RecordEncoder } from './record.ts'
-import { type LogIdentity, segmentName } from './segment.ts'
+import { type LogIdentity, type SegmentHeader, segmentName } from './segment.ts'
 import { SegmentWriter, type SegmentWriterOptions } from './segment-writer.ts'
 
-export type { LogRecord } from './record.ts'
+export type { EntryRange } from './log-reader.ts'
+export type { EncodedEntries, LogRecord } from './record.ts'
 export type { Repair } from './recover.ts'
 export type { LogIdentity } from './segment.ts'
 
@@ -78,7 +83,13 @@ export class Wal {
   readonly #options: KeptOptions
   readonly #writerOptions: SegmentWriterOptions
   /** All segments on disk, oldest first; the last one is the writer's. */
-  readonly #segments: SegmentStart[]
+  readonly #segments: SegmentHeader[]
+  readonly #index: LogIndex
+  readonly reader: LogReader
+  /** A durable snapshot covers the log up to here. */
+  #covered: Index
+  #hold: Hold | undefined
+  #isHoldRecorded: boolean
   /** Names of released files. Invariant: at most SPARES_MAX. */
   readonly #spares: string[]
   readonly #encoder = new RecordEncoder()
@@ -109,7 +120,7 @@ export class Wal {
     let wal: Wal | undefined
     let early: { readonly cause: unknown } | undefined
     const writerOptions = {
-      fs: options.fs,
+      fs: makingRoom(options.fs, async () => (await wal?.dropHeld()) === true),
       directory: options.directory,
       segmentBytes,
       onFailure: (error: unknown) => {
@@ -142,6 +153,11 @@ export class Wal {
     this.#options = options
     this.#writerOptions = writerOptions
     this.#segments = [...tail.segments]
+    this.#index = tail.index
+    this.reader = new LogReader({ ...options, index: tail.index, segments: this.#segments })
+    this.#covered = options.after?.index ?? 0
+    this.#hold = tail.isHeld ? { keepAfter: 0, bytesMax: Infinity } : undefined
+    this.#isHoldRecorded = tail.isHeld
     this.#spares = [...tail.spares]
     this.#writer = tail.writer
     this.#lastIndex = tail.lastIndex
@@ -173,12 +189,39 @@ export class Wal {
     }
   }
 
-  /** Removes or keeps for reuse the segments whose entries are all at or below `index`, which a durable snapshot covers. */
+  /** Removes or recycles the segments that a durable snapshot at `index` covers, unless held. */
   release(index: Index): Promise<void> {
-    const released = this.#releasing.then(() => this.#release(index))
-    // The caller has the failure; waiting for earlier releases must not bring it again.
-    this.#releasing = released.catch(() => undefined)
-    return released
+    this.#covered = Math.max(this.#covered, index)
+    return this.#inTurn(() => this.#release())
+  }
+
+  /** A log that was held when it was last open holds everything until `hold` is called. */
+  get isHeld(): boolean {
+    return this.#hold !== undefined
+  }
+
+  get heldBytes(): number {
+    const { segmentBytes } = this.#writerOptions
+    return this.isHeld ? coveredBytes(this.#segments, { index: this.#covered, segmentBytes }) : 0
+  }
+
+  /** Sets or ends the hold. After a rejection without `isFailed`, it only lasts until a restart. */
+  hold(hold: Hold | undefined): Promise<void> {
+    this.#hold = hold
+    return this.#inTurn(async () => {
+      await this.#beside(this.#release())
+      const { isHeld } = this
+      if (isHeld === this.#isHoldRecorded || this.isFailed) return
+      await recordHold(this.#options, { isHeld })
+      await this.#beside(this.#options.fs.flushDirectory(this.#options.directory))
+      this.#isHoldRecorded = isHeld
+    })
+  }
+
+  /** Deletes the held segments because the disk is full. Resolves with whether there is a hold. */
+  async dropHeld(): Promise<boolean> {
+    if (this.isHeld) await this.#inTurn(() => this.#beside(this.#release({ isDiskFull: true })))
+    return this.isHeld
   }
 
   /** Stores what was deferred, marks the end and closes the file. After a failure it only closes. */
@@ -189,6 +232,7 @@ export class Wal {
     this.#idleTimer?.cancel()
     await this.#settling
     await this.#releasing
+    await this.reader.close()
     try {
       if (this.#failure === undefined) await this.#settle()
     } finally {
@@ -233,7 +277,10 @@ export class Wal {
     invariant(!this.#isAppending, 'two records are written at once')
     this.#isAppending = true
     try {
-      await this.#write(this.#encoder.encode(record))
+      const bytes = this.#encoder.encode(record)
+      await this.#write(bytes)
+      const { header: segment, tail: end } = this.#writer
+      this.#index.add(record, { segment, offset: end - bytes.length, end })
     } finally {
       this.#isAppending = false
     }
@@ -278,7 +325,7 @@ export class Wal {
       previousEnd: full.tail,
     }
     this.#writer = await SegmentWriter.create(this.#writerOptions, header, spare)
-    this.#segments.push({ sequence: header.sequence, lastIndex: header.lastIndex })
+    this.#segments.push(header)
     try {
       try {
         await full.mark({ sealed: true })
@@ -359,13 +406,29 @@ export class Wal {
 
   // Release
 
-  async #release(index: Index): Promise<void> {
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#releasing.then(work)
+    // The caller has the failure; waiting for earlier releases must not bring it again.
+    this.#releasing = done.catch(() => undefined)
+    return done
+  }
+
+  #holdsOldest(): boolean {
+    if (this.#hold === undefined) return false
+    const { keepAfter, bytesMax } = this.#hold
+    return this.#segments[1]!.lastIndex >= keepAfter && this.heldBytes <= bytesMax
+  }
+
+  async #release({ isDiskFull } = { isDiskFull: false }): Promise<void> {
+    const index = this.#covered
     const { fs, directory } = this.#options
     while (this.#segments.length > 1 && this.#segments[1]!.lastIndex <= index) {
-      if (this.#isClosed) return
+      if (this.#isClosed || (!isDiskFull && this.#holdsOldest())) return
       this.#throwIfFailed()
-      const name = segmentName(this.#segments[0]!.sequence)
-      const spare = this.#spares.length < SPARES_MAX ? `${name}.spare` : undefined
+      const segment = this.#segments.shift()!
+      this.#index.forget(segment)
+      const name = segmentName(segment.sequence)
+      const spare = !isDiskFull && this.#spares.length < SPARES_MAX ? `${name}.spare` : undefined
       try {
         if (spare === undefined) await fs.unlink(join(directory, name))
         else await fs.rename(join(directory, name), join(directory, spare))
@@ -376,7 +439,6 @@ export class Wal {
         this.#fail(error)
         throw error
       }
-      this.#segments.shift()
       if (spare !== undefined) this.#spares.push(spare)
     }
   }
@@ -398,6 +460,13 @@ export class Wal {
 
   #fail(error: unknown): void {
     this.#failure ??= { cause: error }
+  }
+
+  #beside(work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => {
+      this.#failBeside(error)
+      throw error
+    })
   }
 
   #failBeside(error: unknown): void {

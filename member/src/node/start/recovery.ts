@@ -12,6 +12,7 @@ import { StateMachineRestorer } from '../../apply/state-restorer.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { ConfState, Index } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
+import { makingRoom } from '../../wal/making-room.ts'
 import { SnapshotStore } from '../../wal/snapshot-file.ts'
 import { Wal } from '../../wal/wal.ts'
 import { Yielder } from '../yielder.ts'
@@ -61,7 +62,13 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   const startMs = clock.monotonicMs()
   const yielder = new Yielder(clock, options.timers)
   const { clusterId, memberId } = directory.identity
-  const snapshots = await SnapshotStore.open({ fs, directory: directory.snapshotPath, clusterId })
+  let wal: Wal | undefined = undefined
+  const roomy = makingRoom(fs, async () => (await wal?.dropHeld()) === true)
+  const snapshots = await SnapshotStore.open({
+    fs: roomy,
+    directory: directory.snapshotPath,
+    clusterId,
+  })
   const snapshot = await snapshots.newest()
   if (directory.isRestored && snapshot === undefined) {
     throw new RaftbaseError('SNAPSHOT_CORRUPT', 'the snapshot that was restored is missing', {
@@ -91,13 +98,19 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     onFlush: options.onFlush,
     onFailure: options.onFailure,
   })
+  wal = opened.wal
   // failpoint: await logRecovered
   if (!directory.isInitialized) {
     const begins = directory.isRestored ? (snapshot?.meta.index ?? 0) : 0
     const isUsed = opened.hardState !== undefined || opened.lastIndex > begins
     refuseUsed(directory, isUsed || (snapshot !== undefined && !directory.isRestored))
   }
-  const lives = await Lives.open({ fs, directory: directory.path, fresh: options.origin, log })
+  const lives = await Lives.open({
+    fs: roomy,
+    directory: directory.path,
+    fresh: options.origin,
+    log,
+  })
   if (options.isUnrecorded !== true) await record(directory, lives)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)

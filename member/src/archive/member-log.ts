@@ -1,0 +1,72 @@
+// Fetches one page of the log from one member, checks it, and explains why members gave none.
+
+import { reasonOf } from '../../../lib/connection-reason.ts'
+import { denialOf, unreachable } from '../backup/cluster-source.ts'
+import { BackupFailure } from '../backup/failure.ts'
+import { MESSAGE_BYTES_MAX } from '../config/limits.ts'
+import { decodePage, PAGE_BYTES_MAX } from '../node/feed/page-codec.ts'
+import type { LogPage, LogRequest } from '../node/log-page.ts'
+import { readBody } from '../rest-client/body.ts'
+import { ANSWER_GRACE_MS, type Failed } from '../rest-client/cluster-client.ts'
+import { type MemberClient, ProblemError } from '../rest-client/member-client.ts'
+
+export const HEAD_ONLY: LogRequest = { after: undefined, bytesMax: 0, keepAfter: undefined }
+
+/** The last entry of a page may be as large as a message. */
+const BODY_BYTES_MAX = PAGE_BYTES_MAX + MESSAGE_BYTES_MAX
+
+export interface PageCall {
+  readonly request: LogRequest
+  readonly signal: AbortSignal
+  /** This is called whenever bytes of the page arrive. */
+  readonly onProgress?: () => void
+}
+
+/** `timeoutMs` bounds the wait for the first byte. Rejects as `MemberClient.download` does. */
+export async function fetchPage(
+  members: MemberClient,
+  call: PageCall & { readonly apiUrl: string; readonly timeoutMs: number },
+): Promise<{ readonly page: LogPage; readonly isLeader: boolean }> {
+  const { apiUrl, request, signal, timeoutMs, onProgress } = call
+  const query = new URLSearchParams({ timeout: `${timeoutMs}ms` })
+  for (const name of ['after', 'bytesMax', 'keepAfter'] as const) {
+    if (request[name] !== undefined) query.set(name, String(request[name]))
+  }
+  const { headers, chunks } = await members.download({
+    apiUrl,
+    path: `/v1/log?${query.toString()}`,
+    signal,
+    timeoutMs: timeoutMs + ANSWER_GRACE_MS,
+  })
+  async function* reported(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      onProgress?.()
+      yield chunk
+    }
+  }
+  const page = decodePage(await readBody(reported(), BODY_BYTES_MAX))
+  const first = (request.after ?? page.head.index) + 1
+  if (page.entries.some(({ index }, at) => index !== first + at || index > page.head.index)) {
+    throw new Error('the log page has other entries than were asked for')
+  }
+  return { page, isLeader: headers['raftbase-is-leader'] === 'true' }
+}
+
+/** A refusal says more than a member that could not be reached. */
+export function whyNoPage(failed: readonly Failed[]): BackupFailure {
+  const denial = failed.map(({ error }) => denialOf(error)).find((one) => one !== undefined)
+  if (denial !== undefined) return denial
+  const old = failed.find(({ error }) => isTooOld(error))
+  if (old === undefined) {
+    return unreachable(failed.map(({ url, error }) => `${url}: ${reasonOf(error)}`).join('; '))
+  }
+  const detail = `the cluster of ${old.url} is below feature level 2, which an archive needs`
+  const cure = 'upgrade every member, then run "raftbase finalize"'
+  return new BackupFailure('CLUSTER_TOO_OLD', detail, { cure, cause: old.error })
+}
+
+/** Members of earlier releases do not have the route. */
+function isTooOld(error: unknown): boolean {
+  if (!(error instanceof ProblemError)) return false
+  return error.problem.code === 'LEVEL_UNSUPPORTED' || error.problem.code === 'NOT_FOUND'
+}
