@@ -108,7 +108,7 @@ const TABLE = [
   { needs: 'root', operatorShows: 'certificate', rest: ['finalize'], entries: ['finalize'] },
   { needs: 'root', operatorShows: 'certificate', rest: ['activateMachine'] },
   { needs: 'root', rest: ['compact'], methods: kv('Compact'), entries: ['compaction'] },
-  { needs: 'root', rest: ['getSnapshot'], methods: maintenance('Snapshot') },
+  { needs: 'root', rest: ['getSnapshot', 'getLog'], methods: maintenance('Snapshot') },
   { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },
   { needs: 'root', methods: service('raftbase.Migration')('RaiseRevision') },
   { needs: 'root', methods: auth('AuthEnable', 'AuthDisable', 'UserGrantRole', 'UserRevokeRole') },

@@ -19,7 +19,7 @@ import type { MemberConfig } from '../config/config.ts'
 import { ClusterView } from '../console/cluster-view.ts'
 import { founderCheck } from './absent-founders.ts'
 import { DataLayout } from './data-layout.ts'
-import { DiskSpace } from './disk-space.ts'
+import { DiskSpace, roomOf } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
 import { createBudget, openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../grpc/connection.ts'
@@ -410,6 +410,7 @@ async function openMember(
     },
     settings: nodeSettings(userSettings(config, live)),
     fs: new DiskFileSystem(),
+    diskRoom: () => roomOf(directory.logPath),
     transport,
     clock,
     timers,
@@ -445,6 +446,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     get snapshotLogBytes() {
       return now().snapshotLogBytes
     },
+    archiveHoldBytes: config.archiveHoldBytes,
     txnKeysMax: config.grpc.txnKeysMax,
     stateCheck: config.stateCheck,
     hasStickyAlarms: config.hasStickyAlarms,

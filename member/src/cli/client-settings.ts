@@ -1,8 +1,9 @@
 // The flags of every command that talks to a running cluster, and what they say.
 
+import { statSync } from 'node:fs'
 import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
 import { parseAdvertiseUrl } from '../config/address.ts'
-import { listOf, oneOf } from '../config/setting-values.ts'
+import { listOf, oneOf, parsePath } from '../config/setting-values.ts'
 import type { ClusterAccess } from '../rest-client/cluster-client.ts'
 import { LOGIN_SETTINGS, readClientLogin } from './client-login.ts'
 import { readClientTls, TLS_CLIENT_SETTINGS } from './client-tls.ts'
@@ -56,6 +57,26 @@ export function readClientFlags(flags: CommandFlags): ClientFlags {
     output: readOutput(flags),
     tls: readClientTls(flags),
     login: readClientLogin(flags),
+    rereadCredentials: () => rereadCredentials(flags.afresh()),
+  }
+}
+
+function rereadCredentials(flags: CommandFlags): Pick<ClusterAccess, 'tls' | 'login'> | undefined {
+  const paths = ['cacert', 'cert', 'key', 'password-file'].map((name) =>
+    flags.read<string | undefined>(name, undefined, (text) => parsePath(text, process.cwd())),
+  )
+  // A pipe or a terminal can be read only once. A second read could block for ever.
+  if (paths.some((path) => path !== undefined && !isRegularFile(path))) return undefined
+  const credentials = { tls: readClientTls(flags), login: readClientLogin(flags) }
+  return flags.problems.length === 0 ? credentials : undefined
+}
+
+function isRegularFile(path: string): boolean {
+  try {
+    return statSync(path).isFile()
+  } catch {
+    // The file may be missing for a moment while it is replaced.
+    return false
   }
 }
 

@@ -100,6 +100,12 @@ export class CommandFlags {
     return ''
   }
 
+  /** Returns the same flags without the problems so far, for reading their files again. */
+  afresh(): CommandFlags {
+    const [command, values, switches] = [this.#command, this.#values, this.#switches]
+    return new CommandFlags({ command, values, switches, words: this.words, problems: [] })
+  }
+
   isGiven(name: string): boolean {
     return this.#values.has(name) || this.#switches.has(name)
   }

@@ -46,6 +46,8 @@ import {
   REQUEST_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MIN,
+  ARCHIVE_HOLD_BYTES_DEFAULT,
+  ARCHIVE_HOLD_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_DEFAULT,
   SNAPSHOT_LOG_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_MIN,
@@ -118,6 +120,7 @@ export interface MemberConfig extends MemoryConfig {
   readonly heartbeatMs: number
   readonly electionMs: number
   readonly snapshotLogBytes: number
+  readonly archiveHoldBytes: number
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
   readonly watchProgressMs: number
@@ -258,6 +261,11 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ),
     heartbeatMs: reader.read('heartbeat-interval', HEARTBEAT_MS_DEFAULT, parseHeartbeat),
     electionMs: reader.read('election-timeout', ELECTION_MS_DEFAULT, parseMilliseconds),
+    archiveHoldBytes: reader.read(
+      'archive-hold-bytes',
+      ARCHIVE_HOLD_BYTES_DEFAULT,
+      bytesIn(0, ARCHIVE_HOLD_BYTES_MAX),
+    ),
     snapshotLogBytes: reader.read(
       'snapshot-log-bytes',
       SNAPSHOT_LOG_BYTES_DEFAULT,

@@ -59,6 +59,10 @@ export const SNAPSHOT_LOG_BYTES_DEFAULT = 64 * 1024 * 1024
 export const SNAPSHOT_LOG_BYTES_MIN = 64 * 1024
 export const SNAPSHOT_LOG_BYTES_MAX = 64 * 1024 * 1024 * 1024
 
+/** A member holds this much log for an archiver, beyond what its own snapshots need. */
+export const ARCHIVE_HOLD_BYTES_DEFAULT = 256 * 1024 * 1024
+export const ARCHIVE_HOLD_BYTES_MAX = 64 * 1024 * 1024 * 1024
+
 /** The memory that all clients together may hold. A memory limit lowers the default. */
 export const CLIENT_MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024
 export const CLIENT_MEMORY_BYTES_MIN = 16 * 1024 * 1024

@@ -20,6 +20,8 @@ import {
   REQUEST_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MIN,
+  ARCHIVE_HOLD_BYTES_DEFAULT,
+  ARCHIVE_HOLD_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_DEFAULT,
   SNAPSHOT_LOG_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_MIN,
@@ -235,6 +237,13 @@ export const MEMBER_SETTINGS = [
     fallback: String(SNAPSHOT_LOG_BYTES_DEFAULT),
     accepted: `${SNAPSHOT_LOG_BYTES_MIN} to ${SNAPSHOT_LOG_BYTES_MAX} (bytes)`,
     isDynamic: true,
+  },
+  {
+    name: 'archive-hold-bytes',
+    aliases: [],
+    help: 'most bytes of log that are held for an archiver that is behind; less if the disk is short of space',
+    fallback: String(ARCHIVE_HOLD_BYTES_DEFAULT),
+    accepted: `0 to ${ARCHIVE_HOLD_BYTES_MAX} (bytes)`,
   },
   {
     name: 'quota-backend-bytes',

@@ -43,6 +43,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'heartbeat-interval': 'amount',
   'election-timeout': 'amount',
   'snapshot-log-bytes': 'amount',
+  'archive-hold-bytes': 'amount',
   'quota-backend-bytes': 'amount',
   'client-memory-bytes': 'amount',
   'auto-compaction-mode': ['periodic', 'revision'],

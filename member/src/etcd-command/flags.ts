@@ -49,7 +49,7 @@ const SERVED: Names = {
 }
 
 const OWN: Names = {
-  text: 'api-addr advertise-api-url client-cert-allowed-cn client-http2 client-memory-bytes max-client-connections max-txn-keys snapshot-log-bytes termination-log',
+  text: 'api-addr advertise-api-url archive-hold-bytes client-cert-allowed-cn client-http2 client-memory-bytes max-client-connections max-txn-keys snapshot-log-bytes termination-log',
   boolean: 'sticky-alarms',
 }
 

@@ -254,6 +254,14 @@ export class RawNode {
     return log.slice(index + 1, log.lastIndex + 1, Infinity)
   }
 
+  /** Returns entries of the tail in memory: as many as fit into `bytesMax`, and at least one. */
+  committedEntries(range: { first: Index; last: Index; bytesMax: number }): readonly Entry[] {
+    const { log } = this.#state
+    invariant(range.first >= log.firstIndex, 'entries are not in memory', range)
+    invariant(range.last <= log.committed, 'entries are not committed', range)
+    return log.slice(range.first, range.last + 1, range.bytesMax)
+  }
+
   #refusal(): ProposeRefusal | undefined {
     if (this.#state.role !== 'leader') return 'notLeader'
     return this.#state.transfer === undefined ? undefined : 'transferring'

@@ -30,6 +30,8 @@ export interface ClusterAccess {
   readonly timeoutMs: number
   readonly tls: ClientTls
   readonly login?: ClientLogin | undefined
+  /** Reads the files of both again. Returns undefined while they are unusable, as in a rotation. */
+  readonly rereadCredentials?: () => Pick<ClusterAccess, 'tls' | 'login'> | undefined
 }
 
 export type Change = Pick<MemberRequest, 'method' | 'path' | 'body'> & {

@@ -22,6 +22,7 @@ import { memberRoutes } from './routes/members.ts'
 import { type RestMetrics, registerRestMetrics } from './metrics.ts'
 import { registerOpenApi } from './routes/openapi.ts'
 import type { RestAppOptions, Services } from './plugin.ts'
+import { logRoutes } from './routes/log.ts'
 import { maintenanceRoutes } from './routes/maintenance.ts'
 import { statusRoutes } from './routes/status.ts'
 import { escapeForRouter, parseQuery, pathTemplate } from './target.ts'
@@ -35,6 +36,7 @@ const ROUTE_PLUGINS = [
   statusRoutes,
   clusterRoutes,
   memberRoutes,
+  logRoutes,
   maintenanceRoutes,
   prefixRoutes,
   keyRoutes,
