@@ -44,7 +44,7 @@ if (isRightNode) {
 
 /** Returns the flags that a command with a store in memory needs and the user has not decided. */
 function missingFlags(execArgv) {
-  if (!/^(-|etcd$|backup$)/.test(argv[0] ?? '-')) return []
+  if (!/^(-|etcd$|backup$|archive$|undo$)/.test(argv[0] ?? '-')) return []
   const given = [...execArgv, process.env.NODE_OPTIONS].join(' ').replaceAll('_', '-')
   return NODE_FLAGS.filter((flag) => !given.includes(flag.replace(/^--(no-)?|=.*/g, '')))
 }
