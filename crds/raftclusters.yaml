@@ -1744,7 +1744,7 @@ spec:
                               maxLength: 64
                               description: It is needed where several timelines have the point.
                               x-kubernetes-validations:
-                                - rule: self.matches('^[0-9a-f]{16}(-[1-9][0-9]*)?$')
+                                - rule: self.matches('^[0-9a-f]{16}-[1-9][0-9]*$')
                                   message: must be a timeline as status.archive.timeline shows it, such as 0123456789abcdef-1
                             encryptionKeySecretRef: *archive-key
                         url:

@@ -122,6 +122,45 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "description": "A run was missed, or has not completed in its time. `kubectl get raftbackups -A` says what it waits for.",
           "runbook_url": "docs/alerts.md#raftbasebackuplate"
         }
+      },
+      {
+        "alert": "RaftbaseArchiveLate",
+        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{type=\"ArchiveHealthy\", reason=~\"ArchiveLate|ArchiverDown|ArchiveFailing|ArchiveUnsupported\"}\n) > 0",
+        "for": "2m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late or failing",
+          "description": "Recent changes may be missing from it. The condition ArchiveHealthy names the cause and the remedy.",
+          "runbook_url": "docs/alerts.md#raftbasearchivelate"
+        }
+      },
+      {
+        "alert": "RaftbaseArchiveGap",
+        "expr": "time() - max by (namespace, name) (raftbase_operator_cluster_archive_last_gap_timestamp_seconds) < 6 * 3600",
+        "for": "1m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has a new gap",
+          "description": "The span in status.archive.lastGap cannot be restored.",
+          "runbook_url": "docs/alerts.md#raftbasearchivegap"
+        }
+      },
+      {
+        "alert": "RaftbaseArchiveClockSkew",
+        "expr": "max by (namespace, name) (raftbase_operator_cluster_condition{type=\"ArchiveHealthy\", reason=\"ClockSkew\"}) > 0",
+        "for": "5m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "The clocks of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} and its archiver differ",
+          "description": "A restore to a time may miss by the difference. Synchronize the clocks of the nodes.",
+          "runbook_url": "docs/alerts.md#raftbasearchiveclockskew"
+        }
       }
     ]
   },

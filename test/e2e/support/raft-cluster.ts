@@ -1,6 +1,7 @@
 // One RaftCluster of a scenario, seen the way its user sees it: through kubectl alone.
 
 import type { ApplicationStatus } from '../../../operator/src/api/application.ts'
+import type { ArchiveStatus } from '../../../operator/src/api/archive.ts'
 import { apply, getObject, kubectl, listObjects } from './kubectl.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { waitFor } from './wait.ts'
@@ -9,6 +10,7 @@ export interface Condition {
   readonly type: string
   readonly status: string
   readonly reason: string
+  readonly observedGeneration?: number
   readonly message: string
 }
 
@@ -23,7 +25,7 @@ export interface MemberStatus {
 }
 
 export interface RaftClusterObject {
-  readonly metadata: { readonly name: string; readonly uid: string }
+  readonly metadata: { readonly name: string; readonly uid: string; readonly generation: number }
   readonly status?: {
     readonly phase?: string
     readonly ready?: string
@@ -33,6 +35,7 @@ export interface RaftClusterObject {
     readonly rollbackVersion?: string
     readonly failedVersion?: string
     readonly application?: ApplicationStatus
+    readonly archive?: ArchiveStatus
     readonly rendererRevision?: number
     readonly operation?: { readonly type: string; readonly step: string; readonly message?: string }
     readonly clusterId?: string

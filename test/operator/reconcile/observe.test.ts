@@ -6,6 +6,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
+import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
 import { AuthKeeper } from '../../../operator/src/reconcile/auth-keeper.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { Monitors } from '../../../operator/src/reconcile/monitors.ts'
@@ -52,6 +53,10 @@ function scene(onRequest: () => void) {
       clock,
       caller: { call: () => Promise.reject(new Error('no users')) },
     }),
+    archivers: new Archivers(
+      { archive: () => Promise.resolve({ kind: 'silent', detail: 'absent' }) },
+      clock,
+    ),
     monitors: new Monitors({ api, clock }),
     readsNodes: false,
     trust: new MemberTrust(),
