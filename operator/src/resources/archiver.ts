@@ -89,6 +89,7 @@ function podOf(context: ArchiverContext) {
     name: ARCHIVER_CONTAINER,
     args: [
       'archive',
+      'run',
       ...storage.args,
       ...encryptionFlags(backup),
       ...(retention === undefined ? [] : [`--retention=${retention}`]),

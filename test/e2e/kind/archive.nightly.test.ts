@@ -93,7 +93,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
 
   test('deleted keys come back from history, from the archive, and in a new cluster', async () => {
     const printed = await drill(NAMESPACE, DRILL, { step: 1 })
-    expect(printed.match(/^paid$/gm), printed).toHaveLength(3)
+    expect(printed.match(/^paid$/gm)).toHaveLength(3)
   })
 
   test('a bucket that is away is a condition and an event, and the cluster stays ready', async () => {
@@ -101,8 +101,10 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     const seen = await archiveIs(demo, 'ArchiveLate')
     expect(condition(seen, 'ArchiveHealthy')?.message).toContain('STORAGE_UNREACHABLE')
     expect(condition(seen, 'Ready')?.status).toBe('True')
-    const events = () => kubectl(['events', IN, '--for=raftcluster/demo', '--types=Warning'])
-    await expect.poll(events, { timeout: 30_000, interval: 1000 }).toContain('ArchiveLate')
+    const events = ['events', IN, '--for=raftcluster/demo', '--types=Warning']
+    await expect
+      .poll(() => kubectl(events), { timeout: 30_000, interval: 1000 })
+      .toContain('ArchiveLate')
   })
 
   test('a claim is shared with a backup, and a deleted cluster returns from it', async () => {

@@ -160,6 +160,18 @@ test.each<[string, Partial<ArchiveReport>, string]>([
   },
 )
 
+test('a short failure is tolerated, but does not end a late archive after a restart', async () => {
+  const life = await Life.running()
+  for (const [lagSeconds, status] of [
+    [1, 'True'],
+    [40, 'False'],
+    [1, 'False'],
+  ] as const) {
+    life.report = { ...REPORT, lagSeconds, failures: [{ task: 'log', ...FULL }] }
+    expect(await life.passes(2)).toMatchObject({ status })
+  }
+})
+
 test('an archiver that hangs delays no pass, and the window stays known', async () => {
   const life = await Life.running()
   life.report = undefined

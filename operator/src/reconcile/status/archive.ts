@@ -184,7 +184,13 @@ function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
     const what = failure.task === 'base' ? 'store a base snapshot' : 'delete expired files'
     return failing('ArchiveFailing', `the archiver cannot ${what}: ${failureText(failure)}`)
   }
-  if (report.window === undefined) {
+  // A restarted archiver counts its lag from zero, which is no recovery while it still fails.
+  const isUnproven =
+    cause !== undefined &&
+    ['ArchiveLate', 'ArchiverDown', 'ArchiveStarting'].includes(
+      findingBefore(cluster)?.reason ?? '',
+    )
+  if (report.window === undefined || isUnproven) {
     return starting(cluster, cause ?? 'the archiver is storing its first base snapshot')
   }
   if (report.needsBase) {

@@ -37,6 +37,13 @@ spec:
         - { port: api, protocol: TCP }
         # For the users of spec.auth.
         - { port: client, protocol: TCP }
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-archive
+      ports:
+        - { port: status, protocol: TCP }
 
 ---
 # Source: raftbase-operator/templates/networkpolicy.yaml
@@ -89,6 +96,38 @@ spec:
       ports:
         - { port: client, protocol: TCP }
         - { port: api, protocol: TCP }
+
+---
+# Source: raftbase-operator/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: raftbase-operator-archivers
+  namespace: prod
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: raftbase-archive
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: raftbase-system
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-operator
+              app.kubernetes.io/instance: raftbase
+      ports:
+        - { port: status, protocol: TCP }
 
 ---
 # Source: raftbase-operator/templates/dashboards.yaml
@@ -283,6 +322,9 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch, delete]
@@ -780,6 +822,38 @@ spec:
             summary: A scheduled backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late
             description: A run was missed, or has not completed in its time. `kubectl get raftbackups -A` says what it waits for.
             runbook_url: docs/alerts.md#raftbasebackuplate
+        - alert: RaftbaseArchiveLate
+          expr: >-
+            max by (namespace, name) (
+              raftbase_operator_cluster_condition{type="ArchiveHealthy", reason=~"ArchiveLate|ArchiverDown|ArchiveFailing|ArchiveUnsupported"}
+            ) > 0
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late or failing
+            description: Recent changes may be missing from it. The condition ArchiveHealthy names the cause and the remedy.
+            runbook_url: docs/alerts.md#raftbasearchivelate
+        - alert: RaftbaseArchiveGap
+          expr: >-
+            time() - max by (namespace, name) (raftbase_operator_cluster_archive_last_gap_timestamp_seconds) < 6 * 3600
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has a new gap
+            description: The span in status.archive.lastGap cannot be restored.
+            runbook_url: docs/alerts.md#raftbasearchivegap
+        - alert: RaftbaseArchiveClockSkew
+          expr: >-
+            max by (namespace, name) (raftbase_operator_cluster_condition{type="ArchiveHealthy", reason="ClockSkew"}) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The clocks of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} and its archiver differ
+            description: A restore to a time may miss by the difference. Synchronize the clocks of the nodes.
+            runbook_url: docs/alerts.md#raftbasearchiveclockskew
     - name: raftbase.members
       rules:
         - alert: RaftbaseLeaderFlapping

@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: a46051d54345afb4
+    raftbase.io/applied: 731640f8c66f0089
 spec:
   groups:
     - name: raftbase.clusters
@@ -189,6 +189,45 @@ spec:
             description: A run was missed, or has not completed in its time. `kubectl get
               raftbackups -A` says what it waits for.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasebackuplate
+        - alert: RaftbaseArchiveLate
+          expr: >-
+            max by (namespace, name) (
+              raftbase_operator_cluster_condition{namespace="prod",name="demo",type="ArchiveHealthy", reason=~"ArchiveLate|ArchiverDown|ArchiveFailing|ArchiveUnsupported"}
+            ) > 0
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
+              is late or failing
+            description: Recent changes may be missing from it. The condition ArchiveHealthy
+              names the cause and the remedy.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasearchivelate
+        - alert: RaftbaseArchiveGap
+          expr: time() - max by (namespace, name)
+            (raftbase_operator_cluster_archive_last_gap_timestamp_seconds{namespace="prod",name="demo"})
+            < 6 * 3600
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: The archive of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
+              has a new gap
+            description: The span in status.archive.lastGap cannot be restored.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasearchivegap
+        - alert: RaftbaseArchiveClockSkew
+          expr: max by (namespace, name)
+            (raftbase_operator_cluster_condition{namespace="prod",name="demo",type="ArchiveHealthy",
+            reason="ClockSkew"}) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The clocks of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
+              and its archiver differ
+            description: A restore to a time may miss by the difference. Synchronize the
+              clocks of the nodes.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasearchiveclockskew
     - name: raftbase.members
       rules:
         - alert: RaftbaseLeaderFlapping
