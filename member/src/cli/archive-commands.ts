@@ -112,7 +112,7 @@ memory of a member, and changes nothing. A gap that the archiver recorded is sho
   },
   {
     name: 'archive restore',
-    summary: "make one member's data directory of a new cluster, as of a time or revision",
+    summary: 'make a data directory as of a time or revision',
     arguments: LOCATION,
     settings: [
       TO,
