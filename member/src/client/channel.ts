@@ -28,6 +28,8 @@ export interface Reply {
 
 /** Takes what comes back on a call that lasts. None of its functions may throw. */
 export interface Listener {
+  /** If this is set, a call over the network stays open for more requests, which `send` takes. */
+  readonly opened?: ((send: (request: Uint8Array) => void) => void) | undefined
   message(bytes: Uint8Array): void
   /** The last of all, unless the client cancelled the call. */
   ended(ending: Status): void

@@ -97,7 +97,7 @@ export class Http2Channel implements Channel {
       return { flow: () => undefined, cancel: () => undefined }
     }
     const connection = this.#connected()
-    const call = connection.begin(path, request, { token })
+    const call = connection.begin(path, request, { token, opened: listener.opened })
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {
@@ -211,7 +211,11 @@ class Connection {
     })
   }
 
-  begin(path: string, request: Uint8Array, { timeoutMs, token }: SendOptions): Http2Call {
+  begin(
+    path: string,
+    request: Uint8Array,
+    { timeoutMs, token, opened }: SendOptions & Pick<Listener, 'opened'>,
+  ): Http2Call {
     const { requiresLeader = true, messageBytesMax = MESSAGE_BYTES_MAX } = this.#options
     const stream = this.#session.request({
       ':method': 'POST',
@@ -228,9 +232,13 @@ class Connection {
       // It was given up here, and that is no reason.
       if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.error ??= cause
     })
-    const head = Buffer.alloc(PREFIX_BYTES)
-    head.writeUInt32BE(request.length, 1)
-    stream.end(Buffer.concat([head, request]))
+    if (opened === undefined) stream.end(framed(request))
+    else {
+      stream.write(framed(request))
+      opened((next) => {
+        if (stream.writable) stream.write(framed(next))
+      })
+    }
     return new Http2Call(stream, messageBytesMax)
   }
 
@@ -255,6 +263,12 @@ class Connection {
       this.#isAnswering = error === null
     })
   }
+}
+
+function framed(message: Uint8Array): Uint8Array {
+  const head = Buffer.alloc(PREFIX_BYTES)
+  head.writeUInt32BE(message.length, 1)
+  return Buffer.concat([head, message])
 }
 
 class Http2Call implements LastingCall {

@@ -107,6 +107,7 @@ class LoginChannel implements Channel {
       if (cancelled.signal.aborted) return
       if (typeof token !== 'string') return listener.ended(token.status)
       const heard: Listener = {
+        opened: listener.opened,
         message: (bytes) => listener.message(bytes),
         ended: (ending) => {
           listener.ended(this.#maybeForget(token, ending.message) ? TOKEN_REFUSED : ending)

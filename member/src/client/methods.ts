@@ -42,15 +42,19 @@ import {
   decodeLeaseGrantResponse,
   decodeLeaseKeepAliveResponse,
   decodeLeaseRevokeResponse,
+  decodeLeaseTimeToLiveResponse,
   encodeLeaseGrantRequest,
   encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeRequest,
+  encodeLeaseTimeToLiveRequest,
   type LeaseGrantRequest,
   type LeaseGrantResponse,
   type LeaseKeepAliveRequest,
   type LeaseKeepAliveResponse,
   type LeaseRevokeRequest,
   type LeaseRevokeResponse,
+  type LeaseTimeToLiveRequest,
+  type LeaseTimeToLiveResponse,
 } from '../wire/lease.gen.ts'
 import {
   decodeMoveLeaderResponse,
@@ -106,6 +110,14 @@ export const LEASE_KEEP_ALIVE: Method<LeaseKeepAliveRequest, LeaseKeepAliveRespo
   encode: encodeLeaseKeepAliveRequest,
   decode: decodeLeaseKeepAliveResponse,
   isRepeatable: true,
+}
+
+export const TIME_TO_LIVE: Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> = {
+  path: '/etcdserverpb.Lease/LeaseTimeToLive',
+  encode: encodeLeaseTimeToLiveRequest,
+  decode: decodeLeaseTimeToLiveResponse,
+  isRepeatable: true,
+  isRead: true,
 }
 
 export const LEASE_REVOKE: Method<LeaseRevokeRequest, LeaseRevokeResponse> = {

@@ -3,10 +3,11 @@
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { EventType } from '../wire/mvcc.gen.ts'
+import { keyAfter } from '../client/pages.ts'
 import type { Checkpoint } from './bookkeeping.ts'
 import { Feed } from './feed.ts'
 import { mustBeCopyable } from './keys.ts'
-import { countKeys, currentRevision, isCopied, keyAfter, pairsOf } from './pages.ts'
+import { countKeys, currentRevision, isCopied, pairsOf } from './pages.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
 import type { Change, Target } from './target.ts'

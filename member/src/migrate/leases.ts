@@ -2,9 +2,9 @@
 // switch is over. No lease is ever revoked: a revocation cannot be made to depend on who owns the target.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { LEASE_GRANT, LEASE_KEEP_ALIVE } from '../client/methods.ts'
-import { LEASES, TIME_TO_LIVE } from './methods.ts'
-import { inParallel } from './parallel.ts'
+import { LEASE_GRANT, LEASE_KEEP_ALIVE, TIME_TO_LIVE } from '../client/methods.ts'
+import { inParallel } from '../client/parallel.ts'
+import { LEASES } from './methods.ts'
 import type { Side } from './side.ts'
 
 const LOOK_MS = 200

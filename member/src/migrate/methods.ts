@@ -20,12 +20,6 @@ export const LEASES: Rpc<lease.LeaseLeasesRequest, lease.LeaseLeasesResponse> = 
   decode: lease.decodeLeaseLeasesResponse,
 }
 
-export const TIME_TO_LIVE: Rpc<lease.LeaseTimeToLiveRequest, lease.LeaseTimeToLiveResponse> = {
-  path: '/etcdserverpb.Lease/LeaseTimeToLive',
-  encode: lease.encodeLeaseTimeToLiveRequest,
-  decode: lease.decodeLeaseTimeToLiveResponse,
-}
-
 /** Only raftbase serves it. */
 export const RAISE_REVISION: Rpc<migration.RaiseRevisionRequest, migration.RaiseRevisionResponse> =
   {

@@ -4,6 +4,7 @@
 import { equalBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { TXN } from '../client/methods.ts'
+import { inParallel } from '../client/parallel.ts'
 import * as kv from '../wire/kv.gen.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import {
@@ -15,7 +16,6 @@ import {
 } from './bookkeeping.ts'
 import { ALL_KEYS, keyText, OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
 import { COMPACT, RAISE_REVISION } from './methods.ts'
-import { inParallel } from './parallel.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
 

@@ -6,6 +6,7 @@ const AT_ONCE = 64
 export async function inParallel<Item>(
   items: Iterable<Item>,
   work: (item: Item) => Promise<void>,
+  atOnce = AT_ONCE,
 ): Promise<void> {
   const waiting = items[Symbol.iterator]()
   const failures: unknown[] = []
@@ -19,6 +20,6 @@ export async function inParallel<Item>(
       failures.push(error)
     }
   }
-  await Promise.all(Array.from({ length: AT_ONCE }, worker))
+  await Promise.all(Array.from({ length: atOnce }, worker))
   if (failures.length > 0) throw failures[0]
 }
