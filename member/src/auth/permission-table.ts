@@ -70,7 +70,7 @@ const TABLE = [
   },
   { needs: 'readPrefix', methods: service('v3electionpb.Election')('Leader', 'Observe') },
 
-  { needs: 'user', rest: ['getOpenApi'] },
+  { needs: 'user', rest: ['getOpenApi', 'getRevision'] },
   { needs: 'user', entries: ['login'] },
   {
     needs: 'user',

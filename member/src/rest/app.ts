@@ -23,6 +23,7 @@ import { type RestMetrics, registerRestMetrics } from './metrics.ts'
 import { registerOpenApi } from './routes/openapi.ts'
 import type { RestAppOptions, Services } from './plugin.ts'
 import { maintenanceRoutes } from './routes/maintenance.ts'
+import { revisionRoutes } from './routes/revision.ts'
 import { statusRoutes } from './routes/status.ts'
 import { escapeForRouter, parseQuery, pathTemplate } from './target.ts'
 import { SCHEMA_CONTROLLER } from './validation.ts'
@@ -38,6 +39,7 @@ const ROUTE_PLUGINS = [
   maintenanceRoutes,
   prefixRoutes,
   keyRoutes,
+  revisionRoutes,
   consoleRoutes,
 ]
 

@@ -20,7 +20,7 @@ export function positiveInteger(description: string, maximum = Number.MAX_SAFE_I
 }
 
 const memberId = Type.String(MEMBER_ID)
-const count = (description: string) => Type.Integer({ minimum: 0, description })
+export const count = (description: string) => Type.Integer({ minimum: 0, description })
 const strings = (description: string) => Type.Array(Type.String(), { description })
 
 export const NodeSchema = Type.Object({

@@ -27,6 +27,7 @@ import {
   TransferRequestSchema,
   TransferResultSchema,
 } from '../contract.ts'
+import { RevisionSchema } from '../history-contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import { durationAccepted } from '../target.ts'
 
@@ -49,6 +50,7 @@ export const SCHEMAS = {
   PromoteRequest: PromoteRequestSchema,
   PutResult: PutResultSchema,
   ReplaceRequest: ReplaceRequestSchema,
+  Revision: RevisionSchema,
   UpdateRequest: UpdateRequestSchema,
   Status: StatusSchema,
   StatusEvent: StatusEventSchema,
