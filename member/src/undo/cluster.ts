@@ -1,0 +1,227 @@
+// Connects an undo to its cluster. Times and identity come from the REST API, and keys travel over
+// gRPC. A client URL is used only after it has answered as the same cluster as the REST API.
+
+import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { showTime } from '../../../lib/point-in-time.ts'
+import type { Caller, Method } from '../client/caller.ts'
+import { dial } from '../client/dial.ts'
+import { RANGE } from '../client/methods.ts'
+import { isLoopback, isWildcard } from '../config/address.ts'
+import { type ClusterAccess, describeFailed, type Failed } from '../rest-client/cluster-client.ts'
+import { MemberClient, ProblemError } from '../rest-client/member-client.ts'
+import type { Node } from '../rest/contract.ts'
+import type { Revision } from '../rest/history-contract.ts'
+import { newRangeRequest, type ResponseHeader } from '../wire/kv.gen.ts'
+import type { KeyRange } from './scope.ts'
+
+const ATTEMPT_MS = 3000
+const PAUSE_MS = 100
+/** A client URL that fails in one of these ways is not tried again. */
+const LASTING = [
+  'CLUSTER_MISMATCH',
+  'PEER_UNREACHABLE',
+  'PERMISSION_DENIED',
+  'UNAUTHENTICATED',
+] as const
+const NAME_THE_URL =
+  'give --client-urls the address at which etcd clients reach this cluster from here'
+
+export interface UndoAccess extends ClusterAccess {
+  /** The default is what the members advertise. */
+  readonly clientUrls: readonly string[] | undefined
+}
+
+export class Cluster {
+  readonly #access: UndoAccess
+  readonly #rest: MemberClient
+  /** The one that answered last comes first. */
+  #apiUrls: readonly string[]
+  #identity: Revision | undefined
+  #caller: Caller | undefined
+
+  constructor(access: UndoAccess) {
+    this.#access = access
+    this.#apiUrls = access.endpoints
+    this.#rest = new MemberClient({ ...access, timeoutMs: Math.min(access.timeoutMs, ATTEMPT_MS) })
+  }
+
+  get timeoutMs(): number {
+    return this.#access.timeoutMs
+  }
+
+  /** This is available after `connect`. */
+  get caller(): Caller {
+    return this.#caller!
+  }
+
+  /** Finds and verifies the client URLs anew, by reading `key`. Returns the cluster's present. */
+  async connect({ key }: KeyRange): Promise<Revision> {
+    const deadlineMs = systemClock.monotonicMs() + this.timeoutMs
+    const urls = await this.#findClientUrls()
+    for (;;) {
+      const before = await this.revision()
+      const probes = await Promise.allSettled(urls.map((url) => this.#probe(url, key)))
+      const after = await this.revision()
+      const failed = probes.flatMap((probe, i): Failed[] => {
+        if (probe.status === 'rejected') return [{ url: urls[i]!, error: probe.reason }]
+        // Clusters that were created with the same flags have the same id, so the revision counts too.
+        const { revision } = probe.value
+        const isSame =
+          this.#hasOwnId(probe.value) && before.revision <= revision && revision <= after.revision
+        return isSame ? [] : [{ url: urls[i]!, error: mismatch() }]
+      })
+      const verified = urls.filter((url) => !failed.some((one) => one.url === url))
+      if (verified.length > 0) {
+        this.#caller?.close()
+        this.#caller = this.#dial(verified)
+        return after
+      }
+      const isHopeless = failed.every(({ error }) => LASTING.some((code) => hasCode(error, code)))
+      if (isHopeless || systemClock.monotonicMs() >= deadlineMs) throw noClientUrl(failed)
+      await pause()
+    }
+  }
+
+  /** Describes the present, or the given time. A refusal rejects with ProblemError. */
+  async revision(timeMs?: number): Promise<Revision> {
+    const query = timeMs === undefined ? '' : `?time=${encodeURIComponent(showTime(timeMs))}`
+    const path = `/v1/revision${query}`
+    const answer = (await this.#ask((apiUrl) =>
+      this.#rest.request({ method: 'GET', apiUrl, path }),
+    )) as Revision
+    const { clusterId, lineage = answer.lineage } = (this.#identity ??= answer)
+    if (answer.clusterId !== clusterId || answer.lineage !== lineage) throw mismatch()
+    return answer
+  }
+
+  async call<Request, Response extends { readonly header: ResponseHeader | undefined }>(
+    method: Method<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    const response = await this.caller.call(method, request, { timeoutMs: this.timeoutMs })
+    if (!this.#hasOwnId(response.header)) throw mismatch()
+    return response
+  }
+
+  close(): void {
+    this.#caller?.close()
+    this.#rest.close()
+  }
+
+  async #findClientUrls(): Promise<readonly string[]> {
+    if (this.#access.clientUrls !== undefined) return this.#access.clientUrls
+    await this.revision()
+    const nodes = await this.#ask((apiUrl) => this.#rest.nodes(apiUrl))
+    const endpoint = this.#apiUrls[0]!
+    const { apiUrls, clientUrls } = usableUrls(nodes, endpoint)
+    this.#apiUrls = [...new Set([...this.#apiUrls, ...apiUrls])]
+    if (clientUrls.length > 0) return clientUrls
+    const advertised = nodes.flatMap((node) => node.clientUrls).join(', ')
+    const message = `the members behind ${endpoint} advertise no client URL that is safe to use from here (${advertised}): ${NAME_THE_URL}`
+    throw new RaftbaseError('PEER_UNREACHABLE', message)
+  }
+
+  async #probe(url: string, key: Uint8Array): Promise<ResponseHeader> {
+    const caller = this.#dial([url])
+    try {
+      const request = newRangeRequest({ key, countOnly: true })
+      const timeoutMs = Math.min(this.timeoutMs, ATTEMPT_MS)
+      const { header } = await caller.call({ ...RANGE, isSentOnce: true }, request, { timeoutMs })
+      if (header === undefined) throw mismatch()
+      return header
+    } finally {
+      caller.close()
+    }
+  }
+
+  #hasOwnId(header: ResponseHeader | undefined): boolean {
+    return header?.clusterId === BigInt(`0x${this.#identity!.clusterId}`)
+  }
+
+  #dial(urls: readonly string[]): Caller {
+    const { tls, login } = this.#access
+    return dial(urls, {
+      credentials: defined({
+        ca: tls.ca?.toString(),
+        cert: tls.cert?.toString(),
+        key: tls.key?.toString(),
+      }),
+      account: login === undefined ? undefined : { name: login.user, password: login.password },
+    })
+  }
+
+  /** Tries each REST API. It waits out an election, but not addresses that have never answered. */
+  async #ask<T>(request: (apiUrl: string) => Promise<T>): Promise<T> {
+    const deadlineMs = systemClock.monotonicMs() + this.timeoutMs
+    for (;;) {
+      const failed: Failed[] = []
+      for (const url of this.#apiUrls) {
+        try {
+          const answer = await request(url)
+          this.#apiUrls = [...new Set([url, ...this.#apiUrls])]
+          return answer
+        } catch (error) {
+          if (isRefusal(error, 'ROUTE_NOT_FOUND')) {
+            const message = `the member at ${url} is too old for undo: upgrade it, or give --endpoints a newer one`
+            throw new RaftbaseError('LEVEL_UNSUPPORTED', message, { cause: error })
+          }
+          if (error instanceof ProblemError && error.problem.status < 500) throw error
+          failed.push({ url, error })
+        }
+      }
+      const isReached =
+        this.#identity !== undefined || failed.some(({ error }) => error instanceof ProblemError)
+      if (!isReached || systemClock.monotonicMs() >= deadlineMs) {
+        throw new RaftbaseError('PEER_UNREACHABLE', describeFailed(failed))
+      }
+      await pause()
+    }
+  }
+}
+
+export function isRefusal(error: unknown, code: string): error is ProblemError {
+  return error instanceof ProblemError && error.problem.code === code
+}
+
+/**
+ * Picks the advertised URLs that may get the user's credentials. Behind a tunnel or on another
+ * host, a member's loopback address would lead to whatever runs on this machine.
+ */
+export function usableUrls(
+  nodes: readonly Pick<Node, 'apiUrls' | 'clientUrls'>[],
+  endpoint: string,
+): Pick<Node, 'apiUrls' | 'clientUrls'> {
+  const apiUrls = nodes.flatMap((node) => node.apiUrls)
+  const { port, protocol } = new URL(endpoint)
+  const isSameHost = isLocal(endpoint) && apiUrls.some((url) => URL.parse(url)?.port === port)
+  const isUsable = (url: string): boolean =>
+    (url.startsWith('https:') || url.startsWith(protocol)) && (isSameHost || !isLocal(url))
+  const clientUrls = new Set(nodes.flatMap((node) => node.clientUrls))
+  return { apiUrls: apiUrls.filter(isUsable), clientUrls: [...clientUrls].filter(isUsable) }
+}
+
+function isLocal(url: string): boolean {
+  const host = new URL(url).hostname.replaceAll(/[[\]]/g, '')
+  return host === 'localhost' || isLoopback(host) || isWildcard(host)
+}
+
+function mismatch(): RaftbaseError {
+  return new RaftbaseError(
+    'CLUSTER_MISMATCH',
+    'another cluster answers than the one that --endpoints led to',
+  )
+}
+
+function noClientUrl(failed: readonly Failed[]): unknown {
+  const denied = failed.find(({ error }) => hasCode(error, 'PERMISSION_DENIED'))
+  if (denied !== undefined) return denied.error
+  const isForeign = failed.some(({ error }) => hasCode(error, 'CLUSTER_MISMATCH'))
+  const message = `${describeFailed(failed)}; ${NAME_THE_URL}`
+  return new RaftbaseError(isForeign ? 'CLUSTER_MISMATCH' : 'PEER_UNREACHABLE', message)
+}
+
+function pause(): Promise<void> {
+  return new Promise((resolve) => void systemTimers.after(PAUSE_MS, resolve))
+}
