@@ -77,7 +77,7 @@ export async function printOutcome(to: Outlet, run: () => Promise<Printed>): Pro
 }
 
 /** One line; with `-o json` an object whose `code` is one of docs/errors.md. */
-function describeFailure(error: unknown, { command, output, nodes }: Outlet): string {
+export function describeFailure(error: unknown, { command, output, nodes }: Outlet): string {
   const failure = failureOf(error)
   if (output === 'json') return `${JSON.stringify(failure)}\n`
   const sentence = describeRefusal(failure, nodes?.())

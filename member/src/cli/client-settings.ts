@@ -71,13 +71,16 @@ function parseTimeout(text: string): Parsed<number> {
 }
 
 /** As etcdctl takes them, also without a scheme: what is given for TLS is meant to be used. */
-function parseEndpoint(flags: CommandFlags): (text: string) => Parsed<string> {
+export function parseEndpoint(
+  flags: CommandFlags,
+  reason = 'is no address of a REST API',
+): (text: string) => Parsed<string> {
   const isSecure = ['cacert', 'cert', 'key'].some((name) => flags.isGiven(name))
   return (text) => {
     const parsed = parseAdvertiseUrl(text)
     if (parsed.ok || text.includes('://')) return parsed
     const completed = parseAdvertiseUrl(`${isSecure ? 'https' : 'http'}://${text}`)
     if (completed.ok) return completed
-    return { ok: false, reason: 'is no address of a REST API' }
+    return { ok: false, reason }
   }
 }

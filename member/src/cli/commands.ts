@@ -11,6 +11,7 @@ import { KEY_COMMANDS } from './key-commands.ts'
 import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership-commands.ts'
 import { MIGRATE_COMMAND } from './migrate-command.ts'
 import { SNAPSHOT_COMMANDS } from './snapshot-commands.ts'
+import { UNDO_COMMAND } from './undo-command.ts'
 
 const GROUPS = new Map([
   ['member', 'list the members of a running cluster, and change them'],
@@ -70,6 +71,7 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
       '0 done (also when it was so already), 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
+  UNDO_COMMAND,
   ...SNAPSHOT_COMMANDS,
   ...ARCHIVE_COMMANDS,
   ...BACKUP_COMMANDS,
