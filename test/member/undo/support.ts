@@ -1,14 +1,19 @@
 // Starts clusters to undo in, and runs an undo with a hook where the prompt would be.
 
 import { Buffer } from 'node:buffer'
+import { prefixEnd } from '../../../lib/bytes.ts'
 import { type UndoOptions, undo } from '../../../member/src/undo/undo.ts'
 import { EtcdClient, text } from '../../etcd-api/support/etcd-client.ts'
-import { below, put, revisionOf } from '../../etcd-api/support/operations.ts'
+import { put, revisionOf } from '../../etcd-api/support/operations.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { command } from '../cli/support.ts'
 
 export type Site = Awaited<ReturnType<typeof startSite>>
+
+function below(prefix: string) {
+  return { key: prefix, rangeEnd: prefixEnd(Buffer.from(prefix)) }
+}
 
 export async function startSite(memberCount: number, flags: readonly string[] = []) {
   const cluster = await ProcessCluster.create(memberCount, flags)
