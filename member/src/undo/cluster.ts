@@ -66,7 +66,7 @@ export class Cluster {
       const after = await this.revision()
       const failed = probes.flatMap((probe, i): Failed[] => {
         if (probe.status === 'rejected') return [{ url: urls[i]!, error: probe.reason }]
-        // Clusters that were created with the same flags have the same id, so the revision counts too.
+        // Clusters created with the same flags share their id, so the revision must fit too.
         const { revision } = probe.value
         const isSame =
           this.#hasOwnId(probe.value) && before.revision <= revision && revision <= after.revision

@@ -4,7 +4,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type PointInTime, showPointInTime } from '../../../lib/point-in-time.ts'
-import { fromLease } from '../apply/kv-convert.ts'
+import { fromLease } from '../apply/request.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
 import { MACHINES_PREFIX } from '../client/machine/layout.ts'
 import { RANGE } from '../client/methods.ts'

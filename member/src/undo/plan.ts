@@ -1,5 +1,5 @@
 // Compares two revisions and lists the changes that lead back, without writing anything. The plan
-// holds all its values, so exactly what was shown is written, even if history is compacted meanwhile.
+// holds all its values, so what was shown can be written even after a compaction.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'

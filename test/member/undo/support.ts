@@ -54,7 +54,7 @@ export async function startSite(memberCount: number, flags: readonly string[] = 
       )
     },
     command: (prefix: string, to: number | string, ...more: string[]) =>
-      command('undo', '--endpoints', api, '--prefix', prefix, '--to', String(to), ...more),
+      command('undo', '--endpoints', api, `--prefix=${prefix}`, '--to', String(to), ...more),
     undo: (prefix: string, revision: number, options: Partial<UndoOptions> = {}) =>
       undo({
         access,
