@@ -70,7 +70,6 @@ were created since, and state machines are left alone.
 
 The keys are written in many transactions, and --timeout applies to each. Before the first one, the
 command prints how to resume it. At the end it prints how to take the undo back.`,
-  exitCodes:
-    '0 done or shown, 1 failed or not confirmed, 2 malformed command line, 3 done except for the reported keys',
+  exitCodes: '0 done, 1 failed or not confirmed, 2 malformed command line, 3 done only in part',
   run: async (command, argv) => (await import('./undo.ts')).runUndo(command, argv),
 }
