@@ -115,6 +115,8 @@ function podOf(context: ArchiverContext) {
   return {
     ...toolPodOf(runner, container, [storage, ...access]),
     restartPolicy: 'Always',
+    // The archiver needs five seconds. As PID 1, it misses a signal that comes while Node.js starts.
+    terminationGracePeriodSeconds: 10,
     tolerations: [...tolerations, ...moves],
     ...defined({ priorityClassName: cluster.spec.scheduling.priorityClassName }),
   }

@@ -8,7 +8,7 @@ import { Plugin } from '../../plugin/support/plugin.ts'
 import { hasS3Server, S3_BUCKET, S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
-import { apply, kubectl } from '../support/kubectl.ts'
+import { apply, kubectl, listObjects } from '../support/kubectl.ts'
 import { condition, RaftCluster } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 import { startS3Pod, stopS3Pod } from '../support/s3-pod.ts'
@@ -16,6 +16,7 @@ import { startS3Pod, stopS3Pod } from '../support/s3-pod.ts'
 const NAMESPACE = namespaceOf('archive')
 const IN = `--namespace=${NAMESPACE}`
 const STEP_MS_MAX = 150_000
+const POLL = { timeout: 60_000, interval: 1000 }
 const DRILL = 'Get deleted keys back'
 
 const demo = RaftCluster.named(NAMESPACE, 'demo', 3)
@@ -67,8 +68,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     await Promise.all([
       plugin?.remove(),
       stopS3Pod(NAMESPACE),
-      demo.delete(90_000),
-      earlier.delete(90_000),
+      kubectl(['delete', 'raftclusters,raftbackups', '--all', IN], { timeoutMs: STEP_MS_MAX }),
     ])
   })
 
@@ -88,6 +88,9 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     )
     await demo.becomesReady(STEP_MS_MAX)
     await kubectl(['rollout', 'status', 'deployment/demo-archive', IN])
+    // kubectl exec could choose a pod that is ending.
+    const label = 'raftbase.io/archiver=demo'
+    await expect.poll(() => listObjects(NAMESPACE, 'pods', label), POLL).toHaveLength(1)
     await archiveIs(demo, 'Archiving')
   })
 
@@ -102,9 +105,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     expect(condition(seen, 'ArchiveHealthy')?.message).toContain('STORAGE_UNREACHABLE')
     expect(condition(seen, 'Ready')?.status).toBe('True')
     const events = ['events', IN, '--for=raftcluster/demo', '--types=Warning']
-    await expect
-      .poll(() => kubectl(events), { timeout: 30_000, interval: 1000 })
-      .toContain('ArchiveLate')
+    await expect.poll(() => kubectl(events), POLL).toContain('ArchiveLate')
   })
 
   test('a claim is shared with a backup, and a deleted cluster returns from it', async () => {

@@ -23,7 +23,7 @@ export async function printDiagnostics(namespace: string): Promise<void> {
     '--namespace',
     namespace,
     '--selector',
-    'app.kubernetes.io/name=raftbase',
+    'app.kubernetes.io/name in (raftbase,raftbase-archive)',
     '--tail=100',
     '--prefix',
     '--ignore-errors',
