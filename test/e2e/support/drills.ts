@@ -16,7 +16,10 @@ function shellBlocks(text: string): readonly string[] {
 
 function inNamespace(namespace: string): string {
   // kubectl takes no flags before the name of a plugin.
-  return `kubectl() { command kubectl "$1" --namespace '${namespace}' "\${@:2}"; }`
+  return `kubectl() {
+    if [ "$1" = raftbase ]; then command kubectl "$@" --namespace '${namespace}'
+    else command kubectl --namespace '${namespace}' "$@"; fi
+  }`
 }
 
 /** All at once: what is put in is not replaced again. */

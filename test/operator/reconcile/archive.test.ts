@@ -197,6 +197,24 @@ test('the archiver follows scaling and upgrades, and ignores a lost pod', async 
   expect(JSON.stringify(life.pod)).toContain('http://demo-4.')
 })
 
+test('a renewed certificate and a new cluster id each replace the archiver once', async () => {
+  const life = await Life.running()
+  const edit = {
+    ...ON,
+    tls: { client: { source: 'SelfManaged', mode: 'Mutual', duration: '24h' } },
+  }
+  const updatesWith = async (resourceVersion: string) => {
+    const operator = { uid: 'leaf', isOurs: true, resourceVersion, facts: { trusts: [] } }
+    const { actions } = await life.passes(2, { edit, tls: { leaves: { operator } }, pods: 'none' })
+    return actions.filter((action) => action === UPDATE).length
+  }
+  expect([await updatesWith('1'), await updatesWith('1'), await updatesWith('2')]).toEqual([
+    1, 0, 1,
+  ])
+  life.status = { ...life.status, clusterId: '0123456789abcdef' }
+  expect(await updatesWith('2')).toBe(1)
+})
+
 test('the archiver ends after the members of a hibernating cluster, and returns with them', async () => {
   const life = await Life.running()
   const edit = { ...ON, replicas: 0 }
