@@ -33,8 +33,10 @@ export function readKeyFile(path: string): ArchiveKeys {
   try {
     bytes = readAtMost(path, KEY_FILE_BYTES_MAX)
   } catch (error) {
-    if (decodeKey(path) === undefined) throw unusable(`${path} ${whyUnreadable(codeOf(error))}`)
-    throw unusable('names no file, and looks like a key')
+    // The key itself may have been given in place of its path.
+    const isKey = /(?:[0-9a-f]{64}|[\w+/-]{40}=)$/i.test(path)
+    if (isKey) throw unusable('names no file, and looks like a key')
+    throw unusable(`${path} ${whyUnreadable(codeOf(error))}`)
   }
   if (bytes === undefined) throw unusable(`${path} ${whyUnreadable('EFBIG')}`)
   const keys = parseKeys(bytes)
@@ -69,8 +71,7 @@ function isRawKey(bytes: Uint8Array): boolean {
 }
 
 function decodeKey(text: string): Uint8Array | undefined {
-  // A truncated hex key must not pass for base64.
-  if (/^[0-9a-f]+$/i.test(text)) return text.length === 64 ? Buffer.from(text, 'hex') : undefined
+  if (/^[0-9a-f]{64}$/i.test(text)) return Buffer.from(text, 'hex')
   return /^[\w+/-]{43}=$/.test(text) ? Buffer.from(text, 'base64') : undefined
 }
 
