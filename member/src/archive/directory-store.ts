@@ -94,8 +94,12 @@ export class DirectoryStore implements ArchiveStore {
         this.#context.signal.throwIfAborted()
         sizeBytes += chunk.length
       })
-      // If the name is taken, its writer may have been killed before this fsync.
-      await giveName(temporary, path).finally(() => this.#fs.flushDirectory(folder))
+      try {
+        await giveName(temporary, path)
+      } finally {
+        // If the name is taken, its writer may have been killed before this fsync.
+        await this.#fs.flushDirectory(folder)
+      }
       return sizeBytes
     } catch (error) {
       throw error === sourceError ? error : this.#failure(error, path, whyUnwritable)

@@ -107,9 +107,9 @@ test.each([[[]], [[OTHER_KEY]]])(
 )
 
 test('each file is encrypted under its own key', async () => {
-  const payload = async () =>
-    (await buffer(seal([CONTENT], { name, keys: [KEY] }))).subarray(65, -16)
-  expect(await payload()).not.toEqual(await payload())
+  const first = await buffer(seal([CONTENT], { name, keys: [KEY] }))
+  const second = await buffer(seal([CONTENT], { name, keys: [KEY] }))
+  expect(first.subarray(65, -16)).not.toEqual(second.subarray(65, -16))
 })
 
 test.each([
