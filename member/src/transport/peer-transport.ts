@@ -204,6 +204,7 @@ export class PeerTransport implements Transport {
 
   sendToNode(to: MemberId, message: NodeMessage): boolean {
     const peer = this.#peers.get(to)
+    if (message.type === 'ClockReading' && peer?.readsClocks !== true) return false
     if (peer === undefined || !peer.isOpen) {
       this.#metricsOf(peer).dropped('notConnected')
       return false

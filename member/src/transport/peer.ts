@@ -111,6 +111,11 @@ export class Peer {
     return this.#dialledHashScheme === this.#options.self.hashScheme
   }
 
+  /** Every release that names a hash scheme also understands a `ClockReading`. */
+  get readsClocks(): boolean {
+    return this.isOpen && this.#dialledHashScheme !== undefined
+  }
+
   /** The URL of the open link, or the next to be tried; undefined when it has none. */
   get url(): string | undefined {
     return this.#dialled === undefined ? this.#nextUrl : this.#dialledUrl

@@ -98,7 +98,17 @@ export interface HashWanted {
   readonly term: Term
 }
 
+/** Asks for a peer's wall clock, or answers. clock.proto describes the fields. */
+export interface ClockReading {
+  readonly type: 'ClockReading'
+  readonly question: number
+  readonly echo: number
+  readonly wallMs: number
+  readonly agreedMs: number
+}
+
 export type NodeMessage =
+  | ClockReading
   | Forward
   | ForwardRefused
   | LeaseAsk

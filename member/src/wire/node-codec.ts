@@ -12,6 +12,7 @@ import type {
   MemberTold,
   NodeMessage,
 } from '../transport/transport.ts'
+import { readClockReading, writeClockReading } from './clock.gen.ts'
 import * as comparison from './comparison.gen.ts'
 import { readLeaseAsk, readLeaseTold, writeLeaseAsk, writeLeaseTold } from './leasing.gen.ts'
 import { readNested, writeUint } from './log-codec.ts'
@@ -57,6 +58,8 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
       return encodeBody(0x3a, (w) => comparison.writeHashReport(w, message))
     case 'HashWanted':
       return encodeBody(0x42, (w) => comparison.writeHashWanted(w, message))
+    case 'ClockReading':
+      return encodeBody(0x4a, (w) => writeClockReading(w, message))
     default:
       return unreachable(message)
   }
@@ -91,6 +94,7 @@ const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
   [0x32, readMemberTold],
   [0x3a, (r) => ({ type: 'HashReport', ...comparison.readHashReport(r) })],
   [0x42, (r) => ({ type: 'HashWanted', ...comparison.readHashWanted(r) })],
+  [0x4a, (r) => ({ type: 'ClockReading', ...readClockReading(r) })],
 ])
 
 function readMemberAsk(r: Reader): MemberAsk {

@@ -446,7 +446,7 @@ describe('snapshots', () => {
   })
 
   test('of a newer format are refused as such, not as damage', () => {
-    expect(() => restore(Buffer.from([2, 0, 0, 0, 0x08, 2]))).toThrow(
+    expect(() => restore(Buffer.from([2, 0, 0, 0, 0x08, 3]))).toThrow(
       expect.objectContaining({ code: 'SNAPSHOT_REFUSED' }),
     )
   })

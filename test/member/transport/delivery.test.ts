@@ -64,6 +64,12 @@ test('everything queued for a peer in one turn leaves in one write', async () =>
   expect(writes).toBe(1)
 })
 
+test('a peer that introduces itself as 0.2.0 does is not sent clock readings', async () => {
+  const [a, b] = await startCluster(2)
+  const reading = { type: 'ClockReading', question: 1, echo: 0, wallMs: 1, agreedMs: 0 } as const
+  expect(a!.transport.sendToNode(b!.id, reading)).toBe(false)
+})
+
 test('an append of a megabyte reaches two peers byte for byte', async () => {
   const [a, b, c] = await startCluster(3)
   const entries = entriesOf(4, 256 * 1024)

@@ -248,6 +248,11 @@ function theirPeerMessage(message: PeerMessage): Record<string, unknown> {
 }
 
 function theirNodeMessage(message: NodeMessage): Record<string, unknown> {
+  if (message.type === 'ClockReading') {
+    const { type: _type, ...fields } = message
+    const value = Object.fromEntries(Object.entries(fields).map(([name, n]) => [name, BigInt(n)]))
+    return { body: { case: 'clockReading', value } }
+  }
   if (message.type === 'HashWanted') {
     return { body: { case: 'hashWanted', value: { term: BigInt(message.term) } } }
   }

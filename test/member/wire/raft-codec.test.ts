@@ -93,7 +93,7 @@ describe('what is encoded is decoded again', () => {
       seen.add(nodeMessage.type)
       expect(decodeNodeMessage(encodeNodeMessage(nodeMessage))).toEqual(nodeMessage)
     }
-    expect(seen.size).toBe(21)
+    expect(seen.size).toBe(22)
   })
 })
 

@@ -189,6 +189,10 @@ export function randomNodeMessage(prng: Prng): NodeMessage {
 function randomHashMessage(prng: Prng): NodeMessage {
   const term = randomUint(prng)
   if (prng.next(3) === 0) return { type: 'HashWanted', term }
+  if (prng.next(3) === 0) {
+    const times = { wallMs: randomUint(prng), agreedMs: randomUint(prng) }
+    return { type: 'ClockReading', question: term, echo: randomUint(prng), ...times }
+  }
   const own = { hash: randomId(prng), isCopy: prng.next(2) === 0, restMs: randomUint(prng) }
   return { type: 'HashReport', term, number: randomUint(prng), index: randomUint(prng), ...own }
 }

@@ -2,10 +2,11 @@
 // batch when a timestamp is due. Timestamps need no entries of their own, so an idle log stays idle.
 
 import type { Clock } from '../../../../lib/clock.ts'
-import { isFinalize, RequestEncoder, TIME_LEVEL } from '../../apply/request.ts'
+import { isFinalize, RequestEncoder, requestIn, TIME_LEVEL } from '../../apply/request.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
 import type { ProposeResult } from '../../raft/ready.ts'
+import type { ClusterClock } from './cluster-clock.ts'
 
 const STAMP_INTERVAL_MS = 10
 
@@ -13,7 +14,7 @@ interface StamperOptions {
   readonly raft: RawNode
   readonly applier: { readonly stateMachine: StateMachine }
   readonly clock: Clock
-  readonly clusterClock: { nowMs(): number }
+  readonly clusterClock: ClusterClock
 }
 
 export class Stamper {
@@ -38,7 +39,7 @@ export class Stamper {
     // The state ignores earlier timestamps, so the request that raises the level needs its own.
     const finalizes = level < TIME_LEVEL && batch.some(isFinalize)
     if (!isDue && !finalizes) return raft.propose(batch)
-    const timeMs = clusterClock.nowMs()
+    const timeMs = clusterClock.nowMs(this.#inheritedStampMs())
     const result = raft.propose(
       batch.map((data, i) => (i === 0 || finalizes ? this.#encoder.stamp(data, timeMs) : data)),
     )
@@ -47,5 +48,17 @@ export class Stamper {
       this.#stampedAtMs = nowMs
     }
     return result
+  }
+
+  /** A new leader may not have applied the last timestamp of its predecessor yet. */
+  #inheritedStampMs(): number | undefined {
+    const { raft, applier } = this.#options
+    const { appliedIndex } = applier.stateMachine
+    if (raft.term === this.#stampedTerm || raft.termAt(appliedIndex) === undefined) return undefined
+    for (const { data } of raft.entriesAfter(appliedIndex).toReversed()) {
+      const timeMs = requestIn(data)?.timeMs ?? 0
+      if (timeMs !== 0) return timeMs
+    }
+    return undefined
   }
 }
