@@ -10,7 +10,8 @@ const LIMITS: readonly (readonly [
   values: readonly (number | string)[],
 ])[] = [
   ['node/requests/forward-filter.ts', 'WINDOW', [64, 300]],
-  ['node/requests/forward-filter.ts', 'ENDED_MAX', [1, 5]],
+  // The filter is only safe while this covers a peer's restarts within one term.
+  ['node/requests/forward-filter.ts', 'ENDED_MAX', [2, 5]],
   ['node/loop/persister.ts', 'QUEUE_MAX', [1, 3]],
   ['node/loop/persister.ts', 'MESSAGES_MAX', [5, 50]],
   ['node/loop/applier.ts', 'CHECKPOINT_BYTES', [200, 4000]],
