@@ -44,7 +44,7 @@ function calmPlan(options: ScenarioOptions): Plan {
   return {
     seed,
     members,
-    settings: { ...base, segmentBytes: 64 * 1024, ...settings },
+    settings: { ...base, segmentBytes: 64 * 1024, clockIntervalMs: 0, ...settings },
     electionMs: ELECTION_MS,
     diskSpeed: { flushMs: 1, changeMs: 0.2 },
     turnMs: 0.01,

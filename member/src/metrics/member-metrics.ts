@@ -1,7 +1,7 @@
 // The metrics of everything below the front ends: consensus, log, state, links. Counted where it happens; what is a
 // property of the state is read when it is scraped.
 
-import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
+import type { Counter, Gauge, Histogram, Registry } from '../../../lib/metrics.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
 import type { CountedEvent, NodeObserver, NodeStatus, StateCheckResult } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
@@ -28,6 +28,7 @@ export class NodeMetrics implements NodeObserver {
   readonly #writtenBytes: Counter
   readonly #appliedEntries: Counter
   readonly #leaderChanges: Counter
+  readonly #clockSkew: Gauge
   readonly #stateChecks: Readonly<Record<StateCheckResult, Counter>>
 
   constructor(registry: Registry) {
@@ -49,6 +50,11 @@ export class NodeMetrics implements NodeObserver {
       name: 'raftbase_raft_leader_changes_total',
       help: 'How often this member saw another leader.',
     })
+    this.#clockSkew = registry.gauge({
+      name: 'raftbase_node_clock_skew_seconds',
+      help: 'How far the clock of this member is ahead of the cluster time.',
+    })
+    this.#clockSkew.set(0)
     const checks = registry.counterFamily({
       name: 'raftbase_node_state_checks_total',
       help: 'Comparisons of the state with the other members, by result.',
@@ -83,6 +89,10 @@ export class NodeMetrics implements NodeObserver {
 
   stateChecked(result: StateCheckResult): void {
     this.#stateChecks[result].increment()
+  }
+
+  clockCompared(skewMs: number): void {
+    this.#clockSkew.set(skewMs / 1000)
   }
 
   proposalFailed(): void {

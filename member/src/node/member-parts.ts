@@ -19,6 +19,7 @@ import { Publisher } from './cluster/publisher.ts'
 import { Reads } from './requests/reads.ts'
 import type { Requests } from './requests/requests.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
+import { ClusterClock } from './time/cluster-clock.ts'
 import { Ticker } from './loop/ticker.ts'
 
 export interface Queues {
@@ -87,6 +88,7 @@ type DriverSurroundings =
   | 'raft'
   | 'transport'
   | 'clock'
+  | 'clusterClock'
   | 'timers'
   | 'log'
   | 'batchBytesMax'
@@ -109,6 +111,14 @@ export function createDriver(
     origin,
     beatsAtOnce: options.beatsAtOnce === true,
     raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
+    clusterClock: new ClusterClock({
+      clock,
+      transport,
+      log,
+      stateMachine: () => member.applier.stateMachine,
+      intervalMs: settings.clockIntervalMs,
+      onSkew: (skewMs) => options.metrics?.clockCompared(skewMs),
+    }),
     transport,
     clock,
     timers,

@@ -47,6 +47,8 @@ export interface NodeSettings {
   readonly autoCompaction: AutoCompaction
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
+  /** How often the peers' clocks are read. With 0, the cluster time is the own clock. */
+  readonly clockIntervalMs: number
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
   readonly knownLevel: number
@@ -127,6 +129,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     },
     changes: user.changes ?? { learnersMax: 1, isStrict: true, isManaged: false },
     stateCheck: user.stateCheck ?? { intervalMs: 0, checksAtStart: false },
+    clockIntervalMs: 2000,
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,

@@ -299,6 +299,8 @@ export interface NodeObserver {
   /** A write has ended before its entry was applied. */
   proposalFailed(): void
   stateChecked(result: StateCheckResult): void
+  /** The own clock is so far ahead of the cluster time. */
+  clockCompared(skewMs: number): void
   snapshotSaved(durationMs: number): void
   count(event: CountedEvent, times?: number): void
 }

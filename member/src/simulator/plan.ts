@@ -250,6 +250,8 @@ function drawSettings(prng: Prng, heartbeatMs: number, electionMs: number): Node
     // The level is raised where the plan says so.
     knownLevel: 0,
     raisesNewCluster: false,
+    // More messages would change what every recorded seed does. Scenarios test the exchange.
+    clockIntervalMs: 0,
     segmentBytes: pick(prng, [16, 32, 64]) * KIB,
     tailBytesMax: () => tailBytes,
     batchBytesMax: pick(prng, [256, 4 * KIB, 1024 * KIB]),

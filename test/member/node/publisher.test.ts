@@ -21,11 +21,12 @@ const OWN: MemberRecord = {
 
 function scene(recorded: MemberRecord | undefined) {
   const timers = new ManualTimers()
-  const cluster = { recorded }
+  const cluster = { recorded, lacksLineage: false }
   const attempts: { readonly request: MemberRecord; end(taken?: boolean): Promise<void> }[] = []
   const publisher = new Publisher({
     record: OWN,
     recorded: () => cluster.recorded,
+    lacksLineage: () => cluster.lacksLineage,
     propose: (request) => {
       const { promise, resolve, reject } = Promise.withResolvers<void>()
       attempts.push({
@@ -114,4 +115,14 @@ test('a stop ends its attempts, also when one is under way', async () => {
   expect(other.timers.count).toBe(1)
   other.publisher.stop()
   expect(other.timers.count).toBe(0)
+})
+
+test('a member whose record is up to date publishes once if the cluster lacks a lineage', async () => {
+  const { timers, cluster, attempts, publisher } = scene(OWN)
+  cluster.lacksLineage = true
+  publisher.wake()
+  cluster.lacksLineage = false
+  await attempts[0]!.end(true)
+  timers.advance(RETRY_MS)
+  expect(attempts).toHaveLength(1)
 })

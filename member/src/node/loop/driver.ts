@@ -36,6 +36,7 @@ import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
 import { RequestCarrier } from '../requests/request-carrier.ts'
 import type { Snapshotter } from '../snapshots/snapshotter.ts'
+import type { ClusterClock } from '../time/cluster-clock.ts'
 import { Stamper } from '../time/stamper.ts'
 import type { Ticker } from './ticker.ts'
 import { logTrace } from './trace-log.ts'
@@ -61,6 +62,7 @@ export interface DriverOptions {
   readonly beforeInstall: () => Promise<void>
   readonly ticker: Ticker
   readonly clock: Clock
+  readonly clusterClock: ClusterClock
   readonly timers: Timers
   readonly log: Logger
   /** Bytes of requests proposed or carried in one go. */
@@ -93,7 +95,7 @@ export class Driver implements TransportHandler {
   readonly #disk: DiskWatch
   readonly #requests: RequestCarrier
   readonly #stamper: Stamper
-  readonly clusterClock: { nowMs(): number }
+  readonly clusterClock: ClusterClock
   #scheduled = false
   /** Whether the core was already given the elapsed time for the scheduled turn. */
   #isTimeSeen = false
@@ -118,8 +120,8 @@ export class Driver implements TransportHandler {
     const { flushSlowMs, flushHungMs, unappliedBytesMax: unstoredBytesMax } = options
     const [persister, raft] = [this.#persister, this.#raft]
     this.#disk = new DiskWatch({ persister, raft, flushSlowMs, flushHungMs, unstoredBytesMax })
-    this.clusterClock = { nowMs: () => Math.max(1, Math.floor(options.clock.wallMs())) }
-    this.#stamper = new Stamper({ ...options, clusterClock: this.clusterClock })
+    this.clusterClock = options.clusterClock
+    this.#stamper = new Stamper(options)
     this.#requests = new RequestCarrier({
       ...options,
       disk: this.#disk,
@@ -228,6 +230,7 @@ export class Driver implements TransportHandler {
       this.#beforeInput()
       if (message.type === 'Forward') this.#requests.onForward(from, message)
       else if (message.type === 'ForwardRefused') this.#requests.onRefused(message)
+      else if (message.type === 'ClockReading') this.clusterClock.onReading(from, message)
       else if (message.type === 'LeaseAsk') this.#options.leases().onAsk(from, message)
       else if (message.type === 'LeaseTold') this.#options.leases().onTold(message)
       else if (message.type === 'HashReport' || message.type === 'HashWanted')
@@ -243,6 +246,7 @@ export class Driver implements TransportHandler {
 
   onPeerReconnected(peer: MemberId): void {
     this.#guard(() => {
+      this.clusterClock.onConnected(peer)
       if (this.#options.beatsAtOnce === true) {
         this.#beforeInput()
         this.#raft.beatEarly()
@@ -307,6 +311,7 @@ export class Driver implements TransportHandler {
       this.#lastSweepMs = nowMs
       proposals.sweep(nowMs)
       reads.sweep(nowMs)
+      this.clusterClock.tick(nowMs)
     }
     this.#checkDisk(nowMs)
     if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnasked) this.#schedule()
