@@ -24,6 +24,7 @@ import { registerOpenApi } from './routes/openapi.ts'
 import type { RestAppOptions, Services } from './plugin.ts'
 import { logRoutes } from './routes/log.ts'
 import { maintenanceRoutes } from './routes/maintenance.ts'
+import { revisionRoutes } from './routes/revision.ts'
 import { statusRoutes } from './routes/status.ts'
 import { escapeForRouter, parseQuery, pathTemplate } from './target.ts'
 import { SCHEMA_CONTROLLER } from './validation.ts'
@@ -40,6 +41,7 @@ const ROUTE_PLUGINS = [
   maintenanceRoutes,
   prefixRoutes,
   keyRoutes,
+  revisionRoutes,
   consoleRoutes,
 ]
 
