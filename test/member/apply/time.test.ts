@@ -35,6 +35,7 @@ function writtenAt(times: readonly number[]): StateMachine {
 
 const bytesOf = (machine: StateMachine) => Buffer.concat([...machine.capture().chunks()])
 const found = (revision: number) => ({ kind: 'found', revision })
+const userOf = (revision: number) => `é${revision >> 1}`.padEnd(revision % 99 ? 5000 : 9000)
 
 function hashOf(machine: StateMachine): string {
   for (const slices = hashState(machine); ; ) {
@@ -108,7 +109,6 @@ test('a member that starts from a snapshot goes on with the same table', () => {
 test('the table keeps the newest 8 MiB, also when it is rebuilt from its bytes', () => {
   const store = { revision: 3000 }
   let table = new RevisionTable(store)
-  const userOf = (revision: number) => `é${revision >> 1}`.padEnd(revision % 99 ? 5000 : 9000)
   for (let revision = 2; revision <= store.revision; revision++) {
     table.record(revision, 10 * revision, userOf(revision))
     if (revision !== 2900) continue
