@@ -21,6 +21,7 @@ import { BackupFailure } from '../backup/failure.ts'
 import type { LogPage, LogRequest } from '../node/log-page.ts'
 import type { ClusterAccess, Failed } from '../rest-client/cluster-client.ts'
 import { MemberClient, ProblemError } from '../rest-client/member-client.ts'
+import { sharedLookup } from '../transport/socket.ts'
 import { fetchPage, HEAD_ONLY, type PageCall, whyNoPage } from './member-log.ts'
 import type { ArchiveSource, BaseOffer } from './ports.ts'
 
@@ -60,6 +61,8 @@ interface Round {
 
 export class ClusterLog implements ArchiveSource {
   readonly #closing = new AbortController()
+  /** A lookup cannot be cancelled, so lookups would pile up while the name server is silent. */
+  readonly #lookup = sharedLookup()
   readonly #signal: AbortSignal
   readonly #clock: Clock
   readonly #timers: Timers
@@ -90,7 +93,7 @@ export class ClusterLog implements ArchiveSource {
       tellAtMs: -Infinity,
     }))
     this.#access = access
-    this.#members = new MemberClient({ ...access, timeoutMs: this.#timeoutMs })
+    this.#members = this.#newClient()
     this.#renewedAtMs = clock.monotonicMs()
   }
 
@@ -276,9 +279,13 @@ export class ClusterLog implements ArchiveSource {
     this.#access = { ...before, ...before.rereadCredentials?.() }
     this.#retired?.close()
     this.#retired = this.#members
-    this.#members = new MemberClient({ ...this.#access, timeoutMs: this.#timeoutMs })
+    this.#members = this.#newClient()
     this.#renewedAtMs = this.#clock.monotonicMs()
     return !isDeepStrictEqual(before, this.#access)
+  }
+
+  #newClient(): MemberClient {
+    return new MemberClient({ ...this.#access, timeoutMs: this.#timeoutMs, lookup: this.#lookup })
   }
 
   #throwIfEnded(): void {

@@ -60,6 +60,13 @@ function makingRoomIn(
   }
 }
 
+/** A joining member talks to its first peers until its state has the members. */
+export function setPeers(options: MemberOptions, { members }: StateMachine): void {
+  const { transport, directory, joinPeers = [] } = options
+  const others = [...members.values()].filter(({ id }) => id !== directory.identity.memberId)
+  transport.setPeers(members.size === 0 ? joinPeers : others)
+}
+
 export function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queues {
   const { readsMax, readRetryMs: retryMs } = settings
   return {

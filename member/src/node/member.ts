@@ -56,6 +56,7 @@ import {
   createSnapshotter,
   createTicker,
   type Queues,
+  setPeers,
   withRecovered,
 } from './member-parts.ts'
 import { Membership, type MembershipCall } from './cluster/membership.ts'
@@ -224,7 +225,7 @@ export class Member implements MemberView, ServingMember {
 
   /** Opens the peer listeners and takes part in the cluster. Rejects with ADDRESS_IN_USE. */
   async start(): Promise<void> {
-    this.#setPeers()
+    setPeers(this.#options, this.stateMachine)
     await this.#options.transport.start(this.#gate)
     this.feed.start()
     this.#driver.start()
@@ -418,7 +419,7 @@ export class Member implements MemberView, ServingMember {
 
   #onOutcome(outcome: ApplyOutcome): void {
     this.access.applied(outcome)
-    if (outcome.type === 'memberAttributes') this.#setPeers()
+    if (outcome.type === 'memberAttributes') setPeers(this.#options, this.stateMachine)
     if (outcome.type === 'alarm') this.#changed()
     if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
       this.firstLevel.changed()
@@ -434,17 +435,10 @@ export class Member implements MemberView, ServingMember {
   }
 
   #onConfChanged(): void {
-    this.#setPeers()
+    setPeers(this.#options, this.stateMachine)
     this.membership.changed()
     if (this.stateMachine.removed.has(this.identity.memberId)) this.#onRemoved()
     this.#changed()
-  }
-
-  #setPeers(): void {
-    const { transport, joinPeers = [] } = this.#options
-    const { members } = this.stateMachine
-    const others = [...members.values()].filter(({ id }) => id !== this.identity.memberId)
-    transport.setPeers(members.size === 0 ? joinPeers : others)
   }
 
   /** The cluster goes on without this member: told once, and later than the change itself has left. */

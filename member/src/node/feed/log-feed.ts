@@ -6,9 +6,11 @@ import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Index } from '../../raft/types.ts'
 import type { EncodedEntries, EntryRange } from '../../wal/wal.ts'
 import { ROOT } from '../auth-node.ts'
-import type { ServingMember } from '../facade.ts'
+import type { Access } from '../auth/access.ts'
+import type { FirstLevel } from '../cluster/first-level.ts'
 import { checksumOf, type LogHead, type LogPage, type LogRequest } from '../log-page.ts'
 import type { Driver } from '../loop/driver.ts'
+import type { Requests } from '../requests/requests.ts'
 import type { CallOptions } from '../types.ts'
 import { Yielder } from '../yielder.ts'
 import { LogHold, type LogHoldOptions } from './log-hold.ts'
@@ -25,10 +27,13 @@ const CACHE_MS = 2000
 
 interface LogFeedOptions extends LogHoldOptions {
   readonly driver: Driver
-  readonly member: Pick<
-    ServingMember,
-    'clusterId' | 'clusterTimeMs' | 'requests' | 'access' | 'firstLevel'
-  >
+  readonly member: {
+    readonly clusterId: string
+    readonly requests: Requests
+    readonly access: Access
+    readonly firstLevel: FirstLevel
+    clusterTimeMs(): number
+  }
 }
 
 export class LogFeed {

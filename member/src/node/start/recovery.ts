@@ -58,17 +58,12 @@ export interface Recovered {
 
 /** Rejects with the errors of SnapshotStore and Wal, or METADATA_CORRUPT for a used log without an identity. */
 export async function recover(options: RecoverOptions): Promise<Recovered> {
-  const { directory, fs, settings, clock, log } = options
+  const { directory, settings, clock, log } = options
   const startMs = clock.monotonicMs()
   const yielder = new Yielder(clock, options.timers)
   const { clusterId, memberId } = directory.identity
-  let wal: Wal | undefined = undefined
-  const roomy = makingRoom(fs, async () => (await wal?.dropHeld()) === true)
-  const snapshots = await SnapshotStore.open({
-    fs: roomy,
-    directory: directory.snapshotPath,
-    clusterId,
-  })
+  const { fs, takeRoomFrom } = roomyFileSystem(options.fs)
+  const snapshots = await SnapshotStore.open({ fs, directory: directory.snapshotPath, clusterId })
   const snapshot = await snapshots.newest()
   if (directory.isRestored && snapshot === undefined) {
     throw new RaftbaseError('SNAPSHOT_CORRUPT', 'the snapshot that was restored is missing', {
@@ -82,7 +77,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   const { tailBytesMax } = settings
   const tail = new ReplayedTail({ stateMachine, after: snapshot?.meta, tailBytesMax, log })
   const opened = await openLog(directory, {
-    fs,
+    fs: options.fs,
     directory: directory.logPath,
     identity: { clusterId, memberId },
     after: snapshot?.meta,
@@ -98,19 +93,14 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     onFlush: options.onFlush,
     onFailure: options.onFailure,
   })
-  wal = opened.wal
+  takeRoomFrom(opened.wal)
   // failpoint: await logRecovered
   if (!directory.isInitialized) {
     const begins = directory.isRestored ? (snapshot?.meta.index ?? 0) : 0
     const isUsed = opened.hardState !== undefined || opened.lastIndex > begins
     refuseUsed(directory, isUsed || (snapshot !== undefined && !directory.isRestored))
   }
-  const lives = await Lives.open({
-    fs: roomy,
-    directory: directory.path,
-    fresh: options.origin,
-    log,
-  })
+  const lives = await Lives.open({ fs, directory: directory.path, fresh: options.origin, log })
   if (options.isUnrecorded !== true) await record(directory, lives)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
@@ -133,6 +123,17 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     replayedBytes: tail.appliedBytes,
     stateMachine,
     raftInitial,
+  }
+}
+
+/** Inside `recover`, these closures would keep the first state and the replayed tail alive. */
+function roomyFileSystem(fs: FileSystem): { fs: FileSystem; takeRoomFrom: (wal: Wal) => void } {
+  let opened: Wal | undefined
+  return {
+    fs: makingRoom(fs, async () => (await opened?.dropHeld()) === true),
+    takeRoomFrom(wal) {
+      opened = wal
+    },
   }
 }
 
