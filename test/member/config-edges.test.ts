@@ -43,6 +43,7 @@ test.each<[string, string, string]>([
   ['heartbeat-interval', '200', '201'],
   ['election-timeout', '500', '499'],
   ['election-timeout', '50000', '50001'],
+  ['archive-hold-bytes', '68719476736', '68719476737'],
   ['snapshot-log-bytes', '65536', '65535'],
   ['snapshot-log-bytes', '68719476736', '68719476737'],
   ['quota-backend-bytes', '1', '0.5'],

@@ -70,6 +70,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     heartbeatMs: 100,
     electionMs: 1000,
     snapshotLogBytes: 64 * 1024 * 1024,
+    archiveHoldBytes: 256 * 1024 * 1024,
     quotaBackendBytes: 2 * 1024 * 1024 * 1024,
     memoryLimitBytes: Number.POSITIVE_INFINITY,
     clientMemoryBytes: 256 * 1024 * 1024,

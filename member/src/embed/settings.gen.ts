@@ -88,6 +88,11 @@ export interface MemberSettings {
    */
   readonly snapshotLogBytes?: number | string | undefined
   /**
+   * Most bytes of log that are held for an archiver that is behind; less if the disk is short of space. Takes 0 to
+   * 68719476736 (bytes). Default: 268435456.
+   */
+  readonly archiveHoldBytes?: number | string | undefined
+  /**
    * Bytes of state beyond which writes are refused; negative for no quota. Takes 0 (the default), negative (off),
    * or a number of bytes. Default: 2147483648; less under a memory limit.
    */

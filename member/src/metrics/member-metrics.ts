@@ -181,6 +181,11 @@ export class NodeMetrics implements NodeObserver {
       'Free of the file system that the data is on.',
       (s) => s.disk?.freeBytes,
     )
+    known(
+      'raftbase_wal_held_bytes',
+      'Size of the log segments that are kept only for an archiver.',
+      () => member.serving?.feed.heldBytes,
+    )
   }
 
   #observeAdmission({ admission }: ObservedMember): void {

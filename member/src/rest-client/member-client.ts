@@ -3,6 +3,7 @@
 
 import http from 'node:http'
 import https from 'node:https'
+import type { LookupFunction } from 'node:net'
 import { systemClock } from '../../../lib/clock.ts'
 import type { Nodes, Problem, Status } from '../rest/contract.ts'
 import { objectOf, problemOf, type RestAnswer } from './body.ts'
@@ -58,7 +59,7 @@ export class UnreachableError extends Error {
 }
 
 export class MemberClient {
-  readonly #agent = new http.Agent(POOL)
+  readonly #agent: http.Agent
   readonly #secureAgent: https.Agent
   readonly #timeoutMs: number
   readonly #tls: ClientTls | undefined
@@ -68,12 +69,15 @@ export class MemberClient {
     readonly timeoutMs: number
     readonly tls?: ClientTls
     readonly login?: ClientLogin | undefined
+    readonly lookup?: LookupFunction
   }) {
+    const pool = { ...POOL, lookup: options.lookup }
+    this.#agent = new http.Agent(pool)
     this.#login = options.login
     this.#timeoutMs = options.timeoutMs
     this.#tls = options.tls
     // A CA that the user names is trusted even if it is an intermediate one, as in Go's programs.
-    this.#secureAgent = new https.Agent({ ...POOL, ...options.tls, allowPartialTrustChain: true })
+    this.#secureAgent = new https.Agent({ ...pool, ...options.tls, allowPartialTrustChain: true })
   }
 
   /** What this member says about itself. Rejects when it does not answer in time or not as a member does. */

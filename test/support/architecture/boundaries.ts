@@ -138,7 +138,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/transport/',
-    facade: ['transport.ts', 'peer-transport.ts', 'tls.ts'],
+    facade: ['transport.ts', 'peer-transport.ts', 'tls.ts', 'socket.ts'],
     imports: [LIB, LIMITS, TLS, LISTENER, WIRE, ...RAFT_TYPES],
   },
   {
