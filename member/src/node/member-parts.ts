@@ -19,6 +19,7 @@ import { Publisher } from './cluster/publisher.ts'
 import { Reads } from './requests/reads.ts'
 import type { Requests } from './requests/requests.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
+import { ClusterClock } from './time/cluster-clock.ts'
 import { Ticker } from './loop/ticker.ts'
 
 export interface Queues {
@@ -60,6 +61,13 @@ function makingRoomIn(
   }
 }
 
+/** A joining member talks to its first peers until its state has the members. */
+export function setPeers(options: MemberOptions, { members }: StateMachine): void {
+  const { transport, directory, joinPeers = [] } = options
+  const others = [...members.values()].filter(({ id }) => id !== directory.identity.memberId)
+  transport.setPeers(members.size === 0 ? joinPeers : others)
+}
+
 export function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queues {
   const { readsMax, readRetryMs: retryMs } = settings
   return {
@@ -87,6 +95,7 @@ type DriverSurroundings =
   | 'raft'
   | 'transport'
   | 'clock'
+  | 'clusterClock'
   | 'timers'
   | 'log'
   | 'batchBytesMax'
@@ -109,6 +118,14 @@ export function createDriver(
     origin,
     beatsAtOnce: options.beatsAtOnce === true,
     raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
+    clusterClock: new ClusterClock({
+      clock,
+      transport,
+      log,
+      stateMachine: () => member.applier.stateMachine,
+      intervalMs: settings.clockIntervalMs,
+      onSkew: (skewMs) => options.metrics?.clockCompared(skewMs),
+    }),
     transport,
     clock,
     timers,
