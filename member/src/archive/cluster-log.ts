@@ -144,7 +144,6 @@ export class ClusterLog implements ArchiveSource {
   async #round(request: LogRequest): Promise<Round> {
     if (this.#mustSurvey) await this.#survey()
     this.#throwIfEnded()
-    const rankOf = ({ standing }: Endpoint) => STANDINGS.indexOf(standing)
     const order = this.#endpoints.toSorted((a, b) => rankOf(a) - rankOf(b))
     for (const endpoint of order.slice(1)) void this.#maybeTell(endpoint, request)
     const round = await this.#firstPage(order, request)
@@ -295,6 +294,10 @@ export class ClusterLog implements ArchiveSource {
     const cure = 'start the archiver again'
     throw new BackupFailure('INTERRUPTED', 'the archiver is stopping', { cure, cause })
   }
+}
+
+function rankOf({ standing }: Endpoint): number {
+  return STANDINGS.indexOf(standing)
 }
 
 function clusterOf({ head }: LogPage): string {
