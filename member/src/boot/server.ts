@@ -402,12 +402,7 @@ async function openMember(
     joinPeers: plan.peers,
     electsAtOnce: true,
     beatsAtOnce: true,
-    attributes: {
-      peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
-      clientUrls: config.advertiseClientUrls,
-      apiUrls: config.advertiseApiUrls,
-      version: VERSION,
-    },
+    attributes: attributesOf(config),
     settings: nodeSettings(userSettings(config, live)),
     fs: new DiskFileSystem(),
     diskRoom: () => roomOf(directory.logPath),
@@ -421,6 +416,15 @@ async function openMember(
     log,
   })
   return member
+}
+
+function attributesOf(config: MemberConfig) {
+  return {
+    peerUrls: config.cluster.trustsDataDir ? [] : config.advertisePeerUrls,
+    clientUrls: config.advertiseClientUrls,
+    apiUrls: config.advertiseApiUrls,
+    version: VERSION,
+  }
 }
 
 function transportLimits(config: MemberConfig): typeof DEFAULT_TRANSPORT_LIMITS {

@@ -261,11 +261,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ),
     heartbeatMs: reader.read('heartbeat-interval', HEARTBEAT_MS_DEFAULT, parseHeartbeat),
     electionMs: reader.read('election-timeout', ELECTION_MS_DEFAULT, parseMilliseconds),
-    archiveHoldBytes: reader.read(
-      'archive-hold-bytes',
-      ARCHIVE_HOLD_BYTES_DEFAULT,
-      bytesIn(0, ARCHIVE_HOLD_BYTES_MAX),
-    ),
+    archiveHoldBytes: reader.read('archive-hold-bytes', ARCHIVE_HOLD_BYTES_DEFAULT, parseHoldBytes),
     snapshotLogBytes: reader.read(
       'snapshot-log-bytes',
       SNAPSHOT_LOG_BYTES_DEFAULT,
@@ -479,4 +475,8 @@ function checkDataDir(config: MemberConfig, reader: SettingsReader): void {
   } catch {
     // It does not exist yet, or cannot be looked at: opening it says more.
   }
+}
+
+function parseHoldBytes(text: string) {
+  return bytesIn(0, ARCHIVE_HOLD_BYTES_MAX)(text)
 }
