@@ -204,7 +204,12 @@ test('a renewed certificate and a new cluster id each replace the archiver once'
     tls: { client: { source: 'SelfManaged', mode: 'Mutual', duration: '24h' } },
   }
   const updatesWith = async (resourceVersion: string) => {
-    const operator = { uid: 'leaf', isOurs: true, resourceVersion, facts: { trusts: [] } }
+    const operator = {
+      uid: 'leaf',
+      isOurs: true,
+      resourceVersion,
+      facts: { trusts: [], hosts: [] },
+    }
     const { actions } = await life.passes(2, { edit, tls: { leaves: { operator } }, pods: 'none' })
     return actions.filter((action) => action === UPDATE).length
   }
