@@ -299,6 +299,29 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(await valueField(page).inputValue()).toBe('dots')
   })
 
+  test('usage leads from a prefix to a deleted key, whose versions can be read', async () => {
+    for (let i = 0; i < 11; i++) await put('gone/key', `version ${i}`.padEnd(5000))
+    await put('gone/other', 'small')
+    await fetch(keyUrl('gone/key'), { method: 'DELETE' })
+    const page = await openPage(browser, `${cluster.running[0]!.api}/console/#usage`, PHONE)
+    await card(page, 'Largest').getByRole('button', { name: 'gone/*' }).click()
+    await expectText(card(page, 'Largest'), /gone\/key\s+100%\s+0\s+0 B\s+5\d KiB/)
+    await expectNoSidewaysScrolling(page)
+    await screenshot(page, 'usage-phone')
+    await press(page, 'gone/key')
+    await press(page, 'Older')
+    const versions = page.getByRole('list', { name: 'Versions' })
+    await expectText(versions, /^deleted revision \d+ · .*\d\d:\d\d[^]*created/)
+    await versions.getByText('created').click()
+    expect(await versions.getByRole('textbox').inputValue()).toMatch(/^version 0 /)
+    await expectNoSidewaysScrolling(page)
+    await screenshot(page, 'versions-phone')
+    await press(page, 'Close')
+    await list(page, 'gone/key')
+    await press(page, 'Versions')
+    await expectText(versions, /^deleted/)
+  })
+
   test('it works below the path prefix of a proxy', async () => {
     const { apiPort: port } = cluster.running[0]!
     const proxy = createServer((incoming, outgoing) => {

@@ -5,6 +5,7 @@ import { systemClock, systemTimers } from '../../lib/clock.ts'
 import { Registry } from '../../lib/metrics.ts'
 import { ClusterView, FRESH_MS, ROUND_MS } from '../../member/src/console/cluster-view.ts'
 import { decodeFigures, encodeFigures, figuresOf } from '../../member/src/console/figures.ts'
+import { encodeLoad } from '../../member/src/console/peer-load.ts'
 import { LEADERSHIPS_MAX, LeaderHistory } from '../../member/src/console/leader-history.ts'
 import { Traffic } from '../../member/src/console/traffic.ts'
 import { admissionLimits } from '../../member/src/config/limits.ts'
@@ -130,6 +131,20 @@ describe('the figures of peers', () => {
     }
     return { view, sent, pass }
   }
+
+  test('load is collected once for all who ask, without silent peers or malformed samples', async () => {
+    const { view, sent, pass } = follower(1)
+    const loads = Promise.all([view.loadOfPeers(), view.loadOfPeers()])
+    const samples = [{ key: 'a\u00ff', user: 'anna', isWrite: true, perSecond: 2 }]
+    expect(view.received(B, encodeLoad(samples))).toBe(true)
+    expect(view.received(C, Buffer.from('[["YQ==","",true,-1]]'))).toBe(false)
+    pass(500)
+    expect([sent, ...(await loads)[1]]).toEqual([
+      [B, C],
+      [B, samples],
+    ])
+    expect((await follower(0).view.loadOfPeers()).size).toBe(0)
+  })
 
   test('peers are asked once for all pages, and a silent one delays the answer by one round', async () => {
     const { view, sent, pass } = follower(1)

@@ -5,10 +5,17 @@ import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { NodeInfo, NodeStatus } from '../node/types.ts'
-import type { MemberView } from '../node/facade.ts'
+import type { MemberNode, MemberView } from '../node/facade.ts'
 import type { MemberId } from '../raft/types.ts'
-import { decodeFigures, encodeFigures, figuresOf } from './figures.ts'
+import {
+  decodeFigures,
+  encodeFigures,
+  encodeLoadQuestion,
+  figuresOf,
+  isLoadQuestion,
+} from './figures.ts'
 import { LeaderHistory } from './leader-history.ts'
+import { encodeLoad, isLoad, type LoadOfPeers, PeerLoad } from './peer-load.ts'
 import type { ConsoleState, Figures, MemberState } from './state.ts'
 import { LATENCY_BOUNDS_MS, Traffic } from './traffic.ts'
 
@@ -29,7 +36,7 @@ export interface PeerLinks {
 }
 
 interface ClusterViewOptions {
-  readonly node: MemberView
+  readonly node: MemberView & Partial<Pick<MemberNode, 'serving'>>
   readonly electionMs: number
   readonly clock: Clock
   readonly timers: Timers
@@ -45,6 +52,7 @@ export class ClusterView {
   readonly traffic = new Traffic()
   readonly #options: ClusterViewOptions
   readonly #history: LeaderHistory
+  readonly #peerLoad: PeerLoad
   readonly #startedAtMs: number
   /** The last figures of each peer, and when they came. */
   readonly #told = new Map<MemberId, { readonly figures: Figures; readonly atMs: number }>()
@@ -55,6 +63,7 @@ export class ClusterView {
   constructor(options: ClusterViewOptions) {
     this.#options = options
     this.#history = new LeaderHistory(options)
+    this.#peerLoad = new PeerLoad(options.timers)
     this.#startedAtMs = options.clock.monotonicMs()
     options.node.onChange(() => this.#noteLeader())
   }
@@ -64,15 +73,20 @@ export class ClusterView {
     this.#links = links
   }
 
-  /** A frame of a peer: a question if it is empty, else figures. Returns false for bytes that are neither. */
+  /** Takes a peer's question, figures or load samples. Returns false for anything else. */
   received(from: MemberId, payload: Uint8Array): boolean {
     if (payload.length === 0) {
       const figures = this.#ownFigures(this.#options.node.status())
       this.#links?.sendFigures(from, encodeFigures(figures))
       return true
     }
+    if (isLoad(payload)) return this.#peerLoad.received(from, payload)
     const figures = decodeFigures(payload)
     if (figures === undefined) return false
+    if (isLoadQuestion(payload)) {
+      const samples = this.#options.node.serving?.requests.load.samples() ?? []
+      this.#links?.sendFigures(from, encodeLoad(samples))
+    }
     this.#told.set(from, { figures, atMs: this.#options.clock.monotonicMs() })
     const round = this.#round
     if (round?.awaited.delete(from) === true && round.awaited.size === 0) round.over.resolve()
@@ -103,23 +117,35 @@ export class ClusterView {
     }
   }
 
+  /** Resolves with the load samples of the peers that answer within half a second. */
+  loadOfPeers(): Promise<LoadOfPeers> {
+    const question = encodeLoadQuestion(this.#ownFigures(this.#options.node.status()))
+    return this.#peerLoad.collect(() => this.#sendToPeers(question))
+  }
+
+  /** Returns the peers that the payload was queued for. */
+  #sendToPeers(payload: Uint8Array): readonly MemberId[] {
+    const { peers, featureLevel } = this.#options.node.status()
+    if (featureLevel < FIGURES_LEVEL) return []
+    return peers
+      .filter(({ id, connected }) => connected && this.#links?.sendFigures(id, payload))
+      .map(({ id }) => id)
+  }
+
   #askPeers(): Promise<void> {
     const { node, clock, timers } = this.#options
     const nowMs = clock.monotonicMs()
     if (this.#round !== undefined && nowMs - this.#round.beganAtMs < ROUND_MS) {
       return this.#round.over.promise
     }
-    const { peers, featureLevel } = node.status()
+    const { peers } = node.status()
     for (const id of this.#told.keys()) {
       if (!peers.some((peer) => peer.id === id)) this.#told.delete(id)
     }
-    const asked = peers.filter(
-      ({ id, connected }) =>
-        featureLevel >= FIGURES_LEVEL && connected && this.#links?.sendFigures(id, EMPTY_BYTES),
-    )
+    const asked = this.#sendToPeers(EMPTY_BYTES)
     if (asked.length === 0) return Promise.resolve()
     const over = Promise.withResolvers<void>()
-    this.#round = { beganAtMs: nowMs, awaited: new Set(asked.map(({ id }) => id)), over }
+    this.#round = { beganAtMs: nowMs, awaited: new Set(asked), over }
     timers.after(ROUND_MS, over.resolve)
     return over.promise
   }

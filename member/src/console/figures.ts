@@ -31,6 +31,16 @@ export function encodeFigures(figures: Figures): Uint8Array {
   return Buffer.from(JSON.stringify(figures))
 }
 
+/** The question for load samples rides on figures, so that a member of 0.2.0 can ignore it. */
+export function encodeLoadQuestion(figures: Figures): Uint8Array {
+  return Buffer.from(JSON.stringify({ ...figures, wantsLoad: true }))
+}
+
+export function isLoadQuestion(bytes: Uint8Array): boolean {
+  const told = parse(bytes)
+  return isObject(told) && told['wantsLoad'] === true
+}
+
 /** Undefined for bytes that are no figures. */
 export function decodeFigures(bytes: Uint8Array): Figures | undefined {
   const told = bytes.length > FIGURES_BYTES_MAX ? undefined : parse(bytes)
@@ -57,7 +67,7 @@ export function decodeFigures(bytes: Uint8Array): Figures | undefined {
   }
 }
 
-function parse(bytes: Uint8Array): unknown {
+export function parse(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString())
   } catch {
@@ -69,7 +79,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-function isCount(value: unknown): value is number {
+export function isCount(value: unknown): value is number {
   return typeof value === 'number' && Number.isFinite(value) && value >= 0
 }
 

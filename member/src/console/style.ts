@@ -21,9 +21,9 @@ body {
   margin: 0; background: var(--page); color: var(--text);
   font: 14px/1.45 system-ui, -apple-system, "Segoe UI", Roboto, sans-serif; font-variant-numeric: tabular-nums;
 }
-h1, h2, p, dl, dd, ol, ul { margin: 0; padding: 0; }
+h1, h2, h3, p, dl, dd, ol, ul { margin: 0; padding: 0; }
 h1 { font-size: 19px; line-height: 1.3; }
-h2 { font-size: 14px; }
+h2, h3 { font-size: 14px; }
 h2 span { font-weight: 400; }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; }
 input:focus-visible, textarea:focus-visible { outline-offset: -1px; }
@@ -70,7 +70,7 @@ label input, label .muted { font-weight: 400; }
 .badge { display: inline-block; padding: 1px 9px; border-radius: 10px; font-size: 12.5px; font-weight: 600; white-space: nowrap; color: var(--tone, var(--muted)); background: color-mix(in srgb, var(--tone, var(--muted)) 11%, var(--card)); }
 .badge.leader { --tone: var(--accent); }
 
-.dashboard, .overview, .card, .editor form, .value { display: grid; grid-template-columns: minmax(0, 1fr); gap: 16px; align-content: start; }
+.dashboard, .overview, .usage, .versions, .card, .editor form, .value { display: grid; grid-template-columns: minmax(0, 1fr); gap: 16px; align-content: start; }
 .card { gap: 12px; padding: 16px 20px; background: var(--card); border: 1px solid var(--line); border-radius: 10px; }
 .old .overview, .old .facts { opacity: .55; filter: grayscale(1); }
 
@@ -130,6 +130,18 @@ tr > :last-child { padding-right: 0; }
 .value { gap: 4px; }
 .value .tools { gap: 0; }
 .value .grow { min-width: 9em; }
+.versions { gap: 6px; margin-top: 8px; overflow-wrap: anywhere; }
+.versions ol { list-style: none; }
+.versions li { padding-block: 7px; border-top: 1px solid var(--line); }
+.versions summary { cursor: pointer; }
+.versions .preview { display: block; white-space: nowrap; }
+.versions .preview, .deletion { margin-left: 15px; }
+
+.usage thead th:first-child { width: 42%; }
+.usage thead th:nth-child(n + 2):nth-child(-n + 4) { width: 12%; }
+.usage tbody :is(th, td) { padding-block: 4px; }
+.usage tbody button { margin-left: -8px; font-weight: 400; text-align: left; }
+.usage .bar { margin-top: 0; fill: var(--accent); }
 
 .login { max-width: 380px; margin: 10vh auto 0; padding: 28px; gap: 14px; }
 dialog { width: min(440px, 100vw - 32px); padding: 20px; color: inherit; background: var(--card); border: 1px solid var(--line); border-radius: 10px; }
@@ -166,7 +178,8 @@ dialog .actions { justify-content: end; }
   tbody tr { display: grid; grid-template-columns: 1fr 1fr; gap: 8px 16px; padding-block: 12px; }
   tbody tr:last-child { padding-bottom: 0; }
   th, td { padding: 0; }
-  td[colspan] { grid-column: 1 / -1; }
+  .usage tbody tr { grid-template-columns: repeat(4, minmax(0, 1fr)); gap: 0 10px; padding-block: 4px; }
+  td[colspan], .usage tbody th { grid-column: 1 / -1; }
   td[data-column]:not([data-column="Role"])::before { content: attr(data-column); display: block; color: var(--muted); font-size: 12.5px; }
   .changes { grid-template-columns: auto 1fr; max-height: 320px; }
   .changes li > :last-child { grid-column: 1 / -1; margin-bottom: 4px; }

@@ -12,15 +12,15 @@ import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../
 import type { CallOptions } from '../node/types.ts'
 import { parseAuthorization } from './authorization.ts'
 import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
-import { KV_PREFIX, percentDecode } from './target.ts'
+import { percentDecode } from './target.ts'
 
 const FIRST_KEY = new Uint8Array(1)
 
 interface Asked {
   readonly rule: AccessRule
   readonly request: IncomingMessage
-  /** Undecoded. */
-  readonly path: string
+  /** The key in the path, still percent-encoded. It is empty for a route without one. */
+  readonly encodedKey: string
   /** Throws where the query is malformed. */
   readonly query: () => ReadonlyMap<string, string>
 }
@@ -86,7 +86,7 @@ export class RequestAccess {
   }
 }
 
-function needOf({ rule, path, query }: Asked): Need {
+function needOf({ rule, encodedKey, query }: Asked): Need {
   const { needs } = rule
   if (needs === 'root') return ROOT
   if (needs === 'user' || needs === 'nothing') return USER
@@ -96,7 +96,7 @@ function needOf({ rule, path, query }: Asked): Need {
       const key = prefix.length === 0 ? FIRST_KEY : prefix
       return { type: 'read', key, rangeEnd: prefixEnd(prefix) }
     }
-    const key = percentDecode(path.slice(KV_PREFIX.length), 'key')
+    const key = percentDecode(encodedKey, 'key')
     return key.length === 0 ? USER : { type: needs === 'readKey' ? 'read' : 'write', key }
   } catch {
     // The handler meets the same mistake, and tells a user of it.

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import { type FastifyInstance, fastify } from 'fastify'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { ByteBudget } from '../budget/byte-budget.ts'
+import type { SlowRequests } from '../node/usage/slow-requests.ts'
 import { addAuthHooks } from './auth-hooks.ts'
 import { clientErrorText } from './client-error.ts'
 import { clusterRoutes } from './routes/cluster.ts'
@@ -13,10 +14,11 @@ import { consoleRoutes, withoutBasicChallenge } from './routes/console.ts'
 import { isFault, problemAnswer, sendAnswer } from './errors.ts'
 import { Gate } from './gate.ts'
 import { healthRoutes } from './routes/health.ts'
+import { historyRoutes } from './routes/history.ts'
 import { addRequestHooks } from './hooks.ts'
 import { prefixRoutes } from './routes/keys.ts'
 import { keyRoutes } from './routes/kv.ts'
-import { RequestLedger } from './ledger.ts'
+import { RequestLedger, type RequestScope } from './ledger.ts'
 import { checkRestLimits, REST_LIMITS } from './limits.ts'
 import { memberRoutes } from './routes/members.ts'
 import { type RestMetrics, registerRestMetrics } from './metrics.ts'
@@ -25,6 +27,7 @@ import type { RestAppOptions, Services } from './plugin.ts'
 import { maintenanceRoutes } from './routes/maintenance.ts'
 import { revisionRoutes } from './routes/revision.ts'
 import { statusRoutes } from './routes/status.ts'
+import { usageRoutes } from './routes/usage.ts'
 import { escapeForRouter, parseQuery, pathTemplate } from './target.ts'
 import { SCHEMA_CONTROLLER } from './validation.ts'
 import { handleNotFound } from './routes/not-found.ts'
@@ -39,12 +42,23 @@ const ROUTE_PLUGINS = [
   maintenanceRoutes,
   prefixRoutes,
   keyRoutes,
+  historyRoutes,
   revisionRoutes,
+  usageRoutes,
   consoleRoutes,
 ]
 
 /** These statuses mean that a read or a write was carried out, whatever it found. */
 const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
+
+/** These operations stream or wait by design, so they are never logged as slow. */
+const LASTING: ReadonlySet<string> = new Set([
+  'watchKeys',
+  'watchStatus',
+  'getSnapshot',
+  'getLog',
+  'getUsage',
+])
 
 /**
  * `app.server` can take connections after `ready()`. After `close()`, new requests are refused with
@@ -52,7 +66,7 @@ const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412
  */
 export function createRestApp(options: RestAppOptions): RestApp {
   const { limits = REST_LIMITS, clock = systemClock, timers = systemTimers } = options
-  const { admission, log, view, budget = new ByteBudget() } = options
+  const { admission, log, view, slowRequests, budget = new ByteBudget() } = options
   checkRestLimits(limits)
   const sockets = new Set<Socket>()
   const meters = registerRestMetrics(options.metrics, {
@@ -76,6 +90,7 @@ export function createRestApp(options: RestAppOptions): RestApp {
       }
       meters.count(ended)
       if (CARRIED_OUT.has(status)) view?.traffic.of(schema?.operationId ?? '')?.observe(durationMs)
+      if (slowRequests?.isSlow(durationMs)) reportSlow(slowRequests, scope, ended)
       log.debug(ended, 'request ended')
     },
   })
@@ -101,6 +116,21 @@ export function createRestApp(options: RestAppOptions): RestApp {
   registerOpenApi(app)
   for (const plugin of ROUTE_PLUGINS) app.register(plugin, services)
   return app
+}
+
+function reportSlow(
+  slowRequests: SlowRequests,
+  { route, reply, request }: RequestScope,
+  { status, durationMs }: { readonly status: number | undefined; readonly durationMs: number },
+): void {
+  const operation = route.schema?.operationId
+  if (operation === undefined || LASTING.has(operation)) return
+  slowRequests.report({
+    method: `${request.method} ${route.config.template}`,
+    user: reply.request.access?.caller?.user,
+    durationMs,
+    result: String(status ?? 'aborted'),
+  })
 }
 
 function createServer({ limits, ledger }: Services, meters: RestMetrics): FastifyInstance {

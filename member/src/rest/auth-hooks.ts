@@ -3,7 +3,6 @@
 
 import type { FastifyInstance, FastifyRequest, RouteHandlerMethod } from 'fastify'
 import { invariant } from '../../../lib/assert.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
 import type { AccessRule } from '../auth/permission-table.ts'
 import { REST_RULES } from '../auth/permission-table.ts'
 import { RequestAccess } from './access.ts'
@@ -30,7 +29,7 @@ export function addAuthHooks(app: FastifyInstance, services: Services): void {
     request.access = new RequestAccess(services.node, {
       rule: request.scope.route.config.rule!,
       request: request.raw,
-      path: parseTarget(request.originalUrl).path,
+      encodedKey: (request.params as { '*'?: string })['*'] ?? '',
       query: () => validatedQuery(request),
     })
     // oxlint-disable-next-line promise/no-callback-in-promise -- Most requests need no promise.

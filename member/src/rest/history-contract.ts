@@ -20,3 +20,35 @@ export const RevisionSchema = Type.Object({
   ),
 })
 export type Revision = Static<typeof RevisionSchema>
+
+const KeyVersionSchema = Type.Object({
+  revision: count('The revision of the change.'),
+  type: Type.Enum(['put', 'delete']),
+  time: Type.Optional(
+    Type.String({
+      format: 'date-time',
+      description: 'This is absent for changes before feature level 2 or before a compaction.',
+    }),
+  ),
+  user: Type.Optional(Type.String({ description: 'The writer, if authentication was on.' })),
+  version: Type.Optional(count('The puts since the key was created. 1 begins a life of the key.')),
+  createRevision: Type.Optional(count('The revision at which this life of the key began.')),
+  lease: Type.Optional(Type.String({ description: 'The id of the lease, in hex.' })),
+  value: Type.Optional(Type.String()),
+  valueBase64: Type.Optional(
+    Type.String({ description: 'This replaces a `value` that is not UTF-8.' }),
+  ),
+})
+export type KeyVersion = Static<typeof KeyVersionSchema>
+
+export const KeyHistorySchema = Type.Object({
+  revision: count('The current revision of the store.'),
+  compactRevision: count('How far the history of this key is compacted, or 0.'),
+  older: Type.Enum(['more', 'none', 'compacted', 'unknown'], {
+    description:
+      'What precedes this page. more: see `next`. none: the key has no older version. compacted: older versions are lost. unknown: compaction may have removed an earlier life of the key.',
+  }),
+  next: Type.Optional(count('Give this as `revision` to get the next page.')),
+  versions: Type.Array(KeyVersionSchema, { description: 'The newest comes first.' }),
+})
+export type KeyHistory = Static<typeof KeyHistorySchema>

@@ -28,7 +28,8 @@ export function* deletionJson(key: Uint8Array, modRevision: number): Generator<s
   yield `,"modRevision":${modRevision}}`
 }
 
-function* fieldJson(opening: string, bytes: Uint8Array): Generator<string, void> {
+/** `opening` ends with the field's name, without the closing quote. */
+export function* fieldJson(opening: string, bytes: Uint8Array): Generator<string, void> {
   const buffer = asBuffer(bytes)
   const isText = isUtf8(buffer)
   yield `${opening}${isText ? '' : 'Base64'}":"`

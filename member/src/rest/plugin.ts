@@ -19,6 +19,7 @@ import type { ClusterView } from '../console/cluster-view.ts'
 import type { CallOptions } from '../node/types.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode } from '../node/facade.ts'
+import type { SlowRequests } from '../node/usage/slow-requests.ts'
 import type { RequestAccess } from './access.ts'
 import type { Application } from './application.ts'
 import type { Gate } from './gate.ts'
@@ -34,6 +35,7 @@ export interface RestAppOptions {
   readonly metrics: Registry
   /** The console is served only if this is given. */
   readonly view?: ClusterView
+  readonly slowRequests?: SlowRequests
   readonly application?: Application | undefined
   readonly limits?: RestLimits
   readonly clock?: Clock

@@ -23,7 +23,7 @@ export function escapeForRouter(target: string): string {
 
 /** Returns the URL of a route as OpenAPI, metrics and messages spell it, such as `/v1/kv/{key}`. */
 export function pathTemplate(url: string): string {
-  return url.replace(`${KV_PREFIX}*`, `${KV_PREFIX}{key}`).replace(/:(\w+)[^/]*/, '{$1}')
+  return url.replace(/^(\/v1\/\w+\/)\*/, '$1{key}').replace(/:(\w+)[^/]*/, '{$1}')
 }
 
 /**

@@ -17,7 +17,7 @@ const PATIENCE = { timeout: 30_000 }
 /** Everything else needs credentials, also what is added later. */
 const OPEN = ['/healthz', '/startupz', '/livez', '/readyz', '/metrics']
 /** Everything else needs more than a user without a role. */
-const FOR_ANY_USER = /^(GET|HEAD) \/(v1\/status|cluster|openapi)/
+const FOR_ANY_USER = /^(GET|HEAD) \/(v1\/status|v1\/revision|cluster|openapi)/
 
 let cluster: ProcessCluster
 let admin: UserAdmin
@@ -113,6 +113,9 @@ test.each<[string, Record<string, string>, number]>([
   ['DELETE /v1/kv/inbox/a', {}, 200],
   ['GET /v1/kv/motto', {}, 200],
   ['GET /v1/kv/motto%00', {}, 403],
+  ['GET /v1/history/motto', {}, 200],
+  ['GET /v1/history/motto%00', {}, 403],
+  ['GET /v1/history/inbox/a', {}, 403],
   ['GET /v1/kv/%zz', {}, 400],
   ...['/v1/kv', '/v1/watch'].flatMap((path): [string, Record<string, string>, number][] => [
     [`GET ${path}?prefix=shop/`, {}, 200],

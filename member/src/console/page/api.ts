@@ -2,11 +2,14 @@
 // password is kept here, in memory, and nowhere else. Every write names the value that it replaces.
 
 import type { KeyList, Problem } from '../../rest/contract.ts'
+import type { KeyHistory } from '../../rest/history-contract.ts'
+import type { Usage } from '../../rest/usage-contract.ts'
 import type { ConsoleState } from '../state.ts'
-import { type Bytes, encodeText, fromBase64, percentEncode } from './bytes.ts'
+import { type Bytes, bytesOf, encodeText, percentEncode } from './bytes.ts'
 import { sentence } from './format.ts'
 
 export const PAGE_KEYS = 50
+const PAGE_VERSIONS = 10
 const STATE_TIMEOUT_MS = 4000
 /** Longer than the member's own deadline, with time for a large value on a slow line. */
 const KEY_TIMEOUT_MS = 30_000
@@ -103,6 +106,20 @@ export class Api {
     }
   }
 
+  /** Returns a page of versions, from `revision` or from the newest backwards. */
+  async history(key: Bytes, revision: number | undefined): Promise<KeyHistory> {
+    const from = revision === undefined ? '' : `&revision=${revision}`
+    const query = `limit=${PAGE_VERSIONS}${from}&${this.#consistency}`
+    const { body } = await this.#send(`../v1/history/${percentEncode(key)}?${query}`)
+    return parse(body) as KeyHistory
+  }
+
+  async usage(prefix: Bytes): Promise<Usage> {
+    const encoded = encodeURIComponent(btoa(String.fromCharCode(...prefix)))
+    const { body } = await this.#send(`../v1/usage?prefixBase64=${encoded}&timeout=25s`)
+    return parse(body) as Usage
+  }
+
   /** CONDITION_FAILED unless the key is still as `seen`; undefined there means that it does not exist. */
   async put({ key, value }: Entry, seen: StoredValue | undefined): Promise<void> {
     const headers = seen === undefined ? { 'if-none-match': '*' } : { 'if-match': seen.etag }
@@ -141,10 +158,6 @@ export class Api {
 
 function pathOf(key: Bytes): string {
   return `../v1/kv/${percentEncode(key)}`
-}
-
-function bytesOf(text: string | undefined, base64 = ''): Bytes {
-  return text === undefined ? fromBase64(base64) : encodeText(text)
 }
 
 /** A proxy may answer in place of the member, with a page of its own. */

@@ -7,6 +7,7 @@ export type Notation = 'text' | 'crlf' | 'hex'
 
 /** Characters that cannot be seen, or that change how others are seen; and a backslash that would read as an escape. */
 const ESCAPED = /[\p{C}\p{Zl}\p{Zp}]|\\(?=x[0-9a-fA-F]{2})/u
+const PREVIEW_LENGTH = 100
 const HEX_BYTES_PER_LINE = 16
 
 export function encodeText(text: string): Bytes {
@@ -24,6 +25,11 @@ export function decodeText(bytes: Bytes): string | undefined {
 
 export function fromBase64(text: string): Bytes {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0))
+}
+
+/** Decodes a field of the REST API's JSON, which is text or else base64. */
+export function bytesOf(text: string | undefined, base64 = ''): Bytes {
+  return text === undefined ? fromBase64(base64) : encodeText(text)
 }
 
 export function areEqual(a: Bytes, b: Bytes): boolean {
@@ -69,6 +75,15 @@ export function notationOf(value: Bytes): Notation {
   if (text === undefined || /[^\P{Cc}\t\n\r]/u.test(text)) return 'hex'
   if (!text.includes('\r')) return 'text'
   return /\r(?!\n)|(?<!\r)\n/.test(text) ? 'hex' : 'crlf'
+}
+
+export function previewOf(value: Bytes): string {
+  if (value.length === 0) return '(empty)'
+  if (notationOf(value) === 'hex') return '(binary)'
+  return decodeText(value)!
+    .slice(0, PREVIEW_LENGTH)
+    .toWellFormed()
+    .replaceAll(/[\s\p{C}]+/gu, ' ')
 }
 
 export function writeValue(value: Bytes, notation: Notation): string {

@@ -1,4 +1,4 @@
-// All that a reader sees who is let in: the verdict, and below it the overview or the keys. It is thrown away as a whole when
+// All that a reader sees who is let in: the verdict, and below it one of the views. It is thrown away as a whole when
 // the member no longer lets them in.
 
 import type { ConsoleState } from '../state.ts'
@@ -10,8 +10,10 @@ import { leadersCard } from './leaders-card.ts'
 import { membersCard } from './members-card.ts'
 import { Rates } from './rates.ts'
 import { trafficCards } from './traffic-cards.ts'
+import { UsageView } from './usage-view.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
+const VIEWS = ['overview', 'keys', 'usage'] as const
 const MARKS = { good: '✓', warn: '!', bad: '✕' } as const
 
 export class Dashboard {
@@ -19,6 +21,7 @@ export class Dashboard {
   readonly navigation = html('nav', { 'aria-label': 'Views' })
   readonly keys: KeyBrowser
   readonly #api: Api
+  readonly #usage: UsageView
   readonly #rates = new Rates()
   readonly #verdict = html('div', { class: 'verdict', role: 'status' })
   readonly #facts = html('dl', { class: 'facts' })
@@ -26,6 +29,7 @@ export class Dashboard {
   readonly #links = {
     overview: html('a', { href: '#overview' }, 'Overview'),
     keys: html('a', { href: '#keys' }, 'Keys'),
+    usage: html('a', { href: '#usage' }, 'Usage'),
   }
   #state: ConsoleState
   #isAnswered = true
@@ -34,21 +38,34 @@ export class Dashboard {
     this.#api = api
     this.#state = state
     this.keys = new KeyBrowser(api)
-    this.navigation.append(this.#links.overview, this.#links.keys)
+    this.#usage = new UsageView(api, (key) => {
+      location.hash = '#keys'
+      void this.keys.open(key)
+    })
+    this.navigation.append(...Object.values(this.#links))
     const summary = html('div', { class: 'card summary' }, this.#verdict, this.#facts)
-    this.element = html('div', { class: 'dashboard' }, summary, this.#overview, this.keys.element)
+    this.element = html(
+      'div',
+      { class: 'dashboard' },
+      summary,
+      this.#overview,
+      this.keys.element,
+      this.#usage.element,
+    )
     this.#render(state)
     this.followAddress()
   }
 
   /** Shows the view that the address names. */
   followAddress(): void {
-    const showsKeys = location.hash === '#keys'
-    this.#overview.hidden = showsKeys
-    this.keys.element.hidden = !showsKeys
-    this.#links.overview.ariaCurrent = showsKeys ? null : 'page'
-    this.#links.keys.ariaCurrent = showsKeys ? 'page' : null
-    if (showsKeys) this.keys.refresh()
+    const views = { overview: this.#overview, keys: this.keys.element, usage: this.#usage.element }
+    const shown = VIEWS.find((name) => location.hash === `#${name}`) ?? 'overview'
+    for (const name of VIEWS) {
+      views[name].hidden = name !== shown
+      this.#links[name].ariaCurrent = name === shown ? 'page' : null
+    }
+    if (shown === 'keys') this.keys.refresh()
+    if (shown === 'usage') void this.#usage.refresh()
   }
 
   show(state: ConsoleState): void {

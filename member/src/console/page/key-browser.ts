@@ -1,13 +1,12 @@
 // The keys below a prefix, a page at a time, beside the editor of the one that is open.
 
 import { type Api, asFailure, type Entry, isAddressable } from './api.ts'
-import { type Bytes, decodeText, escapeKey, notationOf, shorten, unescapeKey } from './bytes.ts'
+import { type Bytes, decodeText, escapeKey, previewOf, shorten, unescapeKey } from './bytes.ts'
 import { button, form, html, setChildren } from './dom.ts'
 import { formatBytes } from './format.ts'
 import { KeyEditor } from './key-editor.ts'
 
 const KEY_LENGTH_MAX = 120
-const PREVIEW_LENGTH = 100
 const MAY_BE_OLD =
   'The member is not ready. These are the keys as it has them, and they may be old.'
 
@@ -59,6 +58,7 @@ export class KeyBrowser {
       () => this.#search(),
       this.#input,
       html('button', {}, 'List'),
+      button('Versions', () => this.open(unescapeKey(this.#input.value))),
       button('New key', create, 'primary'),
     )
     const list = html(
@@ -78,6 +78,13 @@ export class KeyBrowser {
 
   refresh(): void {
     void this.#load(this.#pages)
+  }
+
+  /** Opens a key by its name, whether or not it exists now. */
+  async open(key: Bytes): Promise<void> {
+    if (key.length === 0)
+      this.#say('warn', 'Type a whole key to see its versions, even if it is deleted.')
+    else if (await this.#editor.open({ key })) this.#markOpen(escapeKey(key))
   }
 
   #search(): void {
@@ -172,13 +179,4 @@ export class KeyBrowser {
   #say(kind: 'warn' | 'bad' | 'empty', text: string): void {
     setChildren(this.#notice, html('p', { class: `notice ${kind}` }, text))
   }
-}
-
-function previewOf(value: Bytes): string {
-  if (value.length === 0) return '(empty)'
-  if (notationOf(value) === 'hex') return '(binary)'
-  return decodeText(value)!
-    .slice(0, PREVIEW_LENGTH)
-    .toWellFormed()
-    .replaceAll(/[\s\p{C}]+/gu, ' ')
 }

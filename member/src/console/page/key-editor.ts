@@ -14,6 +14,7 @@ import { button, type Child, form, html, isConfirmed, setChildren } from './dom.
 import { formatBytes, formatCount } from './format.ts'
 import { MALFORMED_HEX, ValueField } from './value-field.ts'
 import type { Tone } from './verdict.ts'
+import { VersionList } from './version-list.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const DOTS =
@@ -61,7 +62,7 @@ export class KeyEditor {
   }
 
   /** Returns false if the reader would rather keep what is open. */
-  async open(entry: Entry): Promise<boolean> {
+  async open(entry: Pick<Entry, 'key'> & Partial<Entry>): Promise<boolean> {
     if (!(await this.#mayLeave())) return false
     if (isAddressable(entry.key)) {
       this.#clear(entry.key)
@@ -69,7 +70,8 @@ export class KeyEditor {
     } else {
       this.#clear(
         entry.key,
-        this.#field({ label: 'Value', value: entry.value, isReadOnly: true }).element,
+        entry.value &&
+          this.#field({ label: 'Value', value: entry.value, isReadOnly: true }).element,
       )
       this.#say('warn', DOTS)
     }
@@ -118,8 +120,7 @@ export class KeyEditor {
       const stored = await this.#options.api.get(key)
       if (turn !== this.#turn) return false
       this.#show(key, stored)
-      if (stored === undefined)
-        this.#say('warn', 'This key does not exist any more. Saving makes it anew.')
+      if (stored === undefined) this.#say('warn', 'This key does not exist now. Saving creates it.')
       return true
     } catch (error) {
       const { message } = asFailure(error)
@@ -172,6 +173,11 @@ export class KeyEditor {
     )
     this.#clear(key, content)
     this.#sheet = sheet
+    if (key instanceof Uint8Array) this.#showVersions(key)
+  }
+
+  #showVersions(key: Bytes): void {
+    this.element.append(new VersionList(this.#options.api, key).element)
   }
 
   /** `seen`: the value that the reader means to replace. */
@@ -255,6 +261,7 @@ export class KeyEditor {
       try {
         await this.#options.api.delete(key, seen)
         this.#clear(key)
+        this.#showVersions(key)
         this.#say('good', 'Deleted.')
       } catch (error) {
         const failure = asFailure(error)

@@ -23,7 +23,7 @@ const ETAG_DIGITS = 16
 /** Ignoring one of these would do what the client asked not to be done. */
 const REFUSED_WRITE_HEADERS = ['if-modified-since', 'if-unmodified-since', 'content-range'] as const
 
-const KEY_PARAMS = Type.Object({
+export const KEY_PARAMS = Type.Object({
   '*': Type.String({
     description: `The rest of the path, slashes included, percent-decoded to 1 to ${REST_LIMITS.keyBytesMax} bytes.`,
   }),
@@ -108,6 +108,7 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
       consistency: request.query.consistency ?? 'linearizable',
       ...defined({ revision: request.query.revision }),
     }
+    node.mustServe().requests.load.countRead(read.key, request.access.caller)
     const { kv, revision } = await readWithRoom(request.scope, services, {
       read: () => node.mustServe().get(read, request.callOptions()),
       bytesOf: (result) => result.kv?.value.length ?? 0,
@@ -174,7 +175,7 @@ function etagOf({ modRevision, value }: KeyValue): string {
 }
 
 /** The key's bytes. Throws INVALID_ARGUMENT when it is empty or malformed, REQUEST_TOO_LARGE when it is too long. */
-function keyOf({ params }: FastifyRequest, limitBytes: number): Uint8Array {
+export function keyOf({ params }: FastifyRequest, limitBytes: number): Uint8Array {
   const key = percentDecode((params as { '*': string })['*'], 'key')
   if (key.length === 0) {
     throw new RaftbaseError('INVALID_ARGUMENT', 'key is empty', {

@@ -11,6 +11,7 @@ import type { Services, TypedApp } from '../plugin.ts'
 import { invalidArgument } from '../target.ts'
 import { json, problems, query, timeout } from './schemas.ts'
 
+/** The log has times from this feature level on. */
 const TIME_LEVEL = 2
 const TIME_ACCEPTED = 'a time with its zone, such as 2027-01-31T14:05:00Z'
 const LISTED_REVISIONS_MAX = 8

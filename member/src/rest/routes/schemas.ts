@@ -27,9 +27,10 @@ import {
   TransferRequestSchema,
   TransferResultSchema,
 } from '../contract.ts'
-import { RevisionSchema } from '../history-contract.ts'
+import { KeyHistorySchema, RevisionSchema } from '../history-contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import { durationAccepted } from '../target.ts'
+import { UsageSchema } from '../usage-contract.ts'
 
 /** These are the named schemas of the OpenAPI document. */
 export const SCHEMAS = {
@@ -42,6 +43,7 @@ export const SCHEMAS = {
   FinalizeRequest: FinalizeRequestSchema,
   FinalizeResult: FinalizeResultSchema,
   KeyEntry: KeyEntrySchema,
+  KeyHistory: KeyHistorySchema,
   KeyList: KeyListSchema,
   AddMemberRequest: AddMemberRequestSchema,
   Membership: MembershipSchema,
@@ -52,6 +54,7 @@ export const SCHEMAS = {
   ReplaceRequest: ReplaceRequestSchema,
   Revision: RevisionSchema,
   UpdateRequest: UpdateRequestSchema,
+  Usage: UsageSchema,
   Status: StatusSchema,
   StatusEvent: StatusEventSchema,
   TransferRequest: TransferRequestSchema,
