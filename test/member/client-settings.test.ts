@@ -27,6 +27,7 @@ test.each([
   ['-grpc-keepalive-interval', ['5', '99ms', '25h']],
   ['-grpc-keepalive-timeout', ['5', '-1s']],
   ['-grpc-keepalive-min-time', ['5', 'never']],
+  ['-warning-unary-request-duration', ['5', '-1s', '25h']],
   ['-enable-grpc-gateway', ['perhaps']],
   [
     '-listen-client-http-urls',
@@ -59,6 +60,7 @@ test.each([
 
 test.each([
   '-grpc-keepalive-interval=0 -grpc-keepalive-timeout=0s',
+  '-warning-unary-request-duration=0',
   '-client-url=unix://localhost:1,unix:///a',
   '-client-url=http://127.0.0.1:0 -peer-url=http://127.0.0.1:0',
 ])('%s is accepted', (flags) => {

@@ -76,6 +76,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     maxRequestBytes: 1_572_864,
     autoCompaction: { mode: 'periodic', retentionMs: 0 },
     watchProgressMs: 600_000,
+    slowRequestMs: 300,
     logLevel: 'info',
     tls: {
       client: undefined,

@@ -1,6 +1,7 @@
 // A MemberNode of one, in memory: every revision of every key is kept, reads at a revision and compaction behave, and
 // `mode` says how the cluster behind it is doing. Waits are real: they end at their deadline or when the client goes.
 
+import { systemClock } from '../../lib/clock.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { AuthNode } from '../../member/src/node/auth-node.ts'
 import type {
@@ -23,6 +24,7 @@ import type {
 } from '../../member/src/node/types.ts'
 import type { MemberNode, ServingMember } from '../../member/src/node/facade.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
+import { LoadSampler } from '../../member/src/node/usage/load-sampler.ts'
 import { MemoryKeys } from './memory-keys.ts'
 
 export type ClusterMode =
@@ -77,6 +79,7 @@ export class MemoryMemberNode implements MemberNode {
 
   /** It has only the methods that REST and the probes call. */
   readonly serving = this as unknown as ServingMember
+  readonly requests = { load: new LoadSampler(systemClock) }
 
   mustServe(): ServingMember {
     return this.serving

@@ -43,7 +43,7 @@ const TABLE = [
   // Only members propose these entries, each about itself.
   { needs: 'nothing', entries: ['memberAttributes'] },
 
-  { needs: 'readKey', rest: ['getKey'] },
+  { needs: 'readKey', rest: ['getKey', 'getHistory'] },
   { needs: 'readPrefix', rest: ['getKeys'], methods: kv('Range', 'RangeStream') },
   {
     needs: 'readPrefix',
@@ -110,6 +110,7 @@ const TABLE = [
   { needs: 'root', rest: ['compact'], methods: kv('Compact'), entries: ['compaction'] },
   { needs: 'root', rest: ['getSnapshot'], methods: maintenance('Snapshot') },
   { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },
+  { needs: 'root', rest: ['getUsage'] },
   { needs: 'root', methods: service('raftbase.Migration')('RaiseRevision') },
   { needs: 'root', methods: auth('AuthEnable', 'AuthDisable', 'UserGrantRole', 'UserRevokeRole') },
   { needs: 'root', methods: auth('UserAdd', 'UserList', 'UserDelete', 'UserChangePassword') },

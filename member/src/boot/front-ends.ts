@@ -22,6 +22,7 @@ import { http2Bytes } from './connection-plan.ts'
 import { listening, listenOnAllOfLocalhost } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from '../node/host.ts'
+import { SlowRequests } from '../node/usage/slow-requests.ts'
 import { createRestApp } from '../rest/app.ts'
 import type { Application } from '../rest/application.ts'
 import { REST_LIMITS } from '../rest/limits.ts'
@@ -134,6 +135,7 @@ export async function openRest(
     metrics: registry,
     limits,
     view,
+    slowRequests: createSlowRequests(options),
     application: options.application,
     budget: options.budget,
   })
@@ -167,14 +169,19 @@ const DISCONNECTION_LOG_MS = 1000
 /** For calls under way when the member stops. */
 const GRPC_GRACE_MS = 1000
 
+function createSlowRequests({ config, log }: ClientOptions): SlowRequests {
+  return new SlowRequests({ thresholdMs: config.slowRequestMs, clock: systemClock, log })
+}
+
 function createGrpc(options: ClientOptions): GrpcServer {
   const { config, live, host, log } = options
   return new GrpcServer({
     ...config.grpc,
     node: host,
-    meters: registerCallMetrics(options.registry, systemClock, (path) =>
-      options.view.traffic.of(path),
-    ),
+    meters: registerCallMetrics(options.registry, systemClock, {
+      trafficOf: (path) => options.view.traffic.of(path),
+      slowRequests: createSlowRequests(options),
+    }),
     admission: host.admission,
     budget: options.budget,
     clock: systemClock,

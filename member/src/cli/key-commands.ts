@@ -1,4 +1,4 @@
-// The entries of `raftbase get`, `put`, `delete` and `watch` in the table of commands.
+// The entries of the commands for keys, in the table of commands.
 
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandSetting } from './command.ts'
@@ -57,5 +57,55 @@ acknowledged before, through any member.`,
 another endpoint is asked, and nothing is missed. With -o json each line is an object.`,
     exitCodes: '0 ended by a signal, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./watch.ts')).runWatch(command, argv),
+  },
+  {
+    name: 'history',
+    summary: 'show the versions of a key, with their times and writers',
+    arguments: [{ name: 'KEY' }],
+    settings: [
+      {
+        name: 'limit',
+        aliases: [],
+        help: 'the most versions to show',
+        fallback: '20',
+        accepted: 'an integer from 1 to 1000',
+      },
+      {
+        name: 'revision',
+        aliases: [],
+        help: 'leave out the versions after this revision',
+        fallback: 'the current one',
+        accepted: 'an integer from 1 on',
+      },
+      ...CLIENT_SETTINGS,
+    ],
+    example: 'raftbase history config/app',
+    about: `The list begins with the newest version and includes deletions, so it works for a deleted key too.
+It reaches back to the last compaction. The table shortens values; -o json has them whole.`,
+    exitCodes: '0 shown, 1 no versions, refused or failed, 2 malformed command line',
+    run: async (command, argv) => (await import('./history.ts')).runHistory(command, argv),
+  },
+  {
+    name: 'top',
+    summary: 'show the largest and the busiest prefixes',
+    arguments: [{ name: 'PREFIX', isOptional: true }],
+    settings: [
+      {
+        name: 'limit',
+        aliases: [],
+        help: 'the most rows of each table',
+        fallback: '15',
+        accepted: 'an integer from 1 to 100',
+      },
+      ...CLIENT_SETTINGS,
+    ],
+    example: `raftbase top
+  raftbase top /registry/pods/`,
+    about: `A row that ends with * is a prefix: give it as PREFIX to look inside. Any byte can be written as \\xNN.
+LIVE is the size of the current versions, and HISTORY is what a compaction can free. Reads and writes
+are estimates for the last ten seconds, summed over all members. The command works when the store is
+full or has no quorum. With authentication on, it needs the role root.`,
+    exitCodes: '0 shown, 1 refused or failed, 2 malformed command line',
+    run: async (command, argv) => (await import('./top.ts')).runTop(command, argv),
   },
 ]

@@ -78,7 +78,7 @@ export function runDelete(command: Command, argv: readonly string[]): Promise<nu
 }
 
 /** A dot alone is resolved by whatever takes a URL apart. */
-function readKey(flags: CommandFlags): string {
+export function readKey(flags: CommandFlags): string {
   const key = flags.words[0] ?? ''
   const accepted = 'any other text'
   if (/^\.{1,2}$/.test(key))
@@ -126,6 +126,21 @@ function patienceFor({ endpoints, leftMs }: ClusterClient, apiUrl: string): numb
   return Math.max(1, Math.floor(isLast ? leftMs : Math.min(leftMs / 2, ATTEMPT_MS_MAX)))
 }
 
+/** Reads the JSON of a route that members of 0.2.0 do not have. */
+export async function readNewRoute(cluster: ClusterClient, path: string): Promise<unknown> {
+  const { bytes } = await read(cluster, path).catch((error: unknown) => {
+    if (!lacksRoute(error)) throw error
+    const message =
+      'the member is too old for this command: upgrade it, or name a newer one in --endpoints'
+    throw new CommandError(message, 'ROUTE_NOT_FOUND')
+  })
+  return JSON.parse(bytes.toString('utf8'))
+}
+
+function lacksRoute(error: unknown): boolean {
+  return error instanceof ProblemError && error.problem.code === 'ROUTE_NOT_FOUND'
+}
+
 /** From the first endpoint that answers. */
 async function read(
   cluster: ClusterClient,
@@ -138,7 +153,9 @@ async function read(
       const download = await cluster.members.download({ apiUrl, path, timeoutMs })
       return { headers: download.headers, bytes: await readBody(download.chunks, ANSWER_BYTES_MAX) }
     } catch (error) {
-      if (error instanceof ProblemError && error.problem.status < 500) throw error
+      // During a rolling upgrade, a later endpoint may have the route.
+      const triesNext = lacksRoute(error) && apiUrl !== cluster.endpoints.at(-1)
+      if (error instanceof ProblemError && error.problem.status < 500 && !triesNext) throw error
       failed.push({ url: apiUrl, error })
     }
   }

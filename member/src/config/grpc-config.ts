@@ -6,6 +6,8 @@ import {
   PING_MS_MAX,
   PING_MS_MIN,
   PING_TIMEOUT_MS_DEFAULT,
+  SLOW_REQUEST_MS_DEFAULT,
+  SLOW_REQUEST_MS_MAX,
   STREAMS_DEFAULT,
   STREAMS_MAX,
   TXN_KEYS_DEFAULT,
@@ -49,6 +51,12 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
       spacingMs: reader.read('grpc-keepalive-min-time', 0, parsePingTime),
     },
   }
+}
+
+export function readSlowRequestMs(reader: SettingsReader): number {
+  return reader.read('warning-unary-request-duration', SLOW_REQUEST_MS_DEFAULT, (text) =>
+    inRange(parseDuration, 0, SLOW_REQUEST_MS_MAX)(text === '0' ? '0s' : text),
+  )
 }
 
 /** Zero needs no unit. */

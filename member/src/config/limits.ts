@@ -81,6 +81,10 @@ export const WATCH_PROGRESS_MS_MIN = 100
 export const WATCH_PROGRESS_MS_MAX = 86_400_000
 export const WATCH_PROGRESS_MS_DEFAULT = 600_000
 
+/** A request that takes longer is logged. The default is etcd's. */
+export const SLOW_REQUEST_MS_DEFAULT = 300
+export const SLOW_REQUEST_MS_MAX = 86_400_000
+
 /** How long leadership may take to be handed over at a stop, in milliseconds. */
 export const HAND_OVER_TIMEOUT_MS = 5000
 

@@ -377,6 +377,13 @@ export const MEMBER_SETTINGS = [
     accepted: 'node or own',
   },
   {
+    name: 'warning-unary-request-duration',
+    aliases: [],
+    help: 'log requests that take longer than this',
+    fallback: '300ms',
+    accepted: '0 (off), or a duration up to 24h',
+  },
+  {
     name: 'log-level',
     aliases: [],
     help: 'least severe lines to log',
@@ -423,8 +430,7 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   log-rotation-config-json logger max-snapshots
   max-wals memory-mlock metrics pre-vote raft-read-timeout raft-write-timeout
   snapshot-catchup-entries snapshot-count socket-reuse-address socket-reuse-port
-  unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration
-  warning-unary-request-duration`.split(/\s+/),
+  unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration`.split(/\s+/),
 )
 
 /** Cluster sizes `raftbase dev` starts. */

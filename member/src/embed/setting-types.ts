@@ -55,6 +55,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
   'max-client-connections': 'amount',
   'grpc-keepalive-interval': 'text',
   'grpc-keepalive-timeout': 'text',
+  'warning-unary-request-duration': 'text',
   'grpc-keepalive-min-time': 'text',
   'listen-client-http-urls': 'texts',
   'sticky-alarms': 'flag',

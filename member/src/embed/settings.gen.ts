@@ -127,6 +127,8 @@ export interface MemberSettings {
   readonly grpcKeepaliveInterval?: string | undefined
   /** Time to answer a ping. Takes 0 (off), or 100ms to 24h. Default: 20s. */
   readonly grpcKeepaliveTimeout?: string | undefined
+  /** Log requests that take longer than this. Takes 0 (off), or a duration up to 24h. Default: 300ms. */
+  readonly warningUnaryRequestDuration?: string | undefined
   /** Least time between a client’s pings. Takes 0 (off), or 100ms to 24h. Default: 0. */
   readonly grpcKeepaliveMinTime?: string | undefined
   /**

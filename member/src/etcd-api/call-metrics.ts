@@ -3,6 +3,7 @@
 import type { Clock } from '../../../lib/clock.ts'
 import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
 import type { CallMeter } from '../grpc/connection.ts'
+import type { SlowRequests } from '../node/usage/slow-requests.ts'
 import { METHODS } from './methods.ts'
 import { CODES } from '../grpc/status.ts'
 
@@ -24,11 +25,20 @@ const STREAMS: Readonly<Record<string, string>> = {
   '/grpc.health.v1.Health/Watch': 'server_stream',
 }
 
-/** Returns the meter of each method, by its path. What `trafficOf` gives is also told the milliseconds of each call that succeeds. */
+/** These calls wait or stay open by design, so they are never logged as slow. */
+const LASTING = /\/(Watch|LeaseKeepAlive|Snapshot|Observe|Lock|Campaign)$/
+
+interface Observers {
+  /** Its histogram is told the milliseconds of each call that succeeds. */
+  readonly trafficOf?: (path: string) => Histogram | undefined
+  readonly slowRequests?: SlowRequests
+}
+
+/** Returns the meter of each method, by its path. */
 export function registerCallMetrics(
   registry: Registry,
   clock: Clock,
-  trafficOf?: (path: string) => Histogram | undefined,
+  { trafficOf, slowRequests }: Observers = {},
 ): ReadonlyMap<string, CallMeter> {
   const methods = [...METHODS.keys()].map((path) => ({
     path,
@@ -68,6 +78,7 @@ export function registerCallMetrics(
   const versions = registerVersions(registry)
   const meterOf = ({ path, labels, endings }: (typeof methods)[number]): CallMeter => {
     const traffic = trafficOf?.(path)
+    const slow = LASTING.test(path) ? undefined : slowRequests
     const begun = started.labelled(...labels)
     const countVersion = versions[labels[0] === 'unary' ? 'unary' : 'stream']
     let duration: Histogram | undefined
@@ -79,12 +90,15 @@ export function registerCallMetrics(
       },
       received: (bytes) => received.increment(bytes),
       sent: (bytes) => sent.increment(bytes),
-      ended(code, startedMs) {
+      ended(code, startedMs, user) {
         endings[code]!++
         duration ??= durations.labelled(...labels)
         const durationMs = clock.monotonicMs() - startedMs
         duration.observe(durationMs / 1000)
         if (code === CODES.ok) traffic?.observe(durationMs)
+        if (slow?.isSlow(durationMs)) {
+          slow.report({ method: path, user, durationMs, result: CODE_NAMES[code]! })
+        }
       },
     }
   }

@@ -38,6 +38,7 @@ export class CallPermissions {
     if (call.isTrusted === true) this.#caller = OWN_WORK
     const found = this.#caller ?? access.identify(credentialsOf(call), call.verifiedToken)
     if (typeof found === 'string') return found
+    call.user = found.user
     const refusal = access.refusalOf(found, need)
     // A JWT that was new enough to begin a read stays so for the rest of it.
     const isBegun = refusal === undefined && need.type === 'read' && found.isPinned === true

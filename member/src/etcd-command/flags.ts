@@ -41,7 +41,8 @@ const SERVED: Names = {
   integer: `heartbeat-interval election-timeout quota-backend-bytes max-txn-ops max-request-bytes
     max-concurrent-streams max-learners self-signed-cert-validity auth-token-ttl bcrypt-cost`,
   duration: `grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout
-    watch-progress-notify-interval corrupt-check-time compact-hash-check-time`,
+    watch-progress-notify-interval corrupt-check-time compact-hash-check-time
+    warning-unary-request-duration`,
   boolean: `enable-grpc-gateway strict-reconfig-check client-cert-auth auto-tls peer-auto-tls
     peer-client-cert-auth peer-skip-client-san-verification enable-log-rotation force-new-cluster
     experimental-initial-corrupt-check experimental-compact-hash-check-enabled`,
@@ -94,8 +95,8 @@ const IGNORED: readonly (readonly [reason: string, Names])[] = [
   ['a member never dials its own client URL', { text: 'client-cert-file client-key-file' }],
   ['/metrics always has the histograms of calls', { text: 'metrics' }],
   [
-    'slow requests show in /metrics, not in the log',
-    { duration: 'warning-apply-duration warning-unary-request-duration' },
+    'slow requests are logged as a whole, by --warning-unary-request-duration',
+    { duration: 'warning-apply-duration' },
   ],
   ['there is one logger', { text: 'logger' }],
   ['only the v3 API is served, as in etcd 3.7', { obsolete: 'enable-v2' }],

@@ -80,6 +80,7 @@ function valueOf(given: GivenFlag, found: Findings): string | undefined {
     case 'cipher-suites':
       return spokenSuites(given, found)
     case 'watch-progress-notify-interval':
+    case 'warning-unary-request-duration':
       return (durationMs(text) ?? 0) > 0 ? text : undefined
     case 'auth-token-ttl':
     case 'max-request-bytes':

@@ -24,6 +24,8 @@ export interface Call {
   readonly account?: Account | undefined
   /** The auth interceptor sets this once it has verified the call's JWT. */
   verifiedToken?: VerifiedToken | undefined
+  /** This is set once the caller has been identified, for the log of slow requests. */
+  user?: string | undefined
   /**
    * Sends one message, whose first PREFIX_BYTES are free for the connection to fill in. Returns whether the client keeps up:
    * if not, a caller with more to send waits for `ready`. Several calls may be given the same message: none changes the rest of it.
@@ -79,7 +81,7 @@ export interface CallMeter {
   started(call: Pick<Call, 'header'>): number
   received(bytes: number): void
   sent(bytes: number): void
-  ended(code: Code, startedMs: number): void
+  ended(code: Code, startedMs: number, user: string | undefined): void
 }
 
 /** Bounds of every connection. */

@@ -8,11 +8,11 @@ export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): Cal
   const startedMs = meter.started(call)
   let hasEnded = false
   const ended = (code: Code): void => {
-    if (!hasEnded) meter.ended(code, startedMs)
+    if (!hasEnded) meter.ended(code, startedMs, counted.user)
     hasEnded = true
   }
   const { path, commonName, pieceBytes, account } = call
-  const handler = accept({
+  const counted: Call = {
     path,
     commonName,
     isTrusted: call.isTrusted,
@@ -25,7 +25,8 @@ export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): Cal
       ended(status.code)
       call.end(status, message)
     },
-  })
+  }
+  const handler = accept(counted)
   return {
     get needsMessage() {
       return handler.needsMessage

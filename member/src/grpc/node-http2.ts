@@ -279,6 +279,7 @@ class Http2Call implements Call {
   readonly #options: CallOptions
   readonly #writer: SlicedWriter
   #reader: MessageReader | GzipReader | undefined
+  user: string | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   readonly #handler: CallHandler
@@ -330,7 +331,7 @@ class Http2Call implements Call {
   end(ending: Status, message?: Uint8Array): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
-    this.#meter?.ended(ending.code, this.#startedMs)
+    this.#meter?.ended(ending.code, this.#startedMs, this.user)
     this.#reader?.close()
     const stream = this.#stream
     if (stream.destroyed || stream.closed) return
@@ -392,7 +393,7 @@ class Http2Call implements Call {
   }
 
   closed(): void {
-    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
+    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs, this.user)
     this.#hasEnded = true
     this.#reader?.close()
     if (!this.#stream.headersSent) this.#options.onCancel()

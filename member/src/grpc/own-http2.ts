@@ -199,6 +199,7 @@ class OwnCall implements Call, StreamUser {
   readonly #fields: readonly Field[]
   readonly path: string
   #reader: MessageReader | GzipReader | undefined
+  user: string | undefined
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   #handler: CallHandler | undefined
@@ -266,7 +267,7 @@ class OwnCall implements Call, StreamUser {
     if (this.#hasEnded) return
     if (message !== undefined) this.send(message)
     this.#hasEnded = true
-    this.#meter?.ended(ending.code, this.#startedMs)
+    this.#meter?.ended(ending.code, this.#startedMs, this.user)
     this.#reader?.close()
     const stream = this.#stream
     // Headers that are not sent are none that the client could remember.
@@ -327,7 +328,7 @@ class OwnCall implements Call, StreamUser {
   closed(): void {
     this.#connection.limits.budget.removeCall(this.#chargedBytes, this.account)
     this.#chargedBytes = 0
-    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs)
+    if (!this.#hasEnded) this.#meter?.ended(CODES.canceled, this.#startedMs, this.user)
     this.#hasEnded = true
     this.#reader?.close()
     try {

@@ -72,6 +72,27 @@ export class RecordLog {
     return word < 0 ? NONE : low * SLAB_WORDS_MAX + word
   }
 
+  /**
+   * Locates the first `count` records, which must be there. The searches have no unpredictable
+   * branch and come before the lookups in the slabs, so that the processor can overlap them.
+   */
+  locateAll(sequences: Float64Array, count: number, locations: Float64Array): void {
+    const firsts = this.#firstSequences
+    for (let i = 0; i < count; i++) {
+      let low = 0
+      for (let size = firsts.length; size > 1; size -= size >>> 1) {
+        low += (size >>> 1) * +(firsts[low + (size >>> 1)]! <= sequences[i]!)
+      }
+      locations[i] = low
+    }
+    for (let i = 0; i < count; i++) {
+      const position = locations[i]!
+      const word = this.#slabs[position]!.find(sequences[i]!)
+      invariant(word >= 0, 'record is missing')
+      locations[i] = position * SLAB_WORDS_MAX + word
+    }
+  }
+
   /** As {@link locate}, for a record that must be there. */
   mustLocate(sequence: number): Location {
     const location = this.locate(sequence)

@@ -11,6 +11,8 @@ import { Compactor, type HashResult, type Remembered } from './compaction.ts'
 import { fingerprintOf } from './fingerprint.ts'
 import { Hashing } from './hashing.ts'
 import { OperationCounts } from './operation-counts.ts'
+import { measurePrefixes } from './prefix-sizes.ts'
+import type { PrefixTree } from './prefix-tree.ts'
 import { evaluateRange, placesOf, pushAt, type RangeResult, refuseRevision } from './range.ts'
 import { type KeyValue, Records } from './records.ts'
 import { type Refusal, refuse } from './refusal.ts'
@@ -26,6 +28,7 @@ import { State } from './state.ts'
 import { PREFIXES_BYTES_MAX, TrimmedPrefixes } from './trimmed-prefixes.ts'
 import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
 import { TxnWork } from './txn-work.ts'
+import { readVersions, type VersionsQuery, type VersionsResult } from './versions.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
 
 export { isReadOnlyTxn } from './txn.ts'
@@ -33,6 +36,7 @@ export type { TxnOpResult, TxnOptions, TxnResult } from './txn.ts'
 export { checkDelete, checkPut, checkRange, validateTxn } from './request-shape.ts'
 export type { HashResult } from './compaction.ts'
 export type { Hashing } from './hashing.ts'
+export { type Group, LABEL_BYTES_MAX, PrefixTree, type Sums } from './prefix-tree.ts'
 export type { RangeResult } from './range.ts'
 export type { KeyValue, Records } from './records.ts'
 export type { Refusal, RefusalReason } from './refusal.ts'
@@ -154,6 +158,18 @@ export class Store {
     if (revision !== undefined && revision < this.#state.compactRevision) return undefined
     if (revision !== undefined && this.trimmed.hides({ key }, revision)) return undefined
     return this.#recordAt(this.#state.locateLive(key, revision ?? Infinity))
+  }
+
+  /** Returns a page of the kept versions of a key, newest first. */
+  versions(query: VersionsQuery): VersionsResult {
+    this.#checkIdle()
+    return readVersions(this.#state, query)
+  }
+
+  /** Sums up the keys below `prefix` and their history, as prefix-sizes.ts describes. */
+  measurePrefixes(prefix: Uint8Array, sliceRecords = SLICE_KEYS): Slices<PrefixTree> {
+    this.#checkIdle()
+    return measurePrefixes(this.#state, prefix, sliceRecords)
   }
 
   /** Opens the next main revision. Until its commit, only the transaction may be used. */

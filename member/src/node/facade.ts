@@ -84,7 +84,7 @@ export interface ServingMember {
   readonly exporter: Pick<Exporter, 'hash' | 'open'>
   readonly requests: Pick<
     Requests,
-    'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices'
+    'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices' | 'load'
   >
   readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin'>
   readonly firstLevel: Pick<FirstLevel, 'wait'>

@@ -2,6 +2,7 @@
 // yet, and when its reads are confirmed.
 
 import { setImmediate } from 'node:timers/promises'
+import { systemClock } from '../../../lib/clock.ts'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { AuthChange } from '../../../member/src/auth/records.ts'
@@ -15,6 +16,7 @@ import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
 import type { ServingMember } from '../../../member/src/node/facade.ts'
+import { LoadSampler } from '../../../member/src/node/usage/load-sampler.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { stateOf } from '../../support/snapshot-files.ts'
 
@@ -39,6 +41,7 @@ export class ApplyingMember {
   #confirmation = Promise.resolve()
 
   readonly requests = {
+    load: new LoadSampler(systemClock),
     confirm: async (): Promise<void> => {
       await this.#confirmation
       this.#catchUp()

@@ -1,10 +1,12 @@
 // Services of a member that is nothing but a key space: a test writes to that directly, and no request is refused.
 
+import { systemClock } from '../../../lib/clock.ts'
 import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import type { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
+import { LoadSampler } from '../../../member/src/node/usage/load-sampler.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
@@ -27,7 +29,7 @@ export function loneMember(store: Store): LoneMember {
     term: 1,
     isLearner: false,
     stateMachine: { store },
-    requests: { confirm: () => Promise.resolve() },
+    requests: { confirm: () => Promise.resolve(), load: new LoadSampler(systemClock) },
     access: openAccess(store),
     watching,
   } as unknown as ServingMember

@@ -156,6 +156,9 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'requests/leases.ts',
       'requests/proposals.ts',
       'requests/reads.ts',
+      'usage/load-sampler.ts',
+      'usage/slow-requests.ts',
+      'usage/usage.ts',
     ],
     imports: [
       LIB,
@@ -174,7 +177,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/rest/',
-    facade: ['app.ts', 'application.ts', 'contract.ts'],
+    facade: ['app.ts', 'application.ts', 'contract.ts', 'history-contract.ts', 'usage-contract.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -196,7 +199,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // Runs in the browser, which gets this folder and nothing else.
     root: 'member/src/console/page/',
-    imports: [types('member/src/console/state.ts'), types('member/src/rest/contract.ts')],
+    imports: [
+      types('member/src/console/state.ts'),
+      types('member/src/rest/contract.ts'),
+      types('member/src/rest/history-contract.ts'),
+      types('member/src/rest/usage-contract.ts'),
+    ],
     externals: [],
   },
   {

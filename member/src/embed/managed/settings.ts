@@ -24,6 +24,7 @@ const TUNABLE: ReadonlySet<string> = new Set<keyof MemberSettings>([
   'maxTxnKeys',
   'clientMemoryBytes',
   'watchProgressNotifyInterval',
+  'warningUnaryRequestDuration',
 ])
 
 const UNKNOWN_SETTING = /not defined|not support|not a setting/

@@ -66,6 +66,7 @@ export const range = unary<RangeCall>({
     return { query: toRange(message), isSerializable: message.serializable }
   },
   begin(call, member) {
+    member.requests.load.countRead(call.request.query.key, call.caller)
     const reason = checkRange(call.request.query)
     if (reason !== undefined) call.turnDown(reason)
     else if (call.request.isSerializable) this.confirmed!(call, member)
@@ -149,8 +150,11 @@ export const txn = unary<TxnCall>({
     if (reason === 'tooManyOps') call.end(tooManyOps(call.txnOpsMax))
     else if (reason !== undefined) call.turnDown(reason)
     else if (!isReadOnlyTxn(request)) call.write(request)
-    else if (call.request.isSerializable && !member.isLearner) this.confirmed!(call, member)
-    else call.read()
+    else {
+      member.requests.load.countRequest(request, call.caller)
+      if (call.request.isSerializable && !member.isLearner) this.confirmed!(call, member)
+      else call.read()
+    }
   },
   confirmed(call, member) {
     const { store } = member.stateMachine

@@ -27,6 +27,7 @@ export const rangeStream = long<RangeRequest>({
     const query = toRange(request)
     const refusal = refusalOf(query)
     if (refusal !== undefined) throw new Ended(refusal)
+    member.requests.load.countRead(query.key, call.caller)
     if (!request.serializable) await member.requests.confirm('linearizable', { timeoutMs })
     if (query.sortTarget !== 'key') return sendSorted(call, query)
     const whole = await read(call, { ...query, countOnly: true })

@@ -20,6 +20,7 @@ import { whyTooLarge } from './request-size.ts'
 import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
 import { isFullOfHistory } from '../status.ts'
+import { LoadSampler } from '../usage/load-sampler.ts'
 
 /** How long a costly read may wait for its turn, however patient its client is. */
 const QUEUED_READ_MS_MAX = 5000
@@ -44,6 +45,8 @@ export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefi
 }
 
 export class Requests {
+  /** Writes are counted here. Front ends count reads, which do not all pass this class. */
+  readonly load: LoadSampler
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
   readonly #copies: PendingCopies
@@ -53,6 +56,7 @@ export class Requests {
     this.#options = options
     const { clock, timers } = options
     this.#costlyReads = new CostlyReads({ clock, timers, requestTimeoutMs: QUEUED_READ_MS_MAX })
+    this.load = new LoadSampler(clock)
     this.#copies = new PendingCopies(options.proposals)
   }
 
@@ -63,6 +67,7 @@ export class Requests {
     read: (result: ApplyResult) => Answer,
   ): Promise<Answer> {
     const { proposals, wake } = this.#options
+    this.load.countRequest(request, options.caller)
     const data = this.#encode(request, options.caller)
     if (!(data instanceof Uint8Array)) return Promise.reject(data)
     const { timeoutMs, signal } = options
@@ -79,6 +84,7 @@ export class Requests {
     caller?: Caller,
   ): void {
     const { proposals, wake } = this.#options
+    this.load.countRequest(request, caller)
     const data = this.#encode(request, caller)
     if (!(data instanceof Uint8Array)) {
       waiting.settled = true
