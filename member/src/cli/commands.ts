@@ -2,6 +2,7 @@
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../config/settings.ts'
+import { ARCHIVE_COMMANDS } from './archive-commands.ts'
 import { BACKUP_COMMANDS } from './backup-commands.ts'
 import { CLIENT_SETTINGS } from './client-settings.ts'
 import type { Command, CommandTable } from './command.ts'
@@ -10,12 +11,14 @@ import { KEY_COMMANDS } from './key-commands.ts'
 import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership-commands.ts'
 import { MIGRATE_COMMAND } from './migrate-command.ts'
 import { SNAPSHOT_COMMANDS } from './snapshot-commands.ts'
+import { UNDO_COMMAND } from './undo-command.ts'
 
 const GROUPS = new Map([
   ['member', 'list the members of a running cluster, and change them'],
   ['leader', 'hand the leadership of a running cluster over'],
   ['snapshot', 'save the whole state to a file, verify it, make a new cluster from it'],
   ['backup', 'keep snapshots in S3 or on a volume, and restore from there; for Jobs'],
+  ['archive', 'store the log continuously, and restore to any time or revision'],
 ])
 
 const COMMANDS: readonly Command[] = [
@@ -68,7 +71,9 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
       '0 done (also when it was so already), 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
+  UNDO_COMMAND,
   ...SNAPSHOT_COMMANDS,
+  ...ARCHIVE_COMMANDS,
   ...BACKUP_COMMANDS,
   MIGRATE_COMMAND,
   {
