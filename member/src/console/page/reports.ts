@@ -64,13 +64,12 @@ function largestTable({ largest, quotaBytes, quotaUsedBytes }: Usage): UsageTabl
 }
 
 function busiestTable({ busiest, missingMembers }: Usage): UsageTable {
-  const both = (rates: Rates): number => rates.readsPerSecond + rates.writesPerSecond
   const rows = rowsOf(busiest, (load) => {
     const users = load.users
       .slice(0, USERS_SHOWN)
-      .map((one) => `${one.user} ${formatShare(both(one) / both(load))}`)
+      .map((one) => `${one.user} ${formatShare(totalRate(one) / totalRate(load))}`)
     const rates = [load.readsPerSecond, load.writesPerSecond].map(formatCount)
-    return { weight: both(load), cells: [...rates, users.join(', ') || '-'] }
+    return { weight: totalRate(load), cells: [...rates, users.join(', ') || '-'] }
   })
   const notes = [
     rows.length === 0
@@ -98,4 +97,8 @@ function rowsOf<Figures>(
     return row(escapeKey(bytes) + (one.isKey ? '' : '*'), one, { bytes, isKey: one.isKey })
   })
   return [...named, ...row('(other)', ranking.other), ...row('(total)', ranking.total)]
+}
+
+function totalRate(rates: Rates): number {
+  return rates.readsPerSecond + rates.writesPerSecond
 }

@@ -91,11 +91,10 @@ function sizeOf({ weight, part, count }: Sums): Size {
 }
 
 function loadOf(samples: readonly LoadSample[]): Load {
-  const both = (rates: Rates): number => rates.readsPerSecond + rates.writesPerSecond
   const users = [...Map.groupBy(samples, ({ user }) => user)]
     .filter(([user]) => user !== '')
     .map(([user, own]) => ({ user, ...ratesOf(own) }))
-    .toSorted((a, b) => both(b) - both(a))
+    .toSorted((a, b) => totalRate(b) - totalRate(a))
   return { ...ratesOf(samples), users: users.slice(0, USERS_MAX) }
 }
 
@@ -105,6 +104,13 @@ function ratesOf(samples: readonly LoadSample[]): Rates {
     if (isWrite) writes += perSecond
     else reads += perSecond
   }
-  const rounded = (rate: number): number => Math.round(1000 * rate) / 1000
   return { readsPerSecond: rounded(reads), writesPerSecond: rounded(writes) }
+}
+
+function totalRate(rates: Rates): number {
+  return rates.readsPerSecond + rates.writesPerSecond
+}
+
+function rounded(rate: number): number {
+  return Math.round(1000 * rate) / 1000
 }

@@ -103,7 +103,6 @@ function describe(kv: KeyValue, { stateMachine }: ServingMember): KeyVersion {
 
 /** Yields the JSON of a KeyHistory. */
 function* pageJson({ head, versions }: Page): Generator<string, void> {
-  const unclosed = (fields: object): string => JSON.stringify(fields).slice(0, -1)
   yield `${unclosed(head)},"versions":[`
   for (const [i, { about, value }] of versions.entries()) {
     yield (i === 0 ? '' : ',') + unclosed(about)
@@ -111,4 +110,8 @@ function* pageJson({ head, versions }: Page): Generator<string, void> {
     yield '}'
   }
   yield ']}'
+}
+
+function unclosed(fields: object): string {
+  return JSON.stringify(fields).slice(0, -1)
 }
