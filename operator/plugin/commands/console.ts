@@ -34,7 +34,7 @@ export const CONSOLE: Command = {
 const LOOPBACK = '127.0.0.1'
 const CONNECTIONS_MAX = 256
 /** What the page asks for. Membership and snapshots stay out of reach. */
-const SERVED = /^\/(console\/([\w-][\w.-]*)?(\?|$)|v1\/kv([/?]|$))/
+const SERVED = /^\/(console\/([\w-][\w.-]*)?(\?|$)|v1\/(kv|history|usage)([/?]|$))/
 const PASSED_ON = [
   'accept',
   'authorization',

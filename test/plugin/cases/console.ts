@@ -69,6 +69,9 @@ export function consoleCases(scene: Scene): void {
       (await ask(key, { method: 'PUT', headers: { 'if-none-match': '*' }, body: 'new' })).status,
     ).toBe(412)
     expect(await ask(key)).toMatchObject({ status: 200, body: 'mine' })
+    for (const path of ['/v1/history/a', '/v1/usage']) {
+      expect((await ask(prefix + path)).status).toBe(200)
+    }
     for (const path of ['/v1/snapshot', '/cluster/members', '/console/../v1/snapshot']) {
       expect(await ask(prefix + path)).toMatchObject({
         status: 404,
