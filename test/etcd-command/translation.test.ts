@@ -77,8 +77,8 @@ describe('flags', () => {
     ['--listen-metrics-urls=unix:/run/m', { listenMetrics: [{ path: '/run/m' }] }],
     ['--name a --name b', { name: 'b' }],
     ['--experimental-watch-progress-notify-interval=5s', { watchProgressMs: 5000 }],
-    ['--experimental-warning-unary-request-duration=1s', { slowRequestMs: 1000 }],
-    ['--warning-unary-request-duration=0', { slowRequestMs: 300 }],
+    ['--experimental-warning-unary-request-duration=1s', { grpc: { slowRequestMs: 1000 } }],
+    ['--warning-unary-request-duration=0', { grpc: { slowRequestMs: 300 } }],
     ['--watch-progress-notify-interval=1ms', { watchProgressMs: 100 }],
     ['--watch-progress-notify-interval=0', { watchProgressMs: 600_000 }],
     [

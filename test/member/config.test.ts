@@ -61,7 +61,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     stateCheck: { intervalMs: 300_000, checksAtStart: false },
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'own',
-    grpc: { txnOpsMax: 128, txnKeysMax: 1_000_000, callsMax: 10_000, pings },
+    grpc: { txnOpsMax: 128, txnKeysMax: 1_000_000, callsMax: 10_000, pings, slowRequestMs: 300 },
     auth: { jwt: undefined, tokenTtlSeconds: 300, bcryptCost: 10 },
     corsOrigins: [],
     hostWhitelist: ['*'],
@@ -77,7 +77,6 @@ test('all flags unset are one member on the addresses of the example (design 4)'
     maxRequestBytes: 1_572_864,
     autoCompaction: { mode: 'periodic', retentionMs: 0 },
     watchProgressMs: 600_000,
-    slowRequestMs: 300,
     logLevel: 'info',
     tls: {
       client: undefined,

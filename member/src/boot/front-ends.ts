@@ -170,7 +170,7 @@ const DISCONNECTION_LOG_MS = 1000
 const GRPC_GRACE_MS = 1000
 
 function createSlowRequests({ config, log }: ClientOptions): SlowRequests {
-  return new SlowRequests({ thresholdMs: config.slowRequestMs, clock: systemClock, log })
+  return new SlowRequests({ thresholdMs: config.grpc.slowRequestMs, clock: systemClock, log })
 }
 
 function createGrpc(options: ClientOptions): GrpcServer {

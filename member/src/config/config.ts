@@ -33,7 +33,7 @@ import {
 import { type ClusterConfig, parseExistingCluster, readCluster } from './cluster-config.ts'
 import { type AutoCompaction, readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
-import { type GrpcConfig, readGrpc, readSlowRequestMs } from './grpc-config.ts'
+import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
   CLIENT_CONNECTIONS_MAX,
   ELECTION_HEARTBEATS_MIN,
@@ -124,8 +124,6 @@ export interface MemberConfig extends MemoryConfig {
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
   readonly watchProgressMs: number
-  /** Requests that take longer are logged. 0 turns that off. */
-  readonly slowRequestMs: number
   /** What speaks HTTP/2 with clients without TLS. */
   readonly clientHttp2: (typeof HTTP2_KINDS)[number]
   /** If it is undefined, the limit follows the file descriptors and the memory. */
@@ -281,7 +279,6 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
       WATCH_PROGRESS_MS_DEFAULT,
       inRange(parseDuration, WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX),
     ),
-    slowRequestMs: readSlowRequestMs(reader),
     clientHttp2: reader.read('client-http2', 'own', oneOf(HTTP2_KINDS)),
     clientConnectionsMax: reader.read('max-client-connections', undefined, parseConnections),
     grpc: readGrpc(reader),

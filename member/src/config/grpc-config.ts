@@ -33,6 +33,8 @@ export interface GrpcConfig {
   readonly txnKeysMax: number
   readonly callsMax: number
   readonly pings: PingTimes
+  /** Requests that take longer are logged, those over REST too. 0 turns that off. */
+  readonly slowRequestMs: number
 }
 
 export function readGrpc(reader: SettingsReader): GrpcConfig {
@@ -44,6 +46,7 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
       integerIn(TXN_KEYS_MIN, TXN_KEYS_MAX),
     ),
     callsMax: reader.read('max-concurrent-streams', STREAMS_DEFAULT, integerIn(1, STREAMS_MAX)),
+    slowRequestMs: readSlowRequestMs(reader),
     pings: {
       intervalMs: reader.read('grpc-keepalive-interval', PING_INTERVAL_MS_DEFAULT, parsePingTime),
       timeoutMs: reader.read('grpc-keepalive-timeout', PING_TIMEOUT_MS_DEFAULT, parsePingTime),
@@ -53,7 +56,7 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
   }
 }
 
-export function readSlowRequestMs(reader: SettingsReader): number {
+function readSlowRequestMs(reader: SettingsReader): number {
   return reader.read('warning-unary-request-duration', SLOW_REQUEST_MS_DEFAULT, (text) =>
     inRange(parseDuration, 0, SLOW_REQUEST_MS_MAX)(text === '0' ? '0s' : text),
   )

@@ -14,6 +14,7 @@ let cluster: ProcessCluster
 let admin: UserAdmin
 let shop: Login
 
+const fill = () => ask('PUT /v1/kv/%FF%1B', Buffer.alloc(300_000))
 const clientUrl = (i: number) => `http://127.0.0.1:${cluster.members[i]!.clientPort}`
 
 async function ask(
@@ -114,7 +115,6 @@ test("top counts other members' clients, and each front end logs slow requests w
 })
 
 test('top names the history that fills the quota, even without a quorum', async () => {
-  const fill = () => ask('PUT /v1/kv/%FF%1B', Buffer.alloc(300_000))
   await expect.poll(fill, PATIENCE).toMatchObject({ code: 'NO_SPACE' })
   for (const member of cluster.members.slice(1)) await cluster.kill(member)
   expect(await printed('top')).toMatch(/^LARGEST.*\n\\xff\\x1b +\d+% +1 +293 KiB[^]*are history/)

@@ -36,7 +36,6 @@ export class Keys implements KeyNode {
   async list(request: ListRequest, options: CallOptions): Promise<ListResult> {
     const { prefix, after, limit, revision, consistency } = request
     const member = this.#member()
-    member.requests.load.countRead(firstOf(prefix), options.caller)
     await member.requests.confirm(consistency, options)
     const { store } = member.stateMachine
     const first = firstOf(prefix)

@@ -82,6 +82,7 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
       ...defined({ revision: request.query.revision }),
       ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
     }
+    node.mustServe().requests.load.countRead(range.prefix, request.access.caller)
     const list = await readWithRoom(request.scope, services, {
       read: () => node.keys.list(range, request.callOptions()),
       bytesOf: listBytes,
