@@ -127,6 +127,8 @@ function reportSlow(
 ): void {
   const operation = route.schema?.operationId
   if (operation === undefined || LASTING.has(operation)) return
+  // Probes and the status wait for nothing, and tools poll them all the time.
+  if (route.config.isProbe === true) return
   slowRequests.report({
     method: `${request.method} ${route.config.template}`,
     user: reply.request.access?.caller?.user,
