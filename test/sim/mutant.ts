@@ -45,6 +45,8 @@ export interface MutantConditions {
   readonly watches?: boolean
   /** Somebody sends requests of every kind. */
   readonly isOdd?: boolean
+  /** An archiver follows the cluster. This needs `leases`, which raises the feature level. */
+  readonly archives?: boolean
   /** Authentication is turned on. */
   readonly hasUsers?: boolean
   /** Faults follow the state, and snapshots take long under heavy writes. */

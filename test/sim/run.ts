@@ -12,6 +12,8 @@ import { SameResults } from './checkers/same-results.ts'
 import { UsersObeyed } from './checkers/users-obeyed.ts'
 import { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { KEYS } from './applications.ts'
+import { Archivers, archiving, drawsArchiver } from './archivers.ts'
+import { Archived } from './checkers/archived.ts'
 import { checkApplications } from './checkers/applications.ts'
 import { Clients } from './clients.ts'
 import { FaultInjector, someMajority } from '../../member/src/simulator/faults/faults.ts'
@@ -23,6 +25,8 @@ export interface RunOptions {
   readonly plan: Plan
   /** Only the faults with these numbers, counted from 0; all if left out. */
   readonly faults?: readonly number[]
+  /** Whether an archiver follows the cluster. The seed decides if this is left out. */
+  readonly archives?: boolean
   readonly traceLevel?: TraceLevel
   readonly traceLinesMax?: number
 }
@@ -60,6 +64,7 @@ export interface RunCounts {
   readonly allowed: number
   readonly denied: number
   readonly events: number
+  readonly archive: Archived['counts'] | undefined
   /** From the moment a majority was healthy until it had acknowledged a write through each of its members. */
   readonly livenessMs: number
 }
@@ -75,6 +80,8 @@ const READING_MS = 500
 const READING_MS_MAX = 60_000
 /** What is left of the longest lease after its last renewal, by a slow clock. */
 const LEASE_MS_MAX = 10_000
+/** This covers the archiver's longest pause after a failure, and a backlog in small pages. */
+const ARCHIVING_MS_MAX = 120_000
 
 export async function runPlan(options: RunOptions): Promise<RunResult> {
   const run = new Run(options)
@@ -91,10 +98,13 @@ class Run {
   readonly #cluster: SimCluster
   readonly #clients: Clients
   readonly #injector: FaultInjector
+  readonly #archived: Archived | undefined
+  readonly #archivers: Archivers | undefined
   #livenessMs = 0
 
   constructor(options: RunOptions) {
-    const { plan, traceLevel = 'off', traceLinesMax } = options
+    const { archives = drawsArchiver(options.plan), traceLevel = 'off', traceLinesMax } = options
+const plan = archives ? archiving(options.plan) : options.plan
     this.#plan = plan
     this.#options = options
     const checkers: Checker[] = [this.#elections, this.#leaseTimes, ...allCheckers()]
@@ -103,10 +113,13 @@ class Run {
     if (plan.watches || plan.leases) {
       checkers.push(this.#chronicle, new LeasedKeys(this.#chronicle))
     }
+    this.#archived = archives ? new Archived(plan) : undefined
+if (this.#archived !== undefined) checkers.push(this.#archived)
     const limit = traceLinesMax === undefined ? {} : { traceLinesMax }
     this.#cluster = new SimCluster({ plan, checkers, traceLevel, ...limit })
     this.#clients = new Clients(this.#cluster, this.#chronicle, this.#users)
     this.#injector = new FaultInjector(this.#cluster)
+this.#archivers = this.#archived && new Archivers(this.#cluster, this.#archived)
   }
 
   async run(): Promise<RunResult> {
@@ -136,19 +149,23 @@ class Run {
       world.schedule({ delayMs: plan.lateMs, run: () => world.act(() => late.start()) })
     }
     this.#clients.start()
+this.#archivers?.start()
     const chosen =
       faults === undefined ? plan.faults : plan.faults.filter((_, i) => faults.includes(i))
     this.#injector.schedule(chosen)
     await this.#advance(plan.chaosMs)
     await this.#demandProgress()
     this.#injector.healAll()
+this.#archivers?.heal()
     await this.#advance(2 * plan.electionMs)
     this.#clients.stop()
     await this.#letLeasesEnd()
+    await this.#archiveEverything()
     await this.#converge()
     await this.#tellEverything()
     this.#cluster.finish()
     this.#checkApplications()
+await this.#archivers?.finish()
     if (world.failure !== undefined) throw world.failure
   }
 
@@ -161,6 +178,19 @@ class Run {
       if (this.#cluster.nowMs > untilMs) {
         const what = `lease ${this.#leaseTimes.open} does not end within ${Math.round(limitMs)} ms`
         throw new CheckFailure('lease times', what)
+      }
+      await this.#advance(READING_MS)
+    }
+  }
+
+  async #archiveEverything(): Promise<void> {
+    const index = this.#archived?.committed ?? 0
+    const untilMs = this.#cluster.nowMs + ARCHIVING_MS_MAX + 10 * this.#slackMs()
+    while (!this.#cluster.isStuck) {
+      const why = this.#archivers?.whyBehind(index)
+      if (why === undefined) return
+      if (this.#cluster.nowMs > untilMs) {
+        throw new CheckFailure('archive', `the archive does not catch up: ${why}`)
       }
       await this.#advance(READING_MS)
     }
@@ -292,6 +322,7 @@ class Run {
       allowed: this.#users.allowedCount,
       denied: this.#users.refusedCount,
       events: world.eventCount,
+archive: this.#archived?.counts,
       livenessMs: this.#livenessMs,
     }
   }

@@ -78,7 +78,8 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   const { isTransport, story, with: conditions = {} } = mutant
   if (isTransport === true) return (await runSeed(seed)).failure
   if (story !== undefined) return tell(seed, story)
-  return (await runPlan({ plan: conditioned(seed, conditions) })).failure
+  const { archives = false } = conditions
+  return (await runPlan({ plan: conditioned(seed, conditions), archives })).failure
 }
 
 async function tell(seed: number, story: keyof typeof STORIES): Promise<RunFailure | undefined> {

@@ -6,7 +6,7 @@ import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Owner, World } from './world.ts'
 
 /** When a run begins for people: nothing depends on it. */
-const EPOCH_MS = Date.UTC(2030, 0, 1)
+export const EPOCH_MS = Date.UTC(2030, 0, 1)
 
 export interface SimProcessOptions {
   readonly world: World
