@@ -87,7 +87,7 @@ export interface ServingMember {
   readonly feed: Pick<LogFeed, 'readEncoded' | 'heldBytes'>
   readonly requests: Pick<
     Requests,
-    'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices'
+    'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices' | 'load'
   >
   readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin'>
   readonly firstLevel: Pick<FirstLevel, 'wait'>
