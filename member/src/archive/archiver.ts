@@ -150,10 +150,10 @@ export class Archiver {
 
   async #maybeTakeBase(): Promise<number> {
     const { source, policy, log } = this.#options
-    const { writer, confirmedAtMs } = this.#follower
+    const { writer, confirmedAtMs, seen } = this.#follower
     if (writer === undefined || confirmedAtMs === -Infinity) return POLL_MS / 5
     const blocker = this.#failures.get('log')
-    if (writer.isSuspect || isBaseDue(writer.timeline, policy)) {
+    if (writer.isSuspect || isBaseDue(writer.timeline, policy, seen!.head.timeMs)) {
       if (blocker !== undefined) return POLL_MS
       const base = await source.withBase((offer) => {
         const { index, revision, head } = offer

@@ -10,6 +10,7 @@ import type { Entry } from '../raft/types.ts'
 import { branchOf, isLog, type Timeline, timelinesOf, toPoint } from './catalog.ts'
 import { type BatchEnd, batchesOf, readLogContent } from './log-file.ts'
 import type { ArchiveSource } from './ports.ts'
+import { STEP_BACK_MS } from './restore-plan.ts'
 import { TimelineWriter, type WriterOptions } from './timeline-writer.ts'
 
 /** An entry counts as this much more than its data, for its memory. */
@@ -22,14 +23,16 @@ export interface FollowerOptions extends WriterOptions {
   readonly log: Pick<Logger, 'info' | 'warn' | 'error'>
 }
 
-/** All times here are monotonic, and are those at which a page was asked for. */
 interface Following {
   readonly writer: TimelineWriter
   /** How far the archive has the log. */
   stored: BatchEnd
   /** How far the log was read. `entries` lie between the two. */
   read: BatchEnd
+  /** The monotonic time at which the last page was asked for. */
   readAtMs: number
+  /** The last timestamp among the entries that were read, in the cluster's time, or 0. */
+  stampMs: number
   entries: readonly Entry[]
   bytes: number
 }
@@ -165,7 +168,15 @@ export class LogFollower {
   }
 
   #follow(writer: TimelineWriter, end: BatchEnd): Following {
-    this.#following = { writer, stored: end, read: end, readAtMs: 0, entries: [], bytes: 0 }
+    this.#following = {
+      writer,
+      stored: end,
+      read: end,
+      readAtMs: 0,
+      stampMs: 0,
+      entries: [],
+      bytes: 0,
+    }
     this.hurry()
     return this.#following
   }
@@ -185,10 +196,15 @@ function take(following: Following, page: LogPage, askedAtMs: number): void {
   invariant((last?.index ?? index) === index, 'the page does not follow the log', { index })
   if (last === undefined && index < head.index) return
   const checksum = last === undefined ? (read.checksum ?? page.previousChecksum) : checksumOf(last)
+  const stampMs = lastTimeOf(entries) ?? following.stampMs
+  // An entry can commit long after its timestamp, which must not look like a clock's step back.
+  const hasSteppedBack = stampMs < following.stampMs - STEP_BACK_MS
+  const timeMs = hasSteppedBack ? stampMs : Math.max(stampMs, Math.min(read.timeMs, head.timeMs))
+  following.stampMs = stampMs
   following.read =
     index === head.index
       ? { ...head, checksum, isHead: true }
-      : { ...read, index, timeMs: lastTimeOf(entries) ?? read.timeMs, checksum, isHead: false }
+      : { ...read, index, timeMs, checksum, isHead: false }
   following.readAtMs = askedAtMs
   following.entries = following.entries.concat(entries)
   for (const { data } of entries) following.bytes += data.length + ENTRY_OVERHEAD_BYTES

@@ -33,12 +33,19 @@ export const DEFAULT_POLICY: ArchivePolicy = {
   cleanupMs: 60_000,
 }
 
-export function isBaseDue({ needsBase, windows }: Timeline, policy: ArchivePolicy): boolean {
+/** `nowMs` is the cluster's time. */
+export function isBaseDue(
+  { needsBase, windows }: Timeline,
+  policy: ArchivePolicy,
+  nowMs: number,
+): boolean {
   if (needsBase) return true
   const { bases, logs, to } = windows.at(-1)!
   const base = bases.at(-1)!
   const intervalMs = Math.min(policy.baseIntervalMs, policy.retentionMs)
-  if (Math.abs(to.timeMs - base.timeMs) >= intervalMs) return true
+  // In an idle cluster, a base from a clock that was ahead sorts behind those taken since.
+  const newest = bases.filter(({ index }) => index === base.index)
+  if (newest.every(({ timeMs }) => Math.abs(nowMs - timeMs) >= intervalMs)) return true
   const merged = logs.findLast(({ kind }) => kind === 'merged')?.index ?? 0
   const behind = logs.filter(({ index }) => index > base.index)
   // Files that were just merged must not count twice.

@@ -11,7 +11,14 @@ import type { StorageContext } from '../backup/storage.ts'
 import { applyEntry } from '../node/loop/apply-entry.ts'
 import type { Entry } from '../raft/types.ts'
 import { loadBase, tooNew } from './base-file.ts'
-import { type LogFile, showPosition, sizeOf, type Timeline, timelineOf } from './catalog.ts'
+import {
+  type LogFile,
+  type Position,
+  showPosition,
+  sizeOf,
+  type Timeline,
+  timelineOf,
+} from './catalog.ts'
 import { listTimelines } from './listing.ts'
 import { type Archive, type Batch, batchesOf, readLogContent } from './log-file.ts'
 import {
@@ -55,10 +62,14 @@ export async function loadPoint(
 export class Replay {
   /** The names of the files that were read whole. */
   readonly verified = new Set<string>()
+  /** The first file that was there but could not be used, even if others replaced it. */
+  damage: BackupFailure | undefined
   readonly #options: ReplayOptions
   readonly #unusable = new Set<string>()
   #timeline: Timeline
   #state: StateMachine | undefined
+  /** A base is later than the last timestamp in its state, and no earlier time can use it. */
+  #baseTimeMs = 0
   #currentName = ''
   #hasWarnedOfPlain = false
 
@@ -80,6 +91,7 @@ export class Replay {
       try {
         const plan = planRestore([this.#timeline], point)
         if (obstacle !== undefined && obstacle.code !== 'BACKUP_NOT_FOUND') {
+          this.damage ??= obstacle
           this.#options.warn(`${obstacle.message}; trying other files`)
         }
         return await this.#follow(plan)
@@ -109,7 +121,7 @@ export class Replay {
     const reach =
       state === undefined
         ? describeReach([this.#timeline], point)
-        : `the last point that can be reached is ${showPosition({ revision: state.store.revision, timeMs: state.timeMs })}`
+        : `the last point that can be reached is ${showPosition({ revision: state.store.revision, timeMs: Math.max(state.timeMs, this.#baseTimeMs) })}`
     return new BackupFailure(cause.code, `${cause.message}; ${reach}`, { cure: cause.cure, cause })
   }
 
@@ -119,14 +131,15 @@ export class Replay {
     const revision = point.kind === 'revision' ? point.revision : Infinity
     const isDone = (): boolean => state.appliedIndex >= index || state.store.revision >= revision
     const logs = isDone() ? [] : logsBetween(window, { after: state.appliedIndex, index })
-    const last = crossing === undefined ? [] : [crossing]
+    const rest = { after: Math.max(index, state.appliedIndex), index: crossing?.index ?? index }
+    const last = logsBetween(window, rest)
     this.#options.progress.begin('replaying', sizeOf([...logs, ...last]))
     for await (const batch of this.#batches(logs)) {
       this.#apply(state, batch, isDone)
       if (isDone()) break
     }
     invariant(isDone(), 'the planned files end early', { index, reached: state.appliedIndex })
-    if (point.kind === 'time') await this.#applyUpTo(state, last, point.timeMs)
+    if (point.kind === 'time') await this.#applyUpTo(state, last, { ...rest, ...point })
     if (point.kind === 'revision' && state.store.revision !== revision) {
       const detail = `revision ${revision} never existed: the cluster skipped to ${state.store.revision}`
       throw new BackupFailure('POINT_UNAVAILABLE', detail, { cure: 'choose another revision' })
@@ -142,15 +155,24 @@ export class Replay {
     this.#currentName = base.name
     this.#options.progress.begin('downloading', base.sizeBytes)
     this.#state = await loadBase(this.#options, base, (bytes) => this.#count(bytes))
+    this.#baseTimeMs = base.timeMs
     this.verified.add(base.name)
     return this.#state
   }
 
   /** An entry of a later batch was not committed at that time, whatever its timestamp says. */
-  async #applyUpTo(state: StateMachine, files: readonly LogFile[], timeMs: number): Promise<void> {
+  async #applyUpTo(
+    state: StateMachine,
+    files: readonly LogFile[],
+    { index, timeMs }: Omit<Position, 'revision'>,
+  ): Promise<void> {
     for await (const batch of this.#batches(files)) {
       const isLast = batch.end.timeMs >= timeMs
-      this.#apply(state, batch, ({ data }) => isLast && (requestIn(data)?.timeMs ?? 0) > timeMs)
+      this.#apply(
+        state,
+        batch,
+        (entry) => entry.index > index || (isLast && (requestIn(entry.data)?.timeMs ?? 0) > timeMs),
+      )
       if (isLast) return
     }
   }

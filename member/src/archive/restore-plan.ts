@@ -25,7 +25,7 @@ export interface RestorePlan {
   readonly base: BaseFile
   /** The log is applied up to here, unless a revision is reached earlier. */
   readonly index: number
-  /** The file that follows `index` and holds the time, if the point is one. */
+  /** If the point is a time, it lies between `index` and the end of this file. */
   readonly crossing?: LogFile
 }
 
@@ -120,14 +120,17 @@ function routesTo(point: ExactPoint, window: Window): Route[] {
 function routesToTime(timeMs: number, { bases, logs, from }: Window): Route[] {
   const routes: Route[] = []
   let isEarlier = from.timeMs <= timeMs
+  // Files overlap, so the first one that ends after the time may also begin after it.
+  let { index } = from
   for (const crossing of logs) {
+    if (crossing.timeMs < timeMs) ({ index } = crossing)
     if (crossing.timeMs < timeMs - STEP_BACK_MS) isEarlier = true
     if (!isEarlier || crossing.timeMs < timeMs) continue
     isEarlier = false
     const base = bases.findLast(
-      (one) => one.index <= (one.timeMs <= timeMs ? crossing.index : crossing.after),
+      (one) => one.index <= (one.timeMs <= timeMs ? crossing.index : index),
     )
-    if (base !== undefined) routes.push({ base, index: crossing.after, crossing })
+    if (base !== undefined) routes.push({ base, index, crossing })
   }
   const isLoneBase = logs.length === 0 && from.timeMs === timeMs
   return isLoneBase ? [{ base: bases[0]!, index: from.index }] : routes

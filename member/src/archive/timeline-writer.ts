@@ -47,10 +47,12 @@ export class TimelineWriter {
   readonly #superseded: { readonly atMs: number; readonly files: readonly LogFile[] }[] = []
   /** This is false while the storage refuses to delete, when merging would only add files. */
   #canRemove = true
+  #lastTimeMs: number
 
   constructor(options: WriterOptions, { name, files }: Pick<Timeline, 'name' | 'files'>) {
     this.#options = options
     this.name = name
+    this.#lastTimeMs = files.findLast(isLog)?.timeMs ?? 0
     this.#files = new Map(files.map((file) => [file.name, file]))
   }
 
@@ -65,7 +67,8 @@ export class TimelineWriter {
     const facts = { kind, after: index - batch.entries.length, index, revision, timeMs }
     const file = { ...(await this.write(facts, [content])), ...facts }
     // The names must keep showing where the time stepped back.
-    const hasSteppedBack = timeMs < (this.#small.at(-1)?.file.timeMs ?? 0) - STEP_BACK_MS
+    const hasSteppedBack = timeMs < this.#lastTimeMs - STEP_BACK_MS
+    this.#lastTimeMs = timeMs
     if (kind === 'log' && !hasSteppedBack && content.length < SMALL_BYTES_MAX) {
       this.#small.push({ file, content })
       const bytes = this.#small.reduce((sum, small) => sum + small.content.length, 0)
@@ -104,15 +107,15 @@ export class TimelineWriter {
   async removeSuperseded(): Promise<void> {
     const { clock, policy } = this.#options
     while (clock.monotonicMs() - (this.#superseded[0]?.atMs ?? Infinity) >= policy.cleanupMs) {
+      this.#canRemove = false
       await this.remove(this.#superseded[0]!.files)
+      this.#canRemove = true
       this.#superseded.shift()
     }
   }
 
   async remove(files: readonly ArchiveFile[]): Promise<void> {
-    this.#canRemove = false
     await removeFiles(this.#options.store, files)
-    this.#canRemove = true
     for (const { name } of files) this.#files.delete(name)
     this.#timeline = undefined
   }

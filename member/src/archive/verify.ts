@@ -17,6 +17,7 @@ export async function verifyTimeline(options: ReplayOptions, timeline: Timeline)
   }
   const replay = new Replay(options, timeline)
   for (const window of windows) await verifyWindow(replay, window)
+  if (replay.damage !== undefined) throw replay.damage
   const loss = gaps.find(({ isLoss }) => isLoss)
   if (loss !== undefined) {
     const detail = `timeline ${name} lacks files before ${showPosition(loss.to)}; the last point that can be reached before them is ${showPosition(loss.from)}`
