@@ -3,7 +3,13 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
-import type { ArchiveSource, ArchiveStore, BaseOffer, Chunks, ListedFile } from '../../member/src/archive/ports.ts'
+import type {
+  ArchiveSource,
+  ArchiveStore,
+  BaseOffer,
+  Chunks,
+  ListedFile,
+} from '../../member/src/archive/ports.ts'
 import { BackupFailure } from '../../member/src/backup/failure.ts'
 import type { LogPage, LogRequest } from '../../member/src/node/log-page.ts'
 import type { Member } from '../../member/src/node/member.ts'
@@ -13,7 +19,7 @@ import type { SimMember } from '../../member/src/simulator/member.ts'
 import { joined, streamOf } from '../support/memory-archive.ts'
 import type { Archived } from './checkers/archived.ts'
 
-const CALL = { timeoutMs: 2000 }
+const CALL = { timeoutMs: 2000, caller: { user: 'root', revision: 0, isOwn: true } }
 const HEAD_ONLY = { after: undefined, keepAfter: undefined, bytesMax: 0 }
 const TELL_MS = 2000
 const RETRY = { cure: 'try again' }
@@ -135,7 +141,9 @@ export class SimSource implements ArchiveSource {
     const { process, cluster } = this.#options
     const { promise, resolve } = Promise.withResolvers<T | undefined>()
     const host = via.process
-    const timer = process.after(host === undefined ? 1 : 2 * CALL.timeoutMs, () => resolve(undefined))
+    const timer = process.after(host === undefined ? 1 : 2 * CALL.timeoutMs, () =>
+      resolve(undefined),
+    )
     const serve = async (serving: SimProcess): Promise<void> => {
       serving.callCount++
       const answer = await (via.member && call(via.member))?.catch((error: unknown) => {

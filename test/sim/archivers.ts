@@ -112,7 +112,9 @@ export class Archivers {
       policy: this.#policy,
       clock: process,
       timers: process,
-      log: simLogger((_, fields, message) => trace.tell(name, `${message} ${JSON.stringify(fields)}`)),
+      log: simLogger((_, fields, message) =>
+        trace.tell(name, `${message} ${JSON.stringify(fields)}`),
+      ),
       failsFast: false,
     })
     if (this.#lives.push({ process, archiver }) > 1) checker.counts.overlaps++

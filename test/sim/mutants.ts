@@ -3,6 +3,7 @@
 // them fails the test that uses it.
 
 import { ALARM_MUTANTS } from './alarm-mutants.ts'
+import { ARCHIVE_MUTANTS } from './archive-mutants.ts'
 import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
@@ -428,6 +429,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEY_SPACE_MUTANTS,
   ...LEASE_MUTANTS,
   ...ALARM_MUTANTS,
+  ...ARCHIVE_MUTANTS,
   ...USER_MUTANTS,
   ...WATCH_MUTANTS,
   ...LOST_DISK_MUTANTS,

@@ -104,7 +104,7 @@ class Run {
 
   constructor(options: RunOptions) {
     const { archives = drawsArchiver(options.plan), traceLevel = 'off', traceLinesMax } = options
-const plan = archives ? archiving(options.plan) : options.plan
+    const plan = archives ? archiving(options.plan) : options.plan
     this.#plan = plan
     this.#options = options
     const checkers: Checker[] = [this.#elections, this.#leaseTimes, ...allCheckers()]
@@ -114,12 +114,12 @@ const plan = archives ? archiving(options.plan) : options.plan
       checkers.push(this.#chronicle, new LeasedKeys(this.#chronicle))
     }
     this.#archived = archives ? new Archived(plan) : undefined
-if (this.#archived !== undefined) checkers.push(this.#archived)
+    if (this.#archived !== undefined) checkers.push(this.#archived)
     const limit = traceLinesMax === undefined ? {} : { traceLinesMax }
     this.#cluster = new SimCluster({ plan, checkers, traceLevel, ...limit })
     this.#clients = new Clients(this.#cluster, this.#chronicle, this.#users)
     this.#injector = new FaultInjector(this.#cluster)
-this.#archivers = this.#archived && new Archivers(this.#cluster, this.#archived)
+    this.#archivers = this.#archived && new Archivers(this.#cluster, this.#archived)
   }
 
   async run(): Promise<RunResult> {
@@ -149,14 +149,14 @@ this.#archivers = this.#archived && new Archivers(this.#cluster, this.#archived)
       world.schedule({ delayMs: plan.lateMs, run: () => world.act(() => late.start()) })
     }
     this.#clients.start()
-this.#archivers?.start()
+    this.#archivers?.start()
     const chosen =
       faults === undefined ? plan.faults : plan.faults.filter((_, i) => faults.includes(i))
     this.#injector.schedule(chosen)
     await this.#advance(plan.chaosMs)
     await this.#demandProgress()
     this.#injector.healAll()
-this.#archivers?.heal()
+    this.#archivers?.heal()
     await this.#advance(2 * plan.electionMs)
     this.#clients.stop()
     await this.#letLeasesEnd()
@@ -165,7 +165,7 @@ this.#archivers?.heal()
     await this.#tellEverything()
     this.#cluster.finish()
     this.#checkApplications()
-await this.#archivers?.finish()
+    await this.#archivers?.finish()
     if (world.failure !== undefined) throw world.failure
   }
 
@@ -322,7 +322,7 @@ await this.#archivers?.finish()
       allowed: this.#users.allowedCount,
       denied: this.#users.refusedCount,
       events: world.eventCount,
-archive: this.#archived?.counts,
+      archive: this.#archived?.counts,
       livenessMs: this.#livenessMs,
     }
   }

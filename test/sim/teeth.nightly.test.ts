@@ -62,6 +62,7 @@ const CONTROLS = [
   MUTANTS.find(({ limits }) => limits !== undefined)!,
   MUTANTS.find(({ isTransport }) => isTransport === true)!,
   MUTANTS.find(({ story }) => story !== undefined)!,
+  MUTANTS.find((mutant) => mutant.with?.archives === true)!,
 ]
 
 test.for(CONTROLS)(

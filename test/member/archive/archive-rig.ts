@@ -1,7 +1,11 @@
 // The real archiver in simulated time, between a storage in memory and a cluster that is only a
 // state machine and its log. Tests can set the cluster's clock, replace it and roll it back.
 
-import { encodeRequest, FEATURE_LEVEL, type RequestBody } from '../../../member/src/apply/request.ts'
+import {
+  encodeRequest,
+  FEATURE_LEVEL,
+  type RequestBody,
+} from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Archiver } from '../../../member/src/archive/archiver.ts'
 import { isBase, isLog, type Timeline } from '../../../member/src/archive/catalog.ts'
@@ -11,13 +15,23 @@ import type { ArchiveSource, BaseOffer } from '../../../member/src/archive/ports
 import { loadPoint, type ReplayOptions } from '../../../member/src/archive/replay.ts'
 import type { RestorePoint } from '../../../member/src/archive/restore-plan.ts'
 import { verifyTimeline } from '../../../member/src/archive/verify.ts'
-import { checksumOf, type LogHead, type LogPage, type LogRequest } from '../../../member/src/node/log-page.ts'
+import {
+  checksumOf,
+  type LogHead,
+  type LogPage,
+  type LogRequest,
+} from '../../../member/src/node/log-page.ts'
 import { foundersOf } from '../../../member/src/node/start/recovery.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'
 import { simLogger } from '../../../member/src/simulator/environment/log.ts'
 import { EPOCH_MS, SimProcess } from '../../../member/src/simulator/environment/process.ts'
 import { World } from '../../../member/src/simulator/environment/world.ts'
-import { MemoryArchive, replayOptions, stateHashOf, streamOf } from '../../support/memory-archive.ts'
+import {
+  MemoryArchive,
+  replayOptions,
+  stateHashOf,
+  streamOf,
+} from '../../support/memory-archive.ts'
 import { fileOf, SOURCE_CLUSTER } from '../../support/snapshot-files.ts'
 
 export const LATEST = { kind: 'latest' } as const
@@ -36,7 +50,7 @@ export class LogOnlyCluster implements ArchiveSource {
     this.#world = world
     const [member] = this.state.members.values()
     this.commit({ ...member!, type: 'memberAttributes', level: FEATURE_LEVEL + 1 })
-    this.commit({ type: 'finalize', level: FEATURE_LEVEL })
+    this.commit({ type: 'finalize', level: FEATURE_LEVEL, epoch: undefined })
   }
 
   get timeMs(): number {
@@ -46,7 +60,7 @@ export class LogOnlyCluster implements ArchiveSource {
   commit(request: RequestBody, timeMs = this.timeMs): void {
     const index = this.#entries.length + 1
     const data = encodeRequest({ origin: 'a'.repeat(16), sequence: index, timeMs, request })
-    this.#entries.push({ index, term: 1, data })
+    this.#entries.push({ index, term: 1, type: 'normal', data, change: undefined })
     this.state.applyNormal(index, 1, data)
   }
 
@@ -82,7 +96,13 @@ export class LogOnlyCluster implements ArchiveSource {
 
   #head(): LogHead {
     const { lineage = '', appliedIndex: index, store } = this.state
-    return { clusterId: SOURCE_CLUSTER, lineage, index, revision: store.revision, timeMs: this.timeMs }
+    return {
+      clusterId: SOURCE_CLUSTER,
+      lineage,
+      index,
+      revision: store.revision,
+      timeMs: this.timeMs,
+    }
   }
 }
 

@@ -26,7 +26,7 @@ test.for(Object.entries(CHANGES))('a cluster that %s gets its own timeline', asy
     await (restarts ? rig.start() : rig.pass(1000))
     await rig.write(5)
     const { timeline } = rig.archiver.report()
-    expect(rig.store.timelines).toEqual([old, expect.objectContaining({ name: timeline })])
+    expect(rig.store.timelines.map(({ name }) => name)).toEqual([old.name, timeline])
     await expect(rig.load(atRevision(5))).rejects.toMatchObject({ code: 'POINT_AMBIGUOUS' })
     expect(await rig.hashAt(LATEST, { timeline: old.name })).toBe(oldHash)
     expect(await rig.hashAt(atRevision(6), { timeline })).toBe(rig.hashes.get(6))

@@ -25,18 +25,21 @@ test.for([
   ['cluster', -1],
   ['archiver', 1],
   ['archiver', -1],
-] as const)("the %s's clock, off by %i year, expires nothing early or late", async ([whose, years]) => {
-  const rig = await ArchiveRig.started(POLICY)
-  await rig.write(5)
-  for (const byMs of [years * YEAR_MS, -years * YEAR_MS]) {
-    if (whose === 'cluster') rig.cluster.clockOffsetMs += byMs
-    else rig.process.jumpWallClock(byMs)
-    await rig.write(2)
-    expect(await rig.hashAt(atRevision(2))).toBe(rig.hashes.get(2))
-  }
-  await rig.write(18)
-  expect(rig.bases[0]!.revision).toBeGreaterThan(8)
-})
+] as const)(
+  "the %s's clock, off by %i year, expires nothing early or late",
+  async ([whose, years]) => {
+    const rig = await ArchiveRig.started(POLICY)
+    await rig.write(5)
+    for (const byMs of [years * YEAR_MS, -years * YEAR_MS]) {
+      if (whose === 'cluster') rig.cluster.clockOffsetMs += byMs
+      else rig.process.jumpWallClock(byMs)
+      await rig.write(2)
+      expect(await rig.hashAt(atRevision(2))).toBe(rig.hashes.get(2))
+    }
+    await rig.write(18)
+    expect(rig.bases[0]!.revision).toBeGreaterThan(8)
+  },
+)
 
 test('the files before a damaged base stay until a later base replaces it', async () => {
   const rig = await ArchiveRig.started(POLICY)

@@ -73,14 +73,17 @@ test('a missing log file or base is refused, and fails verify', async () => {
   await expect(rig.verify()).rejects.toThrow('has no base')
 })
 
-test.for([4000, 60_000])('a newer feature level ends what can be restored (a base every %i ms)', async (baseIntervalMs) => {
-  const rig = await ArchiveRig.started({ baseIntervalMs })
-  await rig.write(2)
-  rig.cluster.commit({ type: 'finalize', level: FEATURE_LEVEL + 1 })
-  await rig.write(4)
-  expect(await lastReachable(rig, 'BACKUP_TOO_NEW')).toBe(3)
-  await expect(rig.verify()).rejects.toMatchObject({ code: 'BACKUP_TOO_NEW' })
-})
+test.for([4000, 60_000])(
+  'a newer feature level ends what can be restored (a base every %i ms)',
+  async (baseIntervalMs) => {
+    const rig = await ArchiveRig.started({ baseIntervalMs })
+    await rig.write(2)
+    rig.cluster.commit({ type: 'finalize', level: FEATURE_LEVEL + 1, epoch: undefined })
+    await rig.write(4)
+    expect(await lastReachable(rig, 'BACKUP_TOO_NEW')).toBe(3)
+    await expect(rig.verify()).rejects.toMatchObject({ code: 'BACKUP_TOO_NEW' })
+  },
+)
 
 test('verify notices a base that the log does not lead to', async () => {
   const rig = await ArchiveRig.started({ baseIntervalMs: 4000 })
@@ -116,16 +119,19 @@ test('a time gives the same state while the originals of a merged file are remov
   }
 })
 
-test.for([8, 9, 10, 11])('a time that occurred twice is refused (%i files in a merge)', async (mergedFiles) => {
-  const rig = await ArchiveRig.started({ mergedFiles })
-  await rig.write(6)
-  const twiceMs = rig.cluster.timeMs - 1500
-  rig.cluster.clockOffsetMs = -4000
-  await rig.write(16)
-  await expect(rig.load(atTime(twiceMs))).rejects.toMatchObject({ code: 'POINT_AMBIGUOUS' })
-  expect(await rig.hashAt(atRevision(6))).toBe(rig.hashes.get(6))
-  expect(await rig.hashAt(atTime(rig.cluster.timeMs - 1500))).toBe(rig.hashes.get(22))
-})
+test.for([8, 9, 10, 11])(
+  'a time that occurred twice is refused (%i files in a merge)',
+  async (mergedFiles) => {
+    const rig = await ArchiveRig.started({ mergedFiles })
+    await rig.write(6)
+    const twiceMs = rig.cluster.timeMs - 1500
+    rig.cluster.clockOffsetMs = -4000
+    await rig.write(16)
+    await expect(rig.load(atTime(twiceMs))).rejects.toMatchObject({ code: 'POINT_AMBIGUOUS' })
+    expect(await rig.hashAt(atRevision(6))).toBe(rig.hashes.get(6))
+    expect(await rig.hashAt(atTime(rig.cluster.timeMs - 1500))).toBe(rig.hashes.get(22))
+  },
+)
 
 test('writes that commit long after their timestamps make no time ambiguous', async () => {
   const rig = await ArchiveRig.started({ batchBytes: 1 })

@@ -3,7 +3,12 @@
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { type BaseFile, type LogFile, type Span, timelinesOf } from '../../../member/src/archive/catalog.ts'
+import {
+  type BaseFile,
+  type LogFile,
+  type Span,
+  timelinesOf,
+} from '../../../member/src/archive/catalog.ts'
 import { batchesOf, readLogContent } from '../../../member/src/archive/log-file.ts'
 import type { ArchivePolicy } from '../../../member/src/archive/policy.ts'
 import type { ListedFile } from '../../../member/src/archive/ports.ts'
@@ -13,7 +18,12 @@ import { verifyTimeline } from '../../../member/src/archive/verify.ts'
 import { isFailure } from '../../../member/src/backup/failure.ts'
 import { checksumOf } from '../../../member/src/node/log-page.ts'
 import type { Status } from '../../../member/src/raft/ready.ts'
-import { type AppliedEntry, type Checker, CheckFailure, type View } from '../../../member/src/simulator/checkers/checker.ts'
+import {
+  type AppliedEntry,
+  type Checker,
+  CheckFailure,
+  type View,
+} from '../../../member/src/simulator/checkers/checker.ts'
 import { EPOCH_MS } from '../../../member/src/simulator/environment/process.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import { type Plan, pick } from '../../../member/src/simulator/plan.ts'
@@ -33,7 +43,18 @@ interface Moment {
 export class Archived implements Checker {
   readonly name = 'archive'
   readonly store = new MemoryArchive()
-  readonly counts = { lives: 0, overlaps: 0, base: 0, log: 0, merged: 0, gap: 0, expiredBases: 0, diskReads: 0, restores: 0, times: 0 }
+  readonly counts = {
+    lives: 0,
+    overlaps: 0,
+    base: 0,
+    log: 0,
+    merged: 0,
+    gap: 0,
+    expiredBases: 0,
+    diskReads: 0,
+    restores: 0,
+    times: 0,
+  }
   readonly #prng: SeededPrng
   readonly #hasRightClocks: boolean
   readonly #checksums = new Map<number, number>()
@@ -47,7 +68,9 @@ export class Archived implements Checker {
 
   constructor({ seed, faults }: Plan) {
     this.#prng = new SeededPrng(seed)
-    this.#hasRightClocks = !faults.some(({ action }) => action.type === 'jumpClock' && action.byMs !== 0)
+    this.#hasRightClocks = !faults.some(
+      ({ action }) => action.type === 'jumpClock' && action.byMs !== 0,
+    )
   }
 
   get committed(): number {
@@ -123,13 +146,17 @@ export class Archived implements Checker {
   }
 
   async #checkWindow({ from, to }: Span): Promise<void> {
-    const inside = [...this.#moments.values()].filter(({ index }) => index > from.index && index <= to.index)
+    const inside = [...this.#moments.values()].filter(
+      ({ index }) => index > from.index && index <= to.index,
+    )
     const hashed = inside.filter(({ hash }) => hash !== undefined)
     const { index } = hashed.length > 0 ? pick(this.#prng, hashed) : to
     const { appliedIndex } = await this.#restore({ kind: 'index', index })
     if (appliedIndex !== index) this.#fail(`a restore to index ${index} ends at ${appliedIndex}`)
     const writes = hashed.filter(
-      (one) => one.revision <= to.revision && this.#moments.get(one.index - 1)?.revision === one.revision - 1,
+      (one) =>
+        one.revision <= to.revision &&
+        this.#moments.get(one.index - 1)?.revision === one.revision - 1,
     )
     if (writes.length > 0) await this.#checkRevision(pick(this.#prng, writes))
     if (!this.#hasRightClocks || to.timeMs < from.timeMs) return
@@ -157,8 +184,11 @@ export class Archived implements Checker {
   async #checkGap({ from, to }: Span): Promise<void> {
     const point = { kind: 'index', index: from.index + 1 } as const
     if (point.index >= to.index) return
-    const outcome = await loadPoint({ ...replayOptions(this.store), point }).catch((error: unknown) => error)
-    if (!isFailure(outcome, 'POINT_UNAVAILABLE')) this.#fail(`${point.index} in a gap is not refused`)
+    const outcome = await loadPoint({ ...replayOptions(this.store), point }).catch(
+      (error: unknown) => error,
+    )
+    if (!isFailure(outcome, 'POINT_UNAVAILABLE'))
+      this.#fail(`${point.index} in a gap is not refused`)
   }
 
   async #restore(point: ExactPoint): Promise<StateMachine> {
@@ -169,7 +199,10 @@ export class Archived implements Checker {
     )
     const known = this.#moments.get(stateMachine.appliedIndex)
     if (known === undefined) return stateMachine
-    const isSame = known.hash === undefined ? known.revision === stateMachine.store.revision : known.hash === stateHashOf(stateMachine)
+    const isSame =
+      known.hash === undefined
+        ? known.revision === stateMachine.store.revision
+        : known.hash === stateHashOf(stateMachine)
     return isSame ? stateMachine : this.#fail(`${what} differs from the state at ${known.index}`)
   }
 
