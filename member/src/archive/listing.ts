@@ -1,7 +1,7 @@
 // Lists the timelines at a location for the commands that read an archive.
 
 import { BackupFailure } from '../backup/failure.ts'
-import { type Timeline, timelinesOf } from './catalog.ts'
+import { branchOf, type Timeline, timelinesOf } from './catalog.ts'
 import type { ArchiveStore } from './ports.ts'
 
 /** `wanted` is a timeline's name or a lineage. Rejects with BACKUP_NOT_FOUND if there is none. */
@@ -16,4 +16,10 @@ export async function listTimelines(store: ArchiveStore, wanted?: string): Promi
   throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no timeline ${wanted}`, {
     cure: 'correct the location, or give a -timeline that "raftbase archive status" shows',
   })
+}
+
+/** Returns the name of the lineage's newest timeline. */
+export async function highestBranch(store: ArchiveStore, lineage: string): Promise<string> {
+  const timelines = await listTimelines(store, lineage)
+  return `${lineage}-${Math.max(...timelines.map(({ name }) => branchOf(name)))}`
 }

@@ -6,7 +6,7 @@ import { getHeapStatistics } from 'node:v8'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
 import { printError, printOut } from '../../../lib/terminal.ts'
-import { type Change, isPending } from '../undo/change.ts'
+import { type Change, isBackWithLease, isPending } from '../undo/change.ts'
 import type { Plan } from '../undo/plan.ts'
 import { type Outcome, undo } from '../undo/undo.ts'
 import { CommandError, describeFailure } from './client-command.ts'
@@ -147,7 +147,15 @@ class Dialog {
     else if (isConfirmed) yield* outcomeLines(this.#attempted, this.#listing)
     else yield `Nothing was changed. To make exactly these changes:\n  ${this.#resumeCommand(plan)}`
     if (reversal === undefined) return
-    const others = reversal.isExact ? '' : ', with whatever others wrote in the prefix during it'
+    if (countOf(plan, 'done') > this.#attempted.filter(({ status }) => status === 'done').length) {
+      yield 'The command below does not include the keys that were put back before this run.'
+    }
+    if (this.#attempted.some(isBackWithLease)) {
+      yield 'The command below leaves the keys that were recreated with a lease.'
+    }
+    const when =
+      reversal.fromRevision === undefined ? 'during it or at any later time' : 'during it'
+    const others = reversal.isExact ? '' : `, with whatever others wrote in the prefix ${when}`
     yield `To take this undo back${others}:\n  ${this.#reverseCommand(outcome)}`
   }
 

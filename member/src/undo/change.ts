@@ -72,6 +72,11 @@ export function isPending({ status }: Change): boolean {
   return status === 'pending'
 }
 
+/** A reverse undo may find such a key `leasedSince`, and leave it. */
+export function isBackWithLease({ status, lease }: Change): boolean {
+  return status === 'done' && lease !== 0n
+}
+
 /**
  * Locks and elections name their key after its lease. The lease may outlive the lock, and nobody
  * would release that lock a second time.

@@ -21,9 +21,10 @@ export interface View {
   pages(range: KeyRange): Pages
 }
 
+/** A lineage stands for its highest branch, because the cluster has abandoned the others. */
 export type LoadArchive = (
   point: PointInTime,
-  timeline: string,
+  timeline: string | { readonly lineage: string },
 ) => Promise<{ readonly stateMachine: StateMachine; readonly timeline: string }>
 
 export interface Past {
@@ -90,8 +91,7 @@ export async function openView(past: Past, point: PointInTime, flag: string): Pr
     const message = `${named}, which is not in the kept history, and the cluster has no timeline of its own below feature level 2: name another one with --timeline`
     throw new RaftbaseError('LEVEL_UNSUPPORTED', message)
   }
-  const timeline = past.timeline?.startsWith(lineage) === true ? past.timeline : lineage
-  return archiveView(await archive(resolved, timeline))
+  return archiveView(await archive(resolved, { lineage }))
 }
 
 export function archiveView({

@@ -4,6 +4,7 @@
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
 import { MACHINES_PREFIX } from '../client/machine/layout.ts'
+import { type Change, isBackWithLease, isPending } from './change.ts'
 import { Cluster, type UndoAccess } from './cluster.ts'
 import { markDeletedSince } from './deletions.ts'
 import { type Plan, type PlanRequest, planUndo } from './plan.ts'
@@ -23,12 +24,12 @@ export interface UndoOptions extends Omit<PlanRequest, 'cluster' | 'to' | 'from'
   readonly warn: (text: string) => void
 }
 
-/** An undo between these revisions takes the undo back. */
+/** An undo between these revisions takes this run back, but no earlier run that it resumed. */
 export interface Reversal {
   readonly toRevision: number
   /** This is undefined if a write may still arrive. */
   readonly fromRevision: number | undefined
-  /** Whether this run alone has written between the two. */
+  /** Whether this run alone has written between the two, and only keys without a lease. */
   readonly isExact: boolean
 }
 
@@ -71,28 +72,28 @@ async function run(cluster: Cluster, options: UndoOptions): Promise<Outcome> {
   // The prompt may have been open for hours, while members failed or the cluster was restored.
   const { revision } = await cluster.connect(range)
   if (!(await markDeletedSince(cluster, plan)) && wasComplete) warn(gap)
-  const isResumed = plan.changes.some(({ status }) => status === 'done')
+  const attempted = plan.changes.filter(isPending)
   const writer = new Writer(cluster)
   const failure = await writer
     .write(plan.changes, options.signal)
     .catch((error: unknown) => explained(error, plan))
-  const reversal = reversalOf(plan, writer, isResumed ? plan.fromRevision : revision)
+  const reversal = reversalOf(attempted, writer, revision)
   return { plan, isConfirmed: true, reversal, failure }
 }
 
 function reversalOf(
-  plan: Plan,
+  attempted: readonly Change[],
   { lastRevision, batchCount }: Writer,
   toRevision: number,
 ): Reversal | undefined {
-  if (plan.changes.some(({ status }) => status === 'unknown')) {
+  if (attempted.some(({ status }) => status === 'unknown')) {
     return { toRevision, fromRevision: undefined, isExact: false }
   }
   if (lastRevision <= toRevision) return undefined
   return {
     toRevision,
     fromRevision: lastRevision,
-    isExact: lastRevision - toRevision === batchCount,
+    isExact: lastRevision - toRevision === batchCount && !attempted.some(isBackWithLease),
   }
 }
 

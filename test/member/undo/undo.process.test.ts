@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -270,6 +271,24 @@ test('compacted history is read from the archive, also to resume', async () => {
   expect(await runOffered(shown.stdout, '--yes')).toMatchObject({ code: 0 })
   expect(await site.values('h/')).toEqual({ 0: 'old', 1: 'theirs' })
   expect((await site.command('h/', 1, ...archive)).stderr).toContain('POINT_UNAVAILABLE')
+
+  // Once a second branch has begun, the first is no longer the cluster's own past.
+  const branch = join(location, `${site.lineage}-2`)
+  mkdirSync(branch)
+  writeFileSync(join(branch, '0000000000000001-t1-r1-1.log'), '')
+  for (const more of [[], ['--timeline', `${site.lineage}-1`, '--from', String(to + 1)]]) {
+    expect((await site.command('h/', to, ...archive, ...more)).stderr).toContain('-2 has no usable')
+  }
+})
+
+test('the reverse of an undo spares what was written before its run', async () => {
+  const to = await site.lose('r/', 2)
+  await put('r/0', 'old')
+  await put('r/other', 'theirs')
+  const { stdout } = await site.command('r/', to, '--from', String(to + 1), '--yes')
+  expect(stdout).toContain('put back before this run')
+  await runOffered(stdout, '--yes')
+  expect(await site.values('r/')).toEqual({ 0: 'old', other: 'theirs' })
 })
 
 test('a cluster without space stops the undo, which resumes afterwards', async () => {
