@@ -18,7 +18,7 @@ async function expectTime(scenario: Scenario, aheadMs = 0): Promise<void> {
     const nowMs = EPOCH_MS + scenario.nowMs + aheadMs
     expect(Math.abs(revisions.describe(store.revision)!.timeMs - nowMs)).toBeLessThan(30)
     expect(Math.abs(one.member!.clusterTimeMs() - nowMs)).toBeLessThan(5)
-    expect(revisions.at(nowMs + 5)).toEqual({ kind: 'found', revision: store.revision })
+    expect(revisions.at(nowMs + 5, nowMs)).toEqual({ kind: 'found', revision: store.revision })
     await scenario.pass(10)
   }
 }

@@ -5,8 +5,10 @@ import { RevisionBlock, RunCursor, type RunWriter, SKIPPED } from './revision-bl
 
 /** All members must drop the same blocks, so another bound needs a new feature level. */
 const TABLE_BYTES_MAX = 8 * 1024 * 1024
-/** A timestamp that lies this far beyond the newest one came from wrong clocks. */
+/** A timestamp that lies this far in the future came from wrong clocks. */
 const IMPLAUSIBLE_MS = 24 * 3_600_000
+/** Only a larger step back shows that a clock was wrong. */
+const STEP_BACK_MS = 1000
 
 export interface RevisionInfo {
   readonly timeMs: number
@@ -17,7 +19,7 @@ export interface RevisionInfo {
 export type RevisionAtTime =
   | { readonly kind: 'found'; readonly revision: number }
   | { readonly kind: 'unknown'; readonly earliestMs: number | undefined }
-  /** The cluster's time stepped back, so it has passed this time more than once. */
+  /** The cluster's time stepped back, so more than one revision may belong to this time. */
   | { readonly kind: 'ambiguous'; readonly revisions: readonly number[] }
 
 export class RevisionTable {
@@ -69,34 +71,74 @@ export class RevisionTable {
     return writer === SKIPPED ? undefined : { timeMs, user: writer }
   }
 
-  /** Finds the revision that the store had at a time. Any time after the last write finds that. */
-  at(timeMs: number): RevisionAtTime {
-    const last = this.#last
-    if (last === undefined) return { kind: 'unknown', earliestMs: undefined }
-    const crossings = this.#crossings(timeMs)
-    if (last.lastMs <= timeMs) crossings.push({ revision: this.#store.revision, untilMs: 0 })
-    // Otherwise one jump into the next year would make every time until then ambiguous.
-    const plausible = crossings.filter(({ untilMs }) => untilMs < last.lastMs + IMPLAUSIBLE_MS)
-    const candidates = plausible.length > 0 ? plausible : crossings
-    const revisions = [...new Set(candidates.map(({ revision }) => revision))]
-    if (revisions.length > 1) return { kind: 'ambiguous', revisions }
-    if (revisions[0] !== undefined) return { kind: 'found', revision: revisions[0] }
-    return { kind: 'unknown', earliestMs: Math.min(...this.#blocks.map((one) => one.lowestMs)) }
+  /**
+   * Finds the revision that the store had at a time. Any time after the last write finds that.
+   * Without `nowMs`, one jump into the next year makes every time until then ambiguous.
+   */
+  at(timeMs: number, nowMs = Infinity): RevisionAtTime {
+    const search = new TimeSearch({ timeMs, limitMs: nowMs + IMPLAUSIBLE_MS })
+    for (const block of this.#blocks) search.add(block)
+    return search.finish(this.#store.revision)
+  }
+}
+
+/**
+ * Collects each revision behind which the timestamps rise above a time. A run is doubtful if its
+ * timestamp is beyond the limit or behind an earlier one. Doubtful runs right before such a rise
+ * may have been written on either side of the time.
+ */
+class TimeSearch {
+  readonly #timeMs: number
+  readonly #limitMs: number
+  readonly #revisions = new Set<number>()
+  #earliestMs: number | undefined
+  #previousMs = Infinity
+  #highestMs = 0
+  /** All runs after this revision have been doubtful. */
+  #doubtfulAfter: number | undefined
+
+  constructor({ timeMs, limitMs }: { readonly timeMs: number; readonly limitMs: number }) {
+    this.#timeMs = timeMs
+    this.#limitMs = limitMs
   }
 
-  /** Lists each revision behind which the timestamps rise above `timeMs`. */
-  #crossings(timeMs: number): { revision: number; untilMs: number }[] {
-    const crossings = []
-    let previousMs = Infinity
-    for (const block of this.#blocks) {
-      if (Math.min(previousMs, block.lowestMs) <= timeMs && timeMs < block.highestMs) {
-        for (const run = new RunCursor(block.bytes); run.next(); previousMs = run.timeMs) {
-          if (previousMs > timeMs || run.timeMs <= timeMs) continue
-          crossings.push({ revision: run.revision - 1, untilMs: run.timeMs })
-        }
+  add({ bytes, lowestMs, highestMs, lastMs }: RevisionBlock): void {
+    const mayRise = Math.min(this.#previousMs, lowestMs) <= this.#timeMs && this.#timeMs < highestMs
+    const endsSound = lastMs >= Math.max(this.#highestMs, highestMs) && lastMs < this.#limitMs
+    if (this.#earliestMs !== undefined && !mayRise && endsSound) return this.#advance(lastMs)
+    for (const run = new RunCursor(bytes); run.next(); ) {
+      if (run.timeMs < this.#limitMs) {
+        if (run.timeMs > this.#timeMs) this.#maybeCollect(run.revision - 1)
+        this.#advance(run.timeMs)
+        if (!this.#isBehind) continue
       }
-      previousMs = block.lastMs
+      this.#doubtfulAfter ??= run.revision - 1
     }
-    return crossings
+  }
+
+  finish(lastRevision: number): RevisionAtTime {
+    const earliestMs = this.#earliestMs
+    if (this.#timeMs < (earliestMs ?? Infinity)) return { kind: 'unknown', earliestMs }
+    this.#maybeCollect(lastRevision)
+    const revisions = [...this.#revisions].toSorted((a, b) => a - b)
+    if (revisions.length > 1) return { kind: 'ambiguous', revisions }
+    return { kind: 'found', revision: revisions[0]! }
+  }
+
+  get #isBehind(): boolean {
+    return this.#previousMs < this.#highestMs - STEP_BACK_MS
+  }
+
+  #advance(timeMs: number): void {
+    this.#earliestMs ??= timeMs
+    this.#previousMs = timeMs
+    this.#highestMs = Math.max(this.#highestMs, timeMs)
+    if (!this.#isBehind) this.#doubtfulAfter = undefined
+  }
+
+  #maybeCollect(revision: number): void {
+    if (this.#previousMs > this.#timeMs) return
+    if (this.#revisions.size === 0) this.#revisions.add(this.#doubtfulAfter ?? revision)
+    this.#revisions.add(revision)
   }
 }

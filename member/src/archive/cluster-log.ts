@@ -89,7 +89,8 @@ export class ClusterLog implements ArchiveSource {
     this.#endpoints = [...new Set(access.endpoints)].map((url) => ({
       url,
       standing: 'failed',
-      heardAtMs: -Infinity,
+      // A member may be restarting together with the archiver.
+      heardAtMs: clock.monotonicMs(),
       tellAtMs: -Infinity,
     }))
     this.#access = access

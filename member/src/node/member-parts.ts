@@ -119,6 +119,7 @@ export function createDriver(
     beatsAtOnce: options.beatsAtOnce === true,
     raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
     clusterClock: new ClusterClock({
+      id: options.directory.identity.memberId,
       clock,
       transport,
       log,

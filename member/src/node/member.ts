@@ -149,7 +149,8 @@ export class Member implements MemberView, ServingMember {
     this.#snapshotter = createSnapshotter(options, recovered, parts)
     const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
     this.exporter = new Exporter({ ...options, ...parts, ...exporting })
-    this.feed = new LogFeed({ ...options, ...parts, wal: recovered.wal, member: this })
+    const stored = { wal: recovered.wal, snapshotter: this.#snapshotter }
+    this.feed = new LogFeed({ ...options, ...parts, ...stored, member: this })
     this.#leaderWatch = new LeaderWatch(options.timers)
     const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
     this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })

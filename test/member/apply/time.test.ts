@@ -62,6 +62,19 @@ test('a time that the cluster passed twice is ambiguous', () => {
   expect(revisions.at(350)).toEqual({ kind: 'ambiguous', revisions: [3, 5] })
 })
 
+test('a write under a clock that was reset to 1970 makes no time find a wrong revision', () => {
+  const dayMs = 86_400_000
+  const machine = writtenAt([100 * dayMs, 110 * dayMs, 5])
+  const at = (days: number) => machine.revisions.at(days * dayMs, 130 * dayMs)
+  for (let round = 0; round < 2; round++) {
+    expect(at(105)).toEqual({ kind: 'ambiguous', revisions: [2, 4] })
+    expect(at(115)).toEqual({ kind: 'ambiguous', revisions: [3, 4] })
+    expect(machine.revisions.at(50)).toEqual({ kind: 'unknown', earliestMs: 100 })
+    apply(machine, PUT, 120 * dayMs)
+  }
+  expect(at(125)).toEqual(found(6))
+})
+
 test('times outlive compaction and a restore, and skipped revisions have none', () => {
   const old = writtenAt([200])
   apply(old, { type: 'raiseRevision', revision: 3 }, 300)

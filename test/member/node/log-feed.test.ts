@@ -138,7 +138,10 @@ test('the hold follows the slower of two archivers, and gives way when space is 
   const { wal, timers } = await openLog(new MemoryFileSystem())
   const room = { sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }
   const state = stateOf([])
+  Object.defineProperty(state.store, 'bytes', { value: 2 ** 27 })
+  const snapshotter = { isSaving: true }
   const hold = new LogHold({
+    snapshotter,
     wal,
     timers,
     clock: timers,
@@ -159,7 +162,12 @@ test('the hold follows the slower of two archivers, and gives way when space is 
   }
   hold.keepAfter(0)
   for (const entry of entries(1, 9, 1, 3000)) await wal.save(batch([entry]))
+  // A snapshot takes all the space that was reserved for it, until the previous one is removed.
+  room.freeBytes = Math.ceil(room.sizeBytes / 5) + 2 * defaultSettings().segmentBytes
+  await oldestAfter(0)
   await wal.release(9)
+  snapshotter.isSaving = false
+  room.freeBytes += state.store.bytes
   expect(await oldestAfter(3, 6)).toBe(3)
   expect(await oldestAfter(6)).toBe(6)
   room.freeBytes = 2 ** 28

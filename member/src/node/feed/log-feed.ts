@@ -22,7 +22,7 @@ const READERS_MAX = 4
 /** So much of the tail is encoded between two looks at the clock. */
 const PART_BYTES = 256 * 1024
 const CHECKSUMS_MAX = 16
-/** The reader's memory is freed at most this long after a request. */
+/** The reader's memory is freed this long after its last read. */
 const CACHE_MS = 2000
 
 interface LogFeedOptions extends LogHoldOptions {
@@ -89,7 +89,7 @@ export class LogFeed {
     this.#readerCount++
     const reading = this.#page(request, head).finally(() => {
       timer.cancel()
-      this.#readerLeft()
+      this.#readerCount--
     })
     return Promise.race([reading, late.promise])
   }
@@ -191,16 +191,15 @@ export class LogFeed {
       if (file !== this.#damagedFile) this.#options.log.error({ err }, 'a log segment is damaged')
       this.#damagedFile = file
       return undefined
+    } finally {
+      this.#keepCache()
     }
   }
 
-  #readerLeft(): void {
+  /** Only reads from the disk count, or an archiver's polls would keep the cache for ever. */
+  #keepCache(): void {
     const { timers, wal } = this.#options
-    this.#readerCount--
-    if (this.#isStopped) return
-    this.#cacheTimer ??= timers.after(CACHE_MS, () => {
-      this.#cacheTimer = undefined
-      wal.reader.dropCache()
-    })
+    this.#cacheTimer?.cancel()
+    if (!this.#isStopped) this.#cacheTimer = timers.after(CACHE_MS, () => wal.reader.dropCache())
   }
 }

@@ -16,6 +16,7 @@ const FREE_BYTES_MAX = 1024 * 1024 * 1024
 export interface LogHoldOptions
   extends Pick<MemberOptions, 'settings' | 'clock' | 'timers' | 'log' | 'diskRoom'> {
   readonly wal: Wal
+  readonly snapshotter: { readonly isSaving: boolean }
   readonly stateMachine: () => StateMachine
 }
 
@@ -81,11 +82,16 @@ export class LogHold {
 
   /** Returns what may be held while the next snapshot and two more segments still fit. */
   async #measureRoom(): Promise<number> {
-    const { diskRoom, wal, settings, stateMachine } = this.#options
+    const { diskRoom, wal, settings, stateMachine, snapshotter } = this.#options
+    const wasSaving = snapshotter.isSaving
     const room = await diskRoom?.()
     if (room === undefined) return Infinity
-    const neededBytes = stateMachine().store.bytes + 2 * settings.segmentBytes
+    // A snapshot that is being written is using the space that was reserved for it.
+    const stateBytes = wasSaving || snapshotter.isSaving ? 0 : stateMachine().store.bytes
+    const neededBytes = stateBytes + 2 * settings.segmentBytes
     const reserveBytes = neededBytes + Math.min(room.sizeBytes / 5, FREE_BYTES_MAX)
+    // The next snapshot turns more segments into held ones, which takes no further space.
+    if (room.freeBytes >= reserveBytes) return Infinity
     return wal.heldBytes + room.freeBytes - reserveBytes
   }
 

@@ -14,10 +14,11 @@ const TOLERANCE_MS = 1000
 const TIME_MS_MAX = 253_402_300_799_999
 
 interface ClusterClockOptions {
+  readonly id: MemberId
   readonly clock: Clock
   readonly transport: Pick<Transport, 'sendToNode'>
   readonly log: Pick<Logger, 'info' | 'warn'>
-  readonly stateMachine: () => Pick<StateMachine, 'timeMs' | 'removed'>
+  readonly stateMachine: () => Pick<StateMachine, 'timeMs' | 'removed' | 'confState'>
   /** The time between two readings of a peer's clock. With 0, no peer is asked. */
   readonly intervalMs: number
   /** Is told how far the own clock is ahead of the cluster time. */
@@ -101,6 +102,14 @@ export class ClusterClock {
 
   /** Returns the offset of the cluster time, and remembers it if it is undisputed. */
   #median(own: number, stampMs: number): number {
+    const { id, stateMachine } = this.#options
+    const { voters } = stateMachine().confState
+    const firstVoter = voters[0] === id ? own : this.#offsets.get(voters[0]!)
+    // A sole voter's clock is undisputed, so it also wins the tie once a learner is promoted.
+    if (voters.length === 1 && firstVoter !== undefined) {
+      this.#agreedOffset = firstVoter
+      return firstVoter
+    }
     if (this.#offsets.size === 0) return own
     const offsets = [own, ...this.#offsets.values()].toSorted((a, b) => a - b)
     const low = offsets[(offsets.length - 1) >> 1]!

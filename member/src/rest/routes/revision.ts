@@ -70,7 +70,7 @@ function revisionAt(member: ServingMember, timeMs: number): number {
     const message = `the time is in the future: the cluster's time is ${showTime(presentMs(member))}`
     throw new RaftbaseError('REVISION_FUTURE', message, { details })
   }
-  const found = revisions.at(timeMs)
+  const found = revisions.at(timeMs, member.clusterTimeMs())
   if (found.kind === 'found') return found.revision
   if (found.kind === 'ambiguous') {
     const listed = found.revisions.slice(0, LISTED_REVISIONS_MAX).join(', ')
