@@ -19,7 +19,10 @@ export interface ArchiveKey {
 }
 
 /** The first key encrypts, and all of them decrypt. Without any, files are not encrypted. */
-export type ArchiveKeys = readonly ArchiveKey[]
+export type ArchiveKeys = readonly ArchiveKey[] & {
+  /** The key file has the line "unencrypted", so files without encryption are read too. */
+  readonly allowsUnencrypted?: boolean
+}
 
 export function archiveKey(bytes: Uint8Array): ArchiveKey {
   const secret = createSecretKey(bytes)
@@ -50,10 +53,16 @@ function parseKeys(bytes: Uint8Array): Parsed<ArchiveKeys> {
   if (!decoded.ok) {
     return { ok: false, reason: `is neither text nor 32 raw bytes: it has ${bytes.length} bytes` }
   }
-  const keys: ArchiveKey[] = []
+  const keys: ArchiveKey[] & { allowsUnencrypted?: boolean } = []
   for (const [index, line] of decoded.text.split(/\r*\n|\r/).entries()) {
     const text = unwrap(line.replace(/(?:^|\s)#.*/, ''))
     if (text === '') continue
+    if (text.toLowerCase() === 'unencrypted') {
+      if (keys.length === 0)
+        return { ok: false, reason: 'needs a key before the line "unencrypted"' }
+      keys.allowsUnencrypted = true
+      continue
+    }
     const key = decodeKey(text)
     if (key === undefined) {
       const expected = '64 hex digits or 44 characters of base64'

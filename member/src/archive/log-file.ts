@@ -3,7 +3,7 @@
 // its checksum plus one or 0), and then its entries as the WAL encodes them, each behind its length.
 
 import { Buffer } from 'node:buffer'
-import { BackupFailure } from '../backup/failure.ts'
+import { BackupFailure, isFailure } from '../backup/failure.ts'
 import type { Entry } from '../raft/types.ts'
 import { entrySize, readEntry, writeEntry } from '../wire/raft-codec.ts'
 import { isMalformed, malformed, Reader } from '../wire/reader.ts'
@@ -17,12 +17,11 @@ import { unseal } from './sealed-file.ts'
 const CONTENT_BYTES_MAX = 256 * 1024 * 1024
 const HEADER_BYTES_MAX = 64
 const LENGTH_BYTES_MAX = 5
+const READ_ATTEMPTS_MAX = 3
 
 export interface Archive {
   readonly store: ArchiveStore
   readonly keys: ArchiveKeys
-  /** This is called for each file that is read and has no encryption. */
-  readonly onPlain?: () => void
 }
 
 export interface BatchEnd extends Position {
@@ -61,6 +60,18 @@ export async function readLogContent(archive: Archive, { name }: LogFile): Promi
     chunks.push(chunk)
   }
   return Buffer.concat(chunks, bytes)
+}
+
+/** One failure among thousands of reads must not end a restore. The S3 library does the backoff. */
+export async function retryingRead<T>(read: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await read()
+    } catch (error) {
+      const isTransient = isFailure(error, 'STORAGE_UNREACHABLE', 'STORAGE_FAILED')
+      if (!isTransient || attempt === READ_ATTEMPTS_MAX) throw error
+    }
+  }
 }
 
 /** Throws BACKUP_DAMAGED unless the batches are consecutive and span what the name says. */

@@ -20,7 +20,7 @@ import {
   timelineOf,
 } from './catalog.ts'
 import { listTimelines } from './listing.ts'
-import { type Archive, type Batch, batchesOf, readLogContent } from './log-file.ts'
+import { type Archive, type Batch, batchesOf, readLogContent, retryingRead } from './log-file.ts'
 import {
   describeReach,
   type ExactPoint,
@@ -71,10 +71,9 @@ export class Replay {
   /** A base is later than the last timestamp in its state, and no earlier time can use it. */
   #baseTimeMs = 0
   #currentName = ''
-  #hasWarnedOfPlain = false
 
   constructor(options: ReplayOptions, timeline: Timeline) {
-    this.#options = { ...options, onPlain: () => this.#onPlain() }
+    this.#options = options
     this.#timeline = timeline
   }
 
@@ -203,11 +202,12 @@ export class Replay {
     for (const file of files) {
       while (next < files.length && ahead.length < READ_AHEAD_FILES) {
         if (aheadBytes >= READ_AHEAD_BYTES) break
-        const reading = readLogContent(this.#options, files[next]!)
+        const coming = files[next++]!
+        const reading = retryingRead(() => readLogContent(this.#options, coming))
         // A failure counts when its file's turn comes. The point may lie before that.
         reading.catch(() => undefined)
         ahead.push(reading)
-        aheadBytes += files[next++]!.sizeBytes
+        aheadBytes += coming.sizeBytes
       }
       this.#currentName = file.name
       const content = await ahead.shift()!
@@ -221,12 +221,6 @@ export class Replay {
   #count(bytes: number): void {
     this.#options.signal.throwIfAborted()
     this.#options.progress.add(bytes)
-  }
-
-  #onPlain(): void {
-    if (this.#hasWarnedOfPlain || this.#options.keys.length === 0) return
-    this.#hasWarnedOfPlain = true
-    this.#options.warn('some files are not encrypted, so the key does not prove who wrote them')
   }
 }
 

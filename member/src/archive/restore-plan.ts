@@ -13,6 +13,8 @@ import {
 
 /** Members' times differ a little. Only a larger step back repeats a time. */
 export const STEP_BACK_MS = 1000
+/** After a step back of this size, the times are doubtful until they have caught up. */
+const CLOCK_RESET_MS = 3_600_000
 const SHOWN_MAX = 4
 
 export type ExactPoint = PointInTime | { readonly kind: 'index'; readonly index: number }
@@ -102,7 +104,7 @@ function mustBeOne(timelines: readonly Timeline[], point: RestorePoint): void {
 }
 
 function routesTo(point: ExactPoint, window: Window): Route[] {
-  if (point.kind === 'time') return routesToTime(point.timeMs, window)
+  if (point.kind === 'time') return withDoubt(routesToTime(point.timeMs, window), window)
   const { bases, logs, to } = window
   if (isBefore(to, point)) return []
   if (point.kind === 'index') {
@@ -118,8 +120,10 @@ function routesTo(point: ExactPoint, window: Window): Route[] {
 }
 
 function routesToTime(timeMs: number, { bases, logs, from }: Window): Route[] {
+  // A clock that was reset and corrected later passes the times before the window too.
+  if (timeMs < from.timeMs) return []
   const routes: Route[] = []
-  let isEarlier = from.timeMs <= timeMs
+  let isEarlier = true
   // Files overlap, so the first one that ends after the time may also begin after it.
   let { index } = from
   for (const crossing of logs) {
@@ -134,6 +138,15 @@ function routesToTime(timeMs: number, { bases, logs, from }: Window): Route[] {
   }
   const isLoneBase = logs.length === 0 && from.timeMs === timeMs
   return isLoneBase ? [{ base: bases[0]!, index: from.index }] : routes
+}
+
+/** What was written under a reset clock may lie on either side of the time: that is two routes. */
+function withDoubt(routes: Route[], { logs }: Window): Route[] {
+  const [route] = routes
+  if (routes.length > 1 || route?.crossing === undefined) return routes
+  const before = logs.slice(0, logs.indexOf(route.crossing))
+  const sound = before.findLast(({ timeMs }) => timeMs > before.at(-1)!.timeMs + CLOCK_RESET_MS)
+  return sound === undefined ? routes : [{ ...route, crossing: sound }, route]
 }
 
 function isBefore(position: Position, point: ExactPoint): boolean {

@@ -53,11 +53,6 @@ export interface SealOptions {
   readonly keys: ArchiveKeys
 }
 
-export interface UnsealOptions extends SealOptions {
-  /** This is called before any content is yielded, if the file is not encrypted. */
-  readonly onPlain?: (() => void) | undefined
-}
-
 /** The yielded chunks belong to the caller. What `chunks` throws is passed on. */
 export async function* seal(
   chunks: Chunks,
@@ -90,7 +85,7 @@ export async function* seal(
  */
 export async function* unseal(
   chunks: Chunks,
-  { name, keys, onPlain }: UnsealOptions,
+  { name, keys }: SealOptions,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const reader = new ChunkReader(chunks)
   const mustRead = async (bytes: number): Promise<Buffer> => {
@@ -102,7 +97,6 @@ export async function* unseal(
     const header = await mustRead(HEADER.end)
     checkHeader(header, name)
     const key = findKey(header, { name, keys })
-    if (key === undefined) onPlain?.()
     const tagger = new FrameTagger({ header, name, key })
     for (let number = 0, isLast = false; !isLast; number++) {
       const head = await mustRead(FRAME.payload)
@@ -161,7 +155,13 @@ function checkHeader(header: Buffer, name: string): void {
 
 /** Returns undefined for a file without encryption. */
 function findKey(header: Buffer, { name, keys }: SealOptions): ArchiveKey | undefined {
-  if (header.readUInt16LE(HEADER.cipher) === CIPHER.none) return undefined
+  if (header.readUInt16LE(HEADER.cipher) === CIPHER.none) {
+    if (keys.length === 0 || keys.allowsUnencrypted === true) return undefined
+    const detail = `${name} is not encrypted, so the key does not prove who wrote it`
+    throw new BackupFailure('KEY_MISSING', detail, {
+      cure: 'if the archive was begun without a key, add the line "unencrypted" at the end of the key file; otherwise find out who wrote this file',
+    })
+  }
   const id = header.toString('hex', HEADER.keyId, HEADER.salt)
   const key = keys.find((one) => one.id === id)
   if (key !== undefined) return key

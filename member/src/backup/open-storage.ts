@@ -1,7 +1,7 @@
 // From a location to its storage. Credentials and authorities are read here and not with the command line, and the S3 library is
 // loaded here: a command that finds nothing to do needs none of them.
 
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../../lib/connection-reason.ts'
 import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
@@ -48,8 +48,9 @@ export async function openStore(location: StoreLocation, opening: Opening): Prom
 
 /** Reads credentials and CAs, and contacts nothing. */
 export async function openS3Client(opening: Opening): Promise<S3Client> {
+  const piped = new Map<string, string>()
   const reload = async (): Promise<S3Secrets> => ({
-    credentials: opening.usesAmbientCredentials ? undefined : readCredentials(opening),
+    credentials: opening.usesAmbientCredentials ? undefined : readCredentials(opening, piped),
     ca: await readAuthorities(opening),
   })
   const secrets = await reload()
@@ -66,10 +67,14 @@ export async function openS3Client(opening: Opening): Promise<S3Client> {
   return new library.S3Client({ ...opening.s3, secrets, reload, proxies }, opening)
 }
 
-function readCredentials({ credentialsDirectory: directory }: StorageSettings): S3Credentials {
+function readCredentials(
+  { credentialsDirectory: directory }: StorageSettings,
+  piped: Map<string, string>,
+): S3Credentials {
   const where = directory ?? 'the environment'
   const read = (name: string): string => {
-    const text = directory === undefined ? process.env[name] : readIfPresent(join(directory, name))
+    const text =
+      directory === undefined ? process.env[name] : readIfPresent(join(directory, name), piped)
     const value = unwrap(text ?? '')
     if (/^[\x20-\x7e]*$/.test(value)) return value
     throw missing(`${name} in ${where} has more than one line, or characters that no key has`)
@@ -82,9 +87,14 @@ function readCredentials({ credentialsDirectory: directory }: StorageSettings): 
   return { accessKeyId, secretAccessKey, ...(sessionToken === '' ? {} : { sessionToken }) }
 }
 
-function readIfPresent(path: string): string | undefined {
+/** `piped` keeps what came from other than regular files, because a second read could block. */
+function readIfPresent(path: string, piped: Map<string, string>): string | undefined {
+  if (piped.has(path) || !existsSync(path)) return piped.get(path)
   try {
-    return existsSync(path) ? readTextFile(path, CREDENTIAL_BYTES_MAX) : undefined
+    const isPiped = statSync(path, { throwIfNoEntry: false })?.isFile() === false
+    const text = readTextFile(path, CREDENTIAL_BYTES_MAX)
+    if (isPiped) piped.set(path, text)
+    return text
   } catch (error) {
     throw error instanceof UnreadableFile ? missing(`${path} ${error.message}`) : error
   }

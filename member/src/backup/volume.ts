@@ -19,12 +19,19 @@ export async function writeFlushed(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   onChunk?: (chunk: Uint8Array) => void,
 ): Promise<void> {
-  await using file = await open(path, 'wx', 0o600)
-  for await (const chunk of chunks) {
-    onChunk?.(chunk)
-    await file.appendFile(chunk)
+  const file = await open(path, 'wx', 0o600)
+  try {
+    for await (const chunk of chunks) {
+      onChunk?.(chunk)
+      await file.appendFile(chunk)
+    }
+    await file.sync()
+  } catch (error) {
+    // A broken volume fails the close too, and the first error names the cause.
+    await file.close().catch(() => undefined)
+    throw error
   }
-  await file.sync()
+  await file.close()
 }
 
 /** A rename would replace what has the name. Without links, a look comes right before it. */

@@ -2,7 +2,8 @@
 
 import type { Server } from 'node:http'
 import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { exitAtOnce, readyToExit } from '../../../lib/end-at-once.ts'
+import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
 import { createLogger } from '../../../lib/logger.ts'
 import { parseDuration } from '../../../lib/typed-text.ts'
 import { Archiver } from '../archive/archiver.ts'
@@ -19,6 +20,8 @@ import { Reporter } from './storage-command.ts'
 
 /** After a signal, the archiver has this long to store the rest of the log. */
 const GRACE_MS = 5000
+/** Calls to a hung mount cannot be interrupted, so the process ends this long after the grace. */
+const EXIT_MS = 2000
 
 /** Returns the exit code. */
 export async function runArchiver(command: Command, argv: readonly string[]): Promise<number> {
@@ -58,6 +61,7 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
     })
     let server: Server | undefined
     let grace: TimerHandle | undefined
+    let exit: TimerHandle | undefined
     const end = (): void => {
       const cure = 'start it again: it continues where the archive ends'
       ended.abort(new BackupFailure('INTERRUPTED', 'the archiver was stopped', { cure }))
@@ -66,15 +70,21 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
       archiver.stop()
       if (grace === undefined) grace = systemTimers.after(GRACE_MS, end)
       else end()
+      exit ??= systemTimers.after(GRACE_MS + EXIT_MS, () => {
+        log.error('the archiver did not stop in time, ending the process')
+        exitAtOnce(EXIT_FAILED)
+      })
     }
     process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
     try {
       server = address && (await serveStatus(address, { report: () => archiver.report(), log }))
       await archiver.run()
       log.info({ ...archiver.report().window?.to }, 'archiver stopped')
+      await readyToExit(systemTimers)
     } finally {
       process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
       grace?.cancel()
+      exit?.cancel()
       end()
       source.close()
       server?.close().closeAllConnections()

@@ -5,6 +5,7 @@ import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import { seal } from '../../../member/src/archive/sealed-file.ts'
+import { connectionFailure } from '../../../member/src/backup/failure.ts'
 import { joined } from '../../support/memory-archive.ts'
 import { fileOf } from '../../support/snapshot-files.ts'
 import { ArchiveRig, atRevision, atTime, LATEST } from './archive-rig.ts'
@@ -163,4 +164,31 @@ test('every base leads to the same snapshot of a point, byte for byte', async ()
     await rig.store.remove([rig.bases.at(-1)!.name])
     expect(await snapshots()).toEqual(expected)
   }
+})
+
+test('a clock that was reset to 1970 makes no time restore a wrong state', async () => {
+  const rig = await ArchiveRig.started()
+  await rig.write(2)
+  const resetMs = rig.cluster.timeMs
+  rig.cluster.clockOffsetMs = 5000 - resetMs
+  await rig.write(3)
+  rig.cluster.clockOffsetMs = 0
+  await rig.write(3)
+  await expect(rig.load(atTime(resetMs / 2))).rejects.toMatchObject({ code: 'POINT_UNAVAILABLE' })
+  await expect(rig.load(atTime(resetMs + 500))).rejects.toMatchObject({ code: 'POINT_AMBIGUOUS' })
+  expect(await rig.hashAt(atTime(rig.cluster.timeMs - 1500))).toBe(rig.hashes.get(8))
+})
+
+test('the read of a log file is tried three times', async () => {
+  const rig = await ArchiveRig.started()
+  await rig.write(2)
+  const read = rig.store.read.bind(rig.store)
+  let failuresLeft = 5
+  rig.store.read = (name) => {
+    if (name === rig.logOf(2) && failuresLeft-- > 0)
+      throw connectionFailure(new Error('reset'), 'S3')
+    return read(name)
+  }
+  await expect(rig.load(LATEST)).rejects.toMatchObject({ code: 'STORAGE_UNREACHABLE' })
+  expect(await rig.hashAt(LATEST)).toBe(rig.hashes.get(3))
 })

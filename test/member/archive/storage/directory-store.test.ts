@@ -1,11 +1,15 @@
 // An archive in a directory, and the locations that name an archive.
 
 import { readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { type FileHandle, open as openFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { StallGuard } from '../../../../member/src/archive/stall-guard.ts'
 import { parseArchiveLocation } from '../../../../member/src/backup/location.ts'
 import { DiskFileSystem } from '../../../../member/src/wal/disk.ts'
+import { ManualTimers } from '../../../support/manual-timers.ts'
+import { MemoryArchive } from '../../../support/memory-archive.ts'
 import { temporaryFolder } from '../../backup/support.ts'
 import { failureCode, MIB, openArchive, SMALL, testStore } from './support.ts'
 
@@ -27,6 +31,33 @@ test('files and folders are private, and folders are fsynced even if the name is
   expect(await failureCode(store.write('t/a', SMALL))).toBe('BACKUP_EXISTS')
   expect(fsync.mock.calls).toEqual([[at('t')]])
   expect(readdirSync(at('t'))).toEqual(['a'])
+})
+
+test('a write whose close fails too reports the first error', async () => {
+  await using probe = await openFile(import.meta.filename)
+  const append = vi.spyOn(Object.getPrototypeOf(probe) as FileHandle, 'appendFile')
+  onTestFinished(() => append.mockRestore())
+  append.mockImplementation(async function (this: FileHandle) {
+    await this.close()
+    this.close = () => Promise.reject(new Error('the close failed'))
+    throw Object.assign(new Error('full'), { code: 'ENOSPC', syscall: 'write' })
+  })
+  const { store } = await open()
+  expect(await failureCode(store.write('t/a', SMALL))).toBe('STORAGE_FULL')
+})
+
+test('a call that hangs fails, and no other is made until it has returned', async () => {
+  const [mount, timers] = [new MemoryArchive(), new ManualTimers()]
+  const hung = Promise.withResolvers<void>()
+  mount.remove = () => hung.promise
+  const store = new StallGuard(mount, timers)
+  const removing = failureCode(store.remove([]))
+  timers.advance(300_000)
+  expect(await removing).toBe('STORAGE_UNREACHABLE')
+  expect(await failureCode(store.write('t/a', SMALL))).toBe('STORAGE_UNREACHABLE')
+  hung.resolve()
+  await hung.promise
+  expect(await store.list('')).toEqual([])
 })
 
 test('only old temporary files are removed as leftovers', async () => {

@@ -17,7 +17,8 @@ async function read(content: string | Buffer): Promise<readonly string[]> {
   const folder = temporaryFolder()
   writeFileSync(join(folder, 'key'), content)
   const { keys } = await openArchive(folder, `--encryption-key-file=${join(folder, 'key')}`)
-  return keys.map(({ secret }) => secret.export().toString('hex'))
+  const secrets = keys.map(({ secret }) => secret.export().toString('hex'))
+  return keys.allowsUnencrypted === true ? [...secrets, 'unencrypted'] : secrets
 }
 
 test.each([
@@ -34,7 +35,12 @@ test('keys keep their order, and comments are skipped', async () => {
   expect(await read(`# New\r${BASE64}\r\r${OTHER} # Old`)).toEqual([HEX, OTHER])
 })
 
+test('a line after the first key allows files without encryption', async () => {
+  expect(await read(`${HEX}\n"unencrypted"\n`)).toEqual([HEX, 'unencrypted'])
+})
+
 test.each([
+  ['"unencrypted" first', `unencrypted\n${HEX}`, 'needs a key before'],
   ['nothing', '\n', 'holds no key'],
   ['128 bits in 32 hex digits', HEX.slice(0, 32), 'line 1'],
   ['a password of 32 bytes in UTF-16', Buffer.from('\uFEFFfifteen letters', 'utf16le'), 'line 1'],

@@ -3,7 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import { crc32, zstdCompressSync } from 'node:zlib'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { archiveKey } from '../../../../member/src/archive/keys.ts'
 import { seal, unseal } from '../../../../member/src/archive/sealed-file.ts'
 import { failureCode, MIB } from './support.ts'
@@ -11,6 +11,7 @@ import { failureCode, MIB } from './support.ts'
 const name = '0123456789abcdef-1/golden'
 const KEY = archiveKey(Buffer.alloc(32, 7))
 const OTHER_KEY = archiveKey(Buffer.alloc(32, 8))
+const ALL_KEYS = Object.assign([OTHER_KEY, KEY], { allowsUnencrypted: true })
 const CONTENT = Buffer.from('raftbase '.repeat(20))
 
 /** Users keep files of format 1, so these two must never be regenerated. */
@@ -24,7 +25,7 @@ const ENCRYPTED = Buffer.from(
 )
 
 function outcome(...chunks: readonly Uint8Array[]): Promise<unknown> {
-  return failureCode(Array.fromAsync(unseal(chunks, { name, keys: [KEY] })))
+  return failureCode(Array.fromAsync(unseal(chunks, { name, keys: ALL_KEYS })))
 }
 
 function* inReusedBuffer(bytes: Buffer, size: number) {
@@ -38,17 +39,15 @@ describe.each([
   { kind: 'an encrypted file', keys: [KEY, OTHER_KEY], golden: ENCRYPTED },
 ])('$kind', ({ keys, golden }) => {
   test('of format 1 is read with any of the keys', async () => {
-    const onPlain = vi.fn<() => void>()
-    const options = { name, keys: [OTHER_KEY, KEY], onPlain }
+    const options = { name, keys: ALL_KEYS }
     expect(await buffer(unseal(inReusedBuffer(golden, 1), options))).toEqual(CONTENT)
-    expect(onPlain).toHaveBeenCalledTimes(keys.length === 0 ? 1 : 0)
   })
 
   test.each([0, 1, MIB, MIB + 1])('stores %i incompressible bytes as they are', async (size) => {
     const content = randomBytes(size)
     const file = await buffer(seal(inReusedBuffer(content, 9999), { name, keys }))
     expect(file.length).toBe(56 + size + (size > MIB ? 50 : 25))
-    const read = await buffer(unseal(inReusedBuffer(file, 9999), { name, keys: [KEY] }))
+    const read = await buffer(unseal(inReusedBuffer(file, 9999), { name, keys: ALL_KEYS }))
     expect(read.equals(content)).toBe(true)
   })
 
@@ -105,6 +104,13 @@ test.each([[[]], [[OTHER_KEY]]])(
     expect(source.next().done).toBe(true)
   },
 )
+
+test('with a key, a file without encryption is refused', async () => {
+  await expect(unseal([PLAIN], { name, keys: [KEY] }).next()).rejects.toMatchObject({
+    code: 'KEY_MISSING',
+    cure: expect.stringContaining('"unencrypted"'),
+  })
+})
 
 test('each file is encrypted under its own key', async () => {
   const first = await buffer(seal([CONTENT], { name, keys: [KEY] }))
