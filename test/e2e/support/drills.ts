@@ -15,7 +15,11 @@ function shellBlocks(text: string): readonly string[] {
 }
 
 function inNamespace(namespace: string): string {
-  return `kubectl() { command kubectl --namespace '${namespace}' "$@"; }`
+  // kubectl takes no flags before the name of a plugin.
+  return `kubectl() {
+    if [ "$1" = raftbase ]; then command kubectl "$@" --namespace '${namespace}'
+    else command kubectl --namespace '${namespace}' "$@"; fi
+  }`
 }
 
 /** All at once: what is put in is not replaced again. */
