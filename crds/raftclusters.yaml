@@ -2073,6 +2073,9 @@ spec:
                       type: string
                       maxLength: 1024
                       description: The file, once it has passed its check.
+                    timeline:
+                      type: string
+                      description: The timeline in which the check found the point of an archive.
                     sha256:
                       type: string
                       maxLength: 64
@@ -2210,6 +2213,10 @@ spec:
                       type: object
                       description: The newest span that cannot be restored.
                       properties: *archive-span
+                    gapFoundAt:
+                      type: string
+                      format: date-time
+                      description: When a new gap was last found.
                     gapCount:
                       type: integer
                       format: int64

@@ -277,8 +277,13 @@ function archiveFigures(perCluster: PerCluster): void {
     (one) => one['lagSeconds'],
   )
   gauge('cluster_archive_size_bytes', 'The size of the timeline.', ({ sizeBytes }) => sizeBytes)
-  gauge('cluster_archive_last_gap_timestamp_seconds', 'When the newest gap ended.', ({ lastGap }) =>
-    edgeOf(lastGap, 'to'),
+  gauge(
+    'cluster_archive_last_gap_timestamp_seconds',
+    'When a gap was last found or grew.',
+    ({ lastGap, gapFoundAt }) => {
+      const end = edgeOf(lastGap, 'to')
+      return end === undefined ? undefined : Math.max(end, secondsOf(gapFoundAt) ?? end)
+    },
   )
   gauge('cluster_archive_window_start_timestamp_seconds', 'When the window begins.', ({ window }) =>
     edgeOf(window, 'from'),

@@ -124,3 +124,11 @@ describe('what happened to clusters', () => {
     expect(told).toContain('gate_denied_total{gate="Manual"} 0')
   })
 })
+
+test('an old gap counts from when it was found', async () => {
+  const archive = {
+    lastGap: { to: { time: '1970-01-01T00:00:01Z' } },
+    gapFoundAt: '1970-01-04T00:00:00Z',
+  }
+  expect(await scrape({ archive })).toEqual(['archive_last_gap_timestamp_seconds  259200'])
+})

@@ -44,6 +44,8 @@ export interface ArchiveStatus {
   readonly earliest?: ArchivePoint
   readonly gapCount?: number
   readonly lastGap?: ArchiveSpan
+  /** The operator last learned of a new gap at this time, however old the lost span is. */
+  readonly gapFoundAt?: string
   readonly lagSeconds?: number
   readonly clockSkewSeconds?: number
   readonly sizeBytes?: number

@@ -39,6 +39,7 @@ export interface RestoreStatus {
   readonly completedAt?: string
   /** This and the rest are there once the file has passed its check. */
   readonly source?: string
+  readonly timeline?: string
   readonly sha256?: string
   readonly sizeBytes?: number
   readonly revision?: number

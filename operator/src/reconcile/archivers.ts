@@ -19,6 +19,8 @@ import { readJobPod } from './pod-facts.ts'
 const PODS_MAX = 100
 /** Passes come every ten seconds, so an older answer means that some have been missed. */
 const ANSWER_AGE_MS_MAX = 45_000
+/** A refused write is repeated after this time, or at once when the spec changes. */
+const RETRY_MS = 60_000
 
 interface Contact {
   /** The archiver last answered at this time, or was first looked for. */
@@ -46,6 +48,7 @@ export class Archivers {
   readonly #clock: Clock
   /** The key is the uid of the RaftCluster. */
   readonly #contacts = new Map<string, Contact>()
+  readonly #refusals = new Map<string, { message: string; generation: number; atMs: number }>()
 
   constructor(client: ArchiverClient, clock: Clock) {
     this.#client = client
@@ -53,11 +56,25 @@ export class Archivers {
   }
 
   /** Makes no request for a cluster that neither wants an archiver nor may still have one. */
-  async look(
-    { metadata, spec, status }: RaftCluster,
-    query: EventQuery,
-  ): Promise<ArchiverObserved | undefined> {
+  async look(cluster: RaftCluster, query: EventQuery): Promise<ArchiverObserved | undefined> {
+    const { metadata, spec, status } = cluster
     if (spec.backup?.archive === undefined && status.archive === undefined) return undefined
+    const found = await this.#find(cluster, query)
+    const refusal = this.#refusals.get(metadata.uid)
+    if (refusal?.generation !== metadata.generation) return found
+    const isRecent = this.#clock.monotonicMs() - refusal.atMs < RETRY_MS
+    return { ...found, refusal: { message: refusal.message, isRecent } }
+  }
+
+  refused({ metadata: { uid, generation } }: RaftCluster, message: string): void {
+    this.#refusals.set(uid, { message, generation, atMs: this.#clock.monotonicMs() })
+  }
+
+  written({ metadata }: RaftCluster): void {
+    this.#refusals.delete(metadata.uid)
+  }
+
+  async #find({ metadata }: RaftCluster, query: EventQuery): Promise<ArchiverObserved> {
     const { api, namespace, signal } = query
     const { name, uid } = metadata
     let deployment: KubeObject | undefined
@@ -68,7 +85,7 @@ export class Archivers {
       throw error
     }
     if (deployment === undefined) {
-      this.forget(uid)
+      this.#contacts.delete(uid)
       return {}
     }
     const labelSelector = `${ARCHIVER_LABEL}=${name}`
@@ -92,6 +109,7 @@ export class Archivers {
 
   forget(uid: string): void {
     this.#contacts.delete(uid)
+    this.#refusals.delete(uid)
   }
 
   #ask(pod: KubeObject, contact: Contact): void {

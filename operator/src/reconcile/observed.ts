@@ -224,6 +224,8 @@ export interface BackupsObserved {
 export interface ArchiverObserved {
   /** The API server said this when the operator tried to read the Deployment. */
   readonly forbidden?: string
+  /** The API server refused the last write of the Deployment. A recent one is not repeated. */
+  readonly refusal?: { readonly message: string; readonly isRecent: boolean }
   readonly deployment?: KubeObject
   readonly report?: ArchiveReport
   /** This counts from the last report, or from when this process first saw the Deployment. */

@@ -11,6 +11,7 @@ import { pointerTo } from '../api/pointers.ts'
 import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
 import {
   CERTIFICATES,
+  DEPLOYMENTS,
   POD_MONITORS,
   PROMETHEUS_RULES,
   RAFT_CLUSTERS,
@@ -189,6 +190,11 @@ export class ClusterReconciler implements Reconciler {
         if (isKubeError(error) && this.#isOfMonitor(action, error, cluster, log)) continue
         if (!isKubeError(error) || !isRefusal(error)) throw error
         log.warn({ err: error, action: describeAction(action) }, 'refused')
+        if ('title' in action && action.resource === DEPLOYMENTS) {
+          // The cluster is ready without its archiver, so only ArchiveHealthy reports this.
+          this.#observing.archivers.refused(cluster, describeRefusal(action, error))
+          continue
+        }
         return await this.#rejected(action, error, { observed, cluster, memory, context })
       }
     }
@@ -223,6 +229,7 @@ export class ClusterReconciler implements Reconciler {
       if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
     }
     if (action.type !== 'apply' && action.type !== 'deleteChild') return
+    if (action.resource === DEPLOYMENTS) this.#observing.archivers.written(cluster)
     if (action.resource === CERTIFICATES) this.#certificates.forget(cluster.metadata.uid)
     if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
   }

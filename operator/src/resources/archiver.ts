@@ -9,6 +9,7 @@ import {
   archiveFolder,
   archiverName,
   type BackupSpec,
+  locationOf,
 } from '../api/archive.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -31,6 +32,7 @@ const OWN_MEBIBYTES = 256
 /** Kubernetes' default would leave the archiver on a dead node for five minutes. */
 const MOVE_AFTER_SECONDS = 30
 const NODE_TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']
+const DESTINATION_ANNOTATION = 'raftbase.io/archive-destination'
 
 interface ArchiverContext extends Pick<RenderContext, 'cluster' | 'options'> {
   readonly backup: BackupSpec
@@ -44,6 +46,15 @@ interface ArchiverContext extends Pick<RenderContext, 'cluster' | 'options'> {
 export function archiveAccess({ metadata }: RaftCluster, backup: BackupSpec): LocationAccess {
   const access = locationAccess(backup, archiveFolder(metadata), { readOnly: false })
   return withArchiveKey(access, backup.archive?.encryptionKeySecretRef)
+}
+
+/** Says whether the Deployment was rendered for this location and key. */
+export function writesTo({ metadata }: KubeObject, backup: BackupSpec): boolean {
+  return metadata.annotations?.[DESTINATION_ANNOTATION] === destinationOf(backup)
+}
+
+function destinationOf(backup: BackupSpec): string {
+  return fingerprint([locationOf(backup), backup.archive?.encryptionKeySecretRef ?? {}])
 }
 
 export function buildArchiver(context: ArchiverContext): KubeObject {
@@ -61,10 +72,14 @@ export function buildArchiver(context: ArchiverContext): KubeObject {
     },
     annotations: { ...annotations, [TEMPLATE_ANNOTATION]: fingerprint([spec, restartOn.join()]) },
   }
+  const own = childMeta(context, { name: archiverName(name), component: 'archive' })
   return stamped({
     apiVersion: 'apps/v1',
     kind: 'Deployment',
-    metadata: childMeta(context, { name: archiverName(name), component: 'archive' }),
+    metadata: {
+      ...own,
+      annotations: { ...own.annotations, [DESTINATION_ANNOTATION]: destinationOf(backup) },
+    },
     spec: {
       replicas: 1,
       revisionHistoryLimit: 1,

@@ -5,12 +5,14 @@ import { expect, test } from 'vitest'
 import type { ArchiveReport } from '../../../lib/archive-report.ts'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import { CLUSTER_LABEL } from '../../../operator/src/api/labels.ts'
+import { APPLIED_ANNOTATION, CLUSTER_LABEL } from '../../../operator/src/api/labels.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { KubeApi } from '../../../operator/src/kube/kube-api.ts'
 import type { ArchiverAnswer } from '../../../operator/src/member-client/member-client.ts'
 import { describeAction } from '../../../operator/src/reconcile/actions.ts'
 import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
+import type { JobFacts } from '../../../operator/src/reconcile/observed.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
 import { NOW, observationOf, type Scene } from '../support/observation.ts'
 
@@ -35,6 +37,7 @@ const REPORT: ArchiveReport = {
 class Life {
   deployment: KubeObject | undefined
   status: RaftClusterStatus | undefined
+  isForbidden = false
   podStatus: object = { phase: 'Running', podIP: '127.0.0.1' }
   /** Without a report, requests hang. */
   report: ArchiveReport | undefined = REPORT
@@ -64,7 +67,10 @@ class Life {
   async passes(count: number, scene: Partial<Scene> = {}) {
     const [actions, events]: [string[], string[]] = [[], []]
     const api = {
-      get: () => Promise.resolve(this.deployment),
+      get: () =>
+        this.isForbidden
+          ? Promise.reject(new KubeError('forbidden', 'no'))
+          : Promise.resolve(this.deployment),
       list: () => Promise.resolve({ items: [this.pod] }),
     } as unknown as KubeApi
     const everyMember = { featureLevel: 2, knownFeatureLevel: 2 }
@@ -227,4 +233,79 @@ test('the archiver ends after the members of a hibernating cluster, and returns 
   expect(await life.passes(9, { edit, pods: 'none' })).toMatchObject({ reason: 'Hibernated' })
   expect([life.deployment, life.status?.archive?.window]).toEqual([undefined, REPORT.window])
   expect(await life.passes(4)).toMatchObject({ status: 'True' })
+})
+
+test.each([
+  { pvc: { claimName: 'other' } },
+  { archive: { encryptionKeySecretRef: { name: 'key' } } },
+])('the old archiver does not vouch for %j during a pause', async (change) => {
+  const life = await Life.running()
+  expect(await life.passes(3, { edit: { ...ON, paused: true } })).toMatchObject({ status: 'True' })
+  const backup = { ...ON.backup, ...change }
+  expect((await life.passes(3, { edit: { backup, paused: true } })).message).toContain(
+    'former location and key while spec.paused',
+  )
+  expect(life.status?.archive?.window).toEqual('pvc' in change ? undefined : REPORT.window)
+  expect(await life.passes(3, { edit: { backup } })).toMatchObject({ status: 'True' })
+})
+
+test.each<Partial<Scene>>([
+  { deleted: true, spec: { deletionProtection: true } },
+  { child: { StatefulSet: 'foreign' } },
+])('an archiver that %j prevents is down', async (scene) => {
+  expect(await new Life().passes(1, scene)).toMatchObject({ reason: 'ArchiverDown' })
+})
+
+test('a gap is reported once while its end moves, and an older one when it is found', async () => {
+  const life = await Life.running()
+  for (const [gapCount, end, events] of [
+    [1, 8, ['ArchiveGap']],
+    [1, 9, []],
+    [2, 9, ['ArchiveGap']],
+    [1, 9, []],
+  ] as const) {
+    life.report = { ...REPORT, gapCount, lastGap: span(5, end) }
+    expect(await life.passes(4)).toMatchObject({ events })
+  }
+  expect(Date.parse(life.status!.archive!.gapFoundAt!)).toBeGreaterThan(Date.parse(NOW))
+})
+
+test('an archiver that is turned off while unreadable is deleted later', async () => {
+  const life = await Life.running()
+  life.isForbidden = true
+  await life.passes(2, { edit: {} })
+  life.isForbidden = false
+  expect((await life.passes(2, { edit: {} })).actions).toEqual([DELETE])
+})
+
+test('a restore fills the volume from the timeline that its check found', () => {
+  const restore = { location: VOLUME, object: 'archive', pointInTime: { to: 'latest' } }
+  const blank = {
+    story: '',
+    spec: { bootstrap: { restore } },
+    children: 'none',
+    pods: 'none',
+  } as const
+  const source = {
+    location: 'archive',
+    sha256: 'abc',
+    sizeBytes: 1,
+    revision: 7,
+    timeline: REPORT.timeline,
+  }
+  const job = {
+    name: 'demo-restore-check',
+    uid: 'a',
+    isOurs: true,
+    state: 'Complete',
+    result: { result: 'restored', source },
+  } as JobFacts
+  const unchecked = observationOf({ ...blank, status: 'none', claims: 'none' })
+  const check = plan(unchecked).actions.find((action) => action.type === 'create')!
+  const mark = check.object.metadata.annotations![APPLIED_ANNOTATION]!
+  const { status } = plan({ ...unchecked, restore: { jobs: [{ ...job, mark }] } })
+  const claim = { 0: { restoredFrom: 'abc' }, 1: 'absent', 2: 'absent' } as const
+  const { actions } = plan(observationOf({ ...blank, status, claim }))
+  expect(actions.map(describeAction)).toContain('create Job demo-restore')
+  expect(JSON.stringify(actions)).toContain(`--timeline=${REPORT.timeline}`)
 })

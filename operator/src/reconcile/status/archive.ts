@@ -8,14 +8,17 @@ import {
   archiveFolder,
   archiverName,
   type ArchiveStatus,
+  type BackupSpec,
 } from '../../api/archive.ts'
 import { urlIn } from '../../api/backup.ts'
 import { CONDITION_REASONS, conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { EVENT_REASONS } from '../../api/event-reasons.ts'
 import { belongsTo } from '../../api/labels.ts'
 import type { RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
-import { archiveAccess } from '../../resources/archiver.ts'
-import type { PlannedEvent } from '../actions.ts'
+import { archiveAccess, writesTo } from '../../resources/archiver.ts'
+import { describeAction, type PlannedEvent } from '../actions.ts'
+import { archiverChanges } from '../steps/archive.ts'
+import { isDeletionHeld } from '../steps/deletion.ts'
 import type { Model } from '../steps/model.ts'
 
 const type = 'ArchiveHealthy'
@@ -42,24 +45,26 @@ export function archiveOf(model: Model): {
 } {
   const { cluster, observed } = model
   const { backup } = cluster.spec
-  const { deployment, report } = observed.archiver ?? {}
+  const { deployment, forbidden, report } = observed.archiver ?? {}
   const stored = cluster.status.archive
+  const refused = refusalOf(model)
   if (backup?.archive === undefined) {
-    // The record tells the next pass that a Deployment is still to be deleted.
+    // The record tells the next pass that a Deployment may still have to be deleted.
     const isLeft = deployment !== undefined && belongsTo(deployment, cluster.metadata)
-    return isLeft ? defined({ record: stored }) : {}
+    return isLeft || forbidden !== undefined ? defined({ finding: refused, record: stored }) : {}
   }
   const url = urlIn(backup, archiveFolder(cluster.metadata))
   const place = { url, undoFlags: `--archive=${archiveAccess(cluster, backup).args.join(' ')}` }
   const kept: ArchiveStatus = stored?.url === url ? { ...stored, ...place } : place
-  const obstacle = obstacleOf(model)
-  if (obstacle !== undefined) return { finding: obstacle, record: kept }
-  // In the pass that moves the archive, the report is still about the old location.
-  if (report === undefined || stored?.url !== url) return { finding: unheard(model), record: kept }
-  const finding = judge(report, cluster)
+  const obstacle = obstacleOf(model, backup)
+  if (obstacle !== undefined) return { finding: refused ?? obstacle, record: kept }
+  if (report === undefined) return { finding: refused ?? unheard(model), record: kept }
+  const finding = refused ?? judge(report, cluster)
+  const gapFoundAt = report.lastGap && (hasNewGap(report, kept) ? observed.now : kept.gapFoundAt)
   const before = findingBefore(cluster)
   const record = {
     ...(report.timeline === undefined ? kept : { ...place, ...contentsOf(report) }),
+    ...defined({ gapFoundAt }),
     observedAt: observed.now,
     lagSeconds: Math.round(report.lagSeconds),
   }
@@ -71,6 +76,13 @@ export function archiveOf(model: Model): {
   return isSame && ageMs < REFRESH_SECONDS * 1000
     ? { finding: before, record: kept }
     : { finding, record }
+}
+
+/** A gap is known by its beginning, because the end of an open gap moves. */
+function hasNewGap({ gapCount, lastGap }: ArchiveReport, known: ArchiveStatus): boolean {
+  const [from, knownFrom] = [lastGap?.from.time ?? '', known.lastGap?.from.time ?? '']
+  const knownCount = known.gapCount ?? 0
+  return gapCount === knownCount ? from !== knownFrom : gapCount > knownCount || from > knownFrom
 }
 
 /** The API server refuses a status with unknown fields, which a newer archiver may report. */
@@ -111,8 +123,31 @@ function findingBefore({ status }: RaftCluster): Finding | undefined {
   return before && reason && { type, status: before.status, reason, message: before.message }
 }
 
-/** Says why no archiver is meant to run, or can be created. */
-function obstacleOf({ cluster, observed, electorate, isAsleep }: Model): Finding | undefined {
+/** A refusal counts only while the write is still needed. */
+function refusalOf(model: Model): Finding | undefined {
+  const refusal = model.observed.archiver?.refusal
+  if (refusal === undefined) return undefined
+  const [change] = archiverChanges(model)
+  return (
+    change && failing('ArchiverDown', `${describeAction(change)} was refused: ${refusal.message}`)
+  )
+}
+
+/** Says what ends a pass before it reaches the archiver. */
+function blockerOf(model: Model): string | undefined {
+  const { cluster, conflicts, freeze, observed } = model
+  if (isDeletionHeld(model)) return 'spec.deletionProtection holds the deletion of the cluster'
+  if (conflicts.length > 0) return 'a name of the cluster is taken: see the condition Conflict'
+  if (cluster.spec.paused) return 'spec.paused is set: unset it'
+  if (freeze !== undefined) return `the operator is stopped by ${freeze.reason}: resolve that first`
+  const { rejection } = observed
+  if (rejection === undefined || rejection.held !== undefined) return undefined
+  return `the request to ${rejection.what} is refused: ${rejection.message}`
+}
+
+/** Says why there is no archiver for the location and key of the spec. */
+function obstacleOf(model: Model, backup: BackupSpec): Finding | undefined {
+  const { cluster, observed, electorate, isAsleep } = model
   const { deployment, forbidden } = observed.archiver ?? {}
   if (isAsleep) {
     return {
@@ -125,13 +160,22 @@ function obstacleOf({ cluster, observed, electorate, isAsleep }: Model): Finding
   if (forbidden !== undefined) {
     return failing('ArchiverDown', `${forbidden}: upgrade the operator's chart, which grants this`)
   }
-  if (deployment !== undefined) {
-    if (belongsTo(deployment, cluster.metadata)) return undefined
+  if (deployment !== undefined && !belongsTo(deployment, cluster.metadata)) {
     return failing(
       'ArchiverDown',
       `Deployment ${deployment.metadata.name} does not belong to this RaftCluster, which needs the name: rename or delete it`,
     )
   }
+  if (deployment !== undefined && writesTo(deployment, backup)) return undefined
+  const blocker = blockerOf(model)
+  if (blocker !== undefined) {
+    const what =
+      deployment === undefined
+        ? 'no archiver is created'
+        : 'the archiver keeps its former location and key'
+    return failing('ArchiverDown', `${what} while ${blocker}`)
+  }
+  if (deployment !== undefined) return starting(cluster, 'the archiver is being replaced')
   const leader = electorate.leader?.member.report
   if (leader === undefined) return starting(cluster, 'the archiver starts once the cluster serves')
   const { featureLevel = 0, knownFeatureLevel = 0 } = leader
@@ -145,15 +189,7 @@ function obstacleOf({ cluster, observed, electorate, isAsleep }: Model): Finding
       `the archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${featureLevel}: ${cure}`,
     )
   }
-  if (cluster.spec.paused) {
-    return failing('ArchiverDown', 'no archiver is created while spec.paused is set: unset it')
-  }
-  const { rejection } = observed
-  if (rejection === undefined) return starting(cluster, 'the archiver is being created')
-  return failing(
-    'ArchiverDown',
-    `there is no archiver, and the request to ${rejection.what} was refused: ${rejection.message}`,
-  )
+  return starting(cluster, 'the archiver is being created')
 }
 
 function unheard({ cluster, observed }: Model): Finding {
@@ -227,14 +263,15 @@ export function archiveEvents(
   const events: PlannedEvent[] = []
   const action = 'Archive'
   // A new gap is reported even while the condition has a more urgent reason, or an older gap.
-  const gap = after.archive?.lastGap
-  if (gap !== undefined && gap.to.time !== before.archive?.lastGap?.to.time) {
+  const { lastGap: gap, gapCount = 0, gapFoundAt } = after.archive ?? {}
+  if (gap !== undefined && gapFoundAt !== before.archive?.gapFoundAt) {
+    const others = gapCount > 1 ? `; \`raftbase archive status\` lists all ${gapCount} gaps` : ''
     events.push({
       type: 'Warning',
       reason: 'ArchiveGap',
       action,
-      message: gapText(gap),
-      occasion: gap.to.time,
+      message: gapText(gap) + others,
+      occasion: `${gap.from.time}/${gapCount}`,
     })
   }
   if (is === undefined || is.status === 'Unknown' || is.reason === was?.reason) return events

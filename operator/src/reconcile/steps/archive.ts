@@ -7,17 +7,21 @@ import { belongsTo } from '../../api/labels.ts'
 import { memberHost, PORTS } from '../../api/names.ts'
 import { DEPLOYMENTS } from '../../api/resource-types.ts'
 import { buildArchiver } from '../../resources/archiver.ts'
-import { type Action, isHeld } from '../actions.ts'
+import type { Action } from '../actions.ts'
 import { differenceOf } from './foundations.ts'
 import type { Model } from './model.ts'
 
 const TARGET = { title: 'archiver Deployment', resource: DEPLOYMENTS } as const
 
 export function planArchive(model: Model): readonly Action[] {
+  return model.observed.archiver?.refusal?.isRecent === true ? [] : archiverChanges(model)
+}
+
+/** Returns the write that the Deployment needs, whether or not it can be made now. */
+export function archiverChanges(model: Model): readonly Action[] {
   const { cluster, observed, electorate } = model
   const { archiver } = observed
   if (archiver === undefined || archiver.forbidden !== undefined) return []
-  if (isHeld(observed, TARGET.title)) return []
   const { backup } = cluster.spec
   const live = archiver.deployment
   if (live === undefined) {

@@ -39,7 +39,8 @@ interface Progress extends Omit<RestoreStatus, 'startedAt'> {
   readonly actions?: readonly Action[]
 }
 
-type Checked = Required<Pick<RestoreStatus, 'source' | 'sha256' | 'sizeBytes' | 'revision'>>
+type Checked = Required<Pick<RestoreStatus, 'source' | 'sha256' | 'sizeBytes' | 'revision'>> &
+  Pick<RestoreStatus, 'timeline'>
 
 export function restoreOf(facts: Facts): Restore {
   const { cluster, observed, history, statefulSet } = facts
@@ -113,11 +114,11 @@ function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus | undefi
 /** What was checked counts only once it is latched: until then the spec may name another file. */
 function seed(facts: Facts, spec: RestoreSpec): Progress {
   const { bootstrap, restore } = facts.cluster.status
-  const { source = '', sha256, sizeBytes = 0, revision = 0 } = restore ?? {}
+  const { source = '', sha256, sizeBytes = 0, revision = 0, timeline } = restore ?? {}
   const checked =
     bootstrap === undefined || sha256 === undefined
       ? undefined
-      : { source, sha256, sizeBytes, revision }
+      : { source, sha256, sizeBytes, revision, ...defined({ timeline }) }
   const file = sourceOf(facts, spec)
   if ('phase' in file) return { ...file, ...checked }
   return checked === undefined ? check(facts, file) : { ...checked, ...fill(facts, file, checked) }
@@ -162,7 +163,7 @@ function check(facts: Facts, file: RestoreSource): Progress {
   const found = outcome.result === 'restored' ? outcome.source : outcome
   const against = whyUnfit(facts, found)
   if (against !== undefined) return failed(against)
-  const { location, sha256, sizeBytes, revision } = found
+  const { location, sha256, sizeBytes, revision, timeline } = found
   const source = location.slice(0, SOURCE_LENGTH_MAX)
   return {
     phase: 'Restoring',
@@ -171,6 +172,7 @@ function check(facts: Facts, file: RestoreSource): Progress {
     sha256,
     sizeBytes,
     revision,
+    ...defined({ timeline }),
   }
 }
 
@@ -188,7 +190,7 @@ function whyUnfit(
   return 'the file is of a cluster with users, which would not let the operator add members: set spec.auth, with the password that root had then'
 }
 
-function fill(facts: Facts, file: RestoreSource, { sha256 }: Checked): Progress {
+function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked): Progress {
   const context = contextOf(facts)
   const claim = facts.observed.claims.find(({ ordinal }) => ordinal === 0)
   if (claim === undefined) {
@@ -219,7 +221,9 @@ function fill(facts: Facts, file: RestoreSource, { sha256 }: Checked): Progress 
       `${claim.name} was made for another file, or is being deleted: the restore goes on when it is gone`,
     )
   }
-  const job = buildRestoreJob(context, { ...file, sha256 })
+  // A timeline that has appeared since the check must not make the point ambiguous.
+  const pointInTime = file.pointInTime && { ...defined({ timeline }), ...file.pointInTime }
+  const job = buildRestoreJob(context, { ...file, sha256, ...defined({ pointInTime }) })
   const outcome = run(facts, job, { phase: 'Restoring', doing: `writes the data to ${claim.name}` })
   if ('phase' in outcome) return outcome
   // The latest point of an archive that is still being written has moved since the check.
