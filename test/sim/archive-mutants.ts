@@ -13,6 +13,11 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     from: 'lineage, index, revision',
     to: 'lineage, index: this.#options.driver.raft.status().lastIndex, revision',
     also: [
+      {
+        file: 'member/src/node/feed/log-feed.ts',
+        from: 'first: index, last,',
+        to: 'first: index, last: index,',
+      },
       { file: 'member/src/raft/raw-node.ts', from: 'range.last <= log.committed', to: 'true' },
     ],
   },
@@ -31,6 +36,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     file: 'member/src/archive/log-follower.ts',
     from: "append('gap'",
     to: "append('log'",
+    with: { ...ARCHIVED.with, overlaps: true },
     seedsMax: 100,
   },
   {

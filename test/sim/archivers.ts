@@ -85,6 +85,9 @@ export class Archivers {
 
   /** Returns undefined once `index` can be restored and the archiver's report is true. */
   whyBehind(index: number): string | undefined {
+    // Early faults can leave a new cluster at level 0 until somebody finalizes it.
+    const levels = this.#cluster.current.flatMap(({ member }) => member?.stateMachine.level ?? [])
+    if (Math.max(...levels) === 0 && this.#checker.counts.log === 0) return undefined
     const report = this.#lives[0]!.archiver.report()
     const { windows = [], gaps = [] } = this.#checker.store.timelines[0] ?? {}
     const reached = windows.at(-1)?.to.index ?? 0
