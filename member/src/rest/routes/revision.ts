@@ -11,6 +11,7 @@ import type { Services, TypedApp } from '../plugin.ts'
 import { invalidArgument } from '../target.ts'
 import { json, problems, query, timeout } from './schemas.ts'
 
+/** The log has times from this feature level on. */
 const TIME_LEVEL = 2
 const TIME_ACCEPTED = 'a time with its zone, such as 2027-01-31T14:05:00Z'
 const LISTED_REVISIONS_MAX = 8
@@ -69,7 +70,7 @@ function revisionAt(member: ServingMember, timeMs: number): number {
     const message = `the time is in the future: the cluster's time is ${showTime(presentMs(member))}`
     throw new RaftbaseError('REVISION_FUTURE', message, { details })
   }
-  const found = revisions.at(timeMs)
+  const found = revisions.at(timeMs, member.clusterTimeMs())
   if (found.kind === 'found') return found.revision
   if (found.kind === 'ambiguous') {
     const listed = found.revisions.slice(0, LISTED_REVISIONS_MAX).join(', ')
