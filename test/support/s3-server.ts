@@ -1,7 +1,7 @@
 // A real S3 server for tests: versitygw, as `make s3-server` builds it. It checks signatures and honours If-None-Match, and
 // keeps each bucket in a folder.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -26,6 +26,11 @@ export const S3_KEYS = { accessKeyId: 'test-access', secretAccessKey: 'test/secr
 
 export interface S3Server {
   readonly endpoint: string
+  readonly pid: number
+  /** The bucket's folder as the server sees it, also on a small disk. It needs Linux. */
+  readonly bucketPath: string
+  /** Kills the server and starts it again afterwards. A small disk would lose its files. */
+  whileDown(during: () => Promise<void>): Promise<void>
   stop(): Promise<void>
 }
 
@@ -70,25 +75,47 @@ export async function startS3Server({ tls, sizeBytes }: S3ServerOptions = {}): P
     at('data'),
   ]
   const keys = { ROOT_ACCESS_KEY: S3_KEYS.accessKeyId, ROOT_SECRET_KEY: S3_KEYS.secretAccessKey }
-  const child = spawn(program, args, { env: { PATH: process.env['PATH'], ...keys } })
-  const ended = once(child, 'close')
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
-  }
-  const stop = async (): Promise<void> => {
+  let child: ChildProcess
+  let ended: Promise<unknown>
+  const kill = async (): Promise<void> => {
     child.kill('SIGKILL')
     await ended
+  }
+  const stop = async (): Promise<void> => {
+    await kill()
     rmSync(folder, { recursive: true, force: true })
   }
-  try {
-    const patience = { timeoutMs: 25_000, everyMs: 20, explain: () => output }
-    await eventually('an S3 server that listens', () => listens(port), patience)
-  } catch (error) {
-    await stop()
-    throw error
+  const start = async (): Promise<void> => {
+    child = spawn(program, args, { env: { PATH: process.env['PATH'], ...keys } })
+    ended = once(child, 'close')
+    let output = ''
+    for (const stream of [child.stdout!, child.stderr!]) {
+      stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+    }
+    try {
+      const patience = { timeoutMs: 25_000, everyMs: 20, explain: () => output }
+      await eventually('an S3 server that listens', () => listens(port), patience)
+    } catch (error) {
+      await stop()
+      throw error
+    }
   }
-  return { endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${port}`, stop }
+  await start()
+  return {
+    endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${port}`,
+    get pid() {
+      return child.pid!
+    },
+    get bucketPath() {
+      return `/proc/${child.pid}/root${at('data', S3_BUCKET)}`
+    },
+    async whileDown(during) {
+      await kill()
+      await during()
+      await start()
+    },
+    stop,
+  }
 }
 
 function listens(port: number): Promise<true | undefined> {
