@@ -18,6 +18,7 @@ const ALL = [
   'snapshot',
   'round-trip',
   'save',
+  'archive',
   'kubernetes',
   'operator',
 ]
