@@ -4,22 +4,19 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { VERSION } from '../../member/src/version.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
+import { endpointsOf, hashOf, TestArchive } from '../support/archive.ts'
 import { runCommand } from '../support/command.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { checkOutRelease, type Released } from '../support/released.ts'
+import { checkOutRelease } from '../support/released.ts'
 import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
-let released: Released | undefined
-
-beforeAll(async () => {
-  released = await checkOutRelease('0.1.0')
-})
-afterAll(() => released?.remove())
+const VERSIONS = IS_NIGHTLY ? (['0.1.0', '0.2.0'] as const) : (['0.1.0'] as const)
 
 async function exchange(
   run: FaultRun,
@@ -45,18 +42,28 @@ async function command(program: string, run: FaultRun, args: readonly string[]):
   return stdout
 }
 
-test('0.1.0 is upgraded under writes, member by member, and its commands go on working', async ({
-  skip,
-}) => {
-  if (released === undefined) skip('the released commit is not in this clone')
-  const { program } = released!
+async function expectNoArchiveYet(archive: TestArchive, run: FaultRun): Promise<void> {
+  expect(await archive.command('run', [endpointsOf(run.cluster)])).toMatchObject({
+    code: 3,
+    stderr: expect.stringMatching(/"raftbase finalize" \(CLUSTER_TOO_OLD\)/),
+  })
+  expect(archive.files()).toEqual([])
+}
+
+test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (version, { skip }) => {
+  const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
+  onTestFinished(() => released.remove())
+  const { program } = released
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-upgrade-'))
-  await FaultRun.scenario('F55 from 0.1.0', { members: 3, program }, async (run) => {
+  const archive = new TestArchive(join(directory, 'archive'))
+  await FaultRun.scenario(`F55 from ${version}`, { members: 3, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
+    await expectNoArchiveYet(archive, run)
     await exchange(run, n1, { program: undefined, signal: 'SIGTERM' })
     await command(program, run, ['leader', 'transfer', 'n1'])
     await run.acknowledges(50)
     await exchange(run, n2, { program: undefined, signal: 'SIGKILL' })
+    await expectNoArchiveYet(archive, run)
     await exchange(run, n2, { program, signal: 'SIGTERM' })
     await exchange(run, n2, { program: undefined, signal: 'SIGTERM' })
     await exchange(run, n3, { program: undefined, signal: 'SIGKILL' })
@@ -75,10 +82,22 @@ test('0.1.0 is upgraded under writes, member by member, and its commands go on w
     onTestFinished(() => client.close())
     // Asked again where a busy machine costs the cluster its leader.
     const granting = () => expect.poll(() => refusalOf(client.grant({ TTL: 600n })))
-    await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
+    if (version === '0.1.0') {
+      await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
+    }
+    const archiver = await archive.follow(run.cluster, ['--interval=50ms'])
+    await archiver.failsWith('CLUSTER_TOO_OLD')
     await command(program, run, ['finalize'])
     await granting().toBe('accepted')
+    await archiver.reaches(1)
     await run.acknowledges(50)
+    await run.load.stop()
+    const recent = await hashOf(n1)
+    await archiver.reaches(recent.revision)
+    await archiver.kill('SIGTERM')
+    const restored = (await archive.restore(1, [`--to=${recent.revision}`])).member('n1')
+    // The hash covers the whole history, including what the released members wrote.
+    expect(await hashOf(restored)).toEqual(recent)
     // A member of 0.1.0 says nothing of disks, and nobody makes anything of that.
     for (const { output } of run.members) {
       expect(output).not.toMatch(/AWAITING_REPLACEMENT|WAL_CORRUPT|another disk/)
