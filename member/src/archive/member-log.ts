@@ -68,5 +68,5 @@ export function whyNoPage(failed: readonly Failed[]): BackupFailure {
 /** Members of earlier releases do not have the route. */
 function isTooOld(error: unknown): boolean {
   if (!(error instanceof ProblemError)) return false
-  return error.problem.code === 'LEVEL_UNSUPPORTED' || error.problem.code === 'NOT_FOUND'
+  return error.problem.code === 'LEVEL_UNSUPPORTED' || error.problem.code === 'ROUTE_NOT_FOUND'
 }

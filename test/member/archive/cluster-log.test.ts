@@ -110,7 +110,7 @@ test('two clusters are refused, and a cluster that has replaced the first is fol
 })
 
 test.each([
-  [404, 'NOT_FOUND', 'CLUSTER_TOO_OLD'],
+  [404, 'ROUTE_NOT_FOUND', 'CLUSTER_TOO_OLD'],
   [409, 'LEVEL_UNSUPPORTED', 'CLUSTER_TOO_OLD'],
   [403, 'PERMISSION_DENIED', 'CLUSTER_DENIED'],
 ])('%i %s becomes %s', async (status, refused, code) => {
