@@ -144,7 +144,7 @@ function cpuUsOf(pids: readonly number[]): number {
 async function peak(side: 'with' | 'without'): Promise<number> {
   const cluster = await startCluster(3)
   const archiver = side === 'with' ? await startArchiver(cluster) : undefined
-  await write(cluster, randomPuts(), { seconds: seconds / 5 })
+  await write(cluster, randomPuts(), { seconds: seconds / 2 })
   const settle = () => Promise.all([cluster.quiet(), archiver && archived(cluster)])
   await settle()
   const groups = [cluster.members.map((one) => cluster.pid(one)), archiver ? [archiver.pid] : []]

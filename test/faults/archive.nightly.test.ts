@@ -97,7 +97,9 @@ async function expectRestorable(
 
 async function restoredHash(archive: TestArchive, point: number | string) {
   const restored = await archive.restore(1, [`--to=${point}`])
-  return hashOf(restored.member('n1')).finally(() => restored.destroy())
+  const hash = await hashOf(restored.member('n1'))
+  await restored.destroy()
+  return hash
 }
 
 function writesOf({ load }: FaultRun) {

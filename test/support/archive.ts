@@ -47,7 +47,7 @@ export class TestArchive {
 
   async timelines(name: 'status' | 'verify'): Promise<readonly TimelineStatus[]> {
     const { code, stdout } = await this.command(name, ['--output=json'])
-    expect(code, `archive ${name}: ${stdout}`).toBe(0)
+    if (code !== 0) throw new Error(`archive ${name} ended with ${code}: ${stdout}`)
     return (JSON.parse(stdout) as { timelines: TimelineStatus[] }).timelines
   }
 
@@ -114,7 +114,8 @@ export class ArchiverProcess {
   }
 
   async killAndRestart(): Promise<void> {
-    expect(await this.kill(), `the archiver ended by itself\n${this.output}`).toBeNull()
+    await this.kill()
+    if (this.#child.signalCode !== 'SIGKILL') throw new Error(`the archiver died\n${this.output}`)
     this.#child = this.#spawn()
   }
 
