@@ -31,6 +31,8 @@ const MIB = 2 ** 20
 const SEGMENT_MIB = 64
 const BUCKET_BYTES = 32 * MIB
 const LAG_MS_MAX = 5000
+/** After an outage, the archiver first has to copy more than a segment. */
+const CATCH_UP_MS_MAX = 15_000
 const HOUR_MS = 3_600_000
 
 vi.setConfig({ testTimeout: 300_000 + KILLS * 10_000 })
@@ -107,11 +109,11 @@ function writesOf({ load }: FaultRun) {
 }
 
 /** Limits the time until the archive has everything that is acknowledged now. */
-async function limitLag({ run, archiver }: Scene, what: string): Promise<void> {
+async function limitLag({ run, archiver }: Scene, what: string, max = LAG_MS_MAX): Promise<void> {
   const fromMs = performance.now()
   await archiver.reaches(writesOf(run).reduce((most, { revision }) => Math.max(most, revision), 0))
   const toMs = performance.now()
-  run.limit(`lag ${what} in ms`, toMs - fromMs, { max: LAG_MS_MAX })
+  run.limit(`lag ${what} in ms`, toMs - fromMs, { max })
 }
 
 /** A put in the branch that is not taken fills log segments, and leaves the state small. */
@@ -152,7 +154,7 @@ async function surviveOutages(
       await expect.poll(() => metricOf(api, 'raftbase_wal_held_bytes')).toBeGreaterThan(0)
     }
   })
-  await limitLag(scene, 'after a brief outage')
+  await limitLag(scene, 'after a brief outage', CATCH_UP_MS_MAX)
   expect(await archiver.reaches(1)).toMatchObject({ gapCount: 0 })
 
   let lost = 0
@@ -231,7 +233,7 @@ describe.runIf(hasS3Server('the archive under faults'))('an archive in S3', () =
         await whileFrozen(pid, async () => {
           await Promise.all([growLog(run, SEGMENT_MIB + 8), sleep(LAG_MS_MAX)])
         })
-        await limitLag(scene, `after ${name} was frozen`)
+        await limitLag(scene, `after ${name} was frozen`, CATCH_UP_MS_MAX)
       }
     })
   })
