@@ -6,6 +6,8 @@ import {
   PING_MS_MAX,
   PING_MS_MIN,
   PING_TIMEOUT_MS_DEFAULT,
+  SLOW_REQUEST_MS_DEFAULT,
+  SLOW_REQUEST_MS_MAX,
   STREAMS_DEFAULT,
   STREAMS_MAX,
   TXN_KEYS_DEFAULT,
@@ -31,6 +33,8 @@ export interface GrpcConfig {
   readonly txnKeysMax: number
   readonly callsMax: number
   readonly pings: PingTimes
+  /** Requests that take longer are logged, those over REST too. 0 turns that off. */
+  readonly slowRequestMs: number
 }
 
 export function readGrpc(reader: SettingsReader): GrpcConfig {
@@ -42,6 +46,7 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
       integerIn(TXN_KEYS_MIN, TXN_KEYS_MAX),
     ),
     callsMax: reader.read('max-concurrent-streams', STREAMS_DEFAULT, integerIn(1, STREAMS_MAX)),
+    slowRequestMs: readSlowRequestMs(reader),
     pings: {
       intervalMs: reader.read('grpc-keepalive-interval', PING_INTERVAL_MS_DEFAULT, parsePingTime),
       timeoutMs: reader.read('grpc-keepalive-timeout', PING_TIMEOUT_MS_DEFAULT, parsePingTime),
@@ -49,6 +54,12 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
       spacingMs: reader.read('grpc-keepalive-min-time', 0, parsePingTime),
     },
   }
+}
+
+function readSlowRequestMs(reader: SettingsReader): number {
+  return reader.read('warning-unary-request-duration', SLOW_REQUEST_MS_DEFAULT, (text) =>
+    inRange(parseDuration, 0, SLOW_REQUEST_MS_MAX)(text === '0' ? '0s' : text),
+  )
 }
 
 /** Zero needs no unit. */

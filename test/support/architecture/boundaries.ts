@@ -54,6 +54,7 @@ const ERRORS: AllowedImport = { path: 'lib/errors.ts' }
 const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
   { path: 'lib/application.ts' },
+  { path: 'lib/archive-report.ts' },
   { path: 'lib/default-quota.ts' },
   { path: 'lib/identity.ts' },
   { path: 'lib/membership-file.ts' },
@@ -160,6 +161,9 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'requests/leases.ts',
       'requests/proposals.ts',
       'requests/reads.ts',
+      'usage/load-sampler.ts',
+      'usage/slow-requests.ts',
+      'usage/usage.ts',
     ],
     imports: [
       LIB,
@@ -178,7 +182,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/rest/',
-    facade: ['app.ts', 'application.ts', 'contract.ts'],
+    facade: ['app.ts', 'application.ts', 'contract.ts', 'history-contract.ts', 'usage-contract.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -200,7 +204,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // Runs in the browser, which gets this folder and nothing else.
     root: 'member/src/console/page/',
-    imports: [types('member/src/console/state.ts'), types('member/src/rest/contract.ts')],
+    imports: [
+      types('member/src/console/state.ts'),
+      types('member/src/rest/contract.ts'),
+      types('member/src/rest/history-contract.ts'),
+      types('member/src/rest/usage-contract.ts'),
+    ],
     externals: [],
   },
   {
