@@ -46,7 +46,9 @@ if (isRightNode) {
 function missingFlags(execArgv) {
   if (!/^(-|etcd$|backup$|archive$|undo$)/.test(argv[0] ?? '-')) return []
   const given = [...execArgv, process.env.NODE_OPTIONS].join(' ').replaceAll('_', '-')
-  return NODE_FLAGS.filter((flag) => !given.includes(flag.replace(/^--(no-)?|=.*/g, '')))
+  // Under a member's tight heap, an archiver's buffers would cause frequent full collections.
+  const flags = argv[0] === 'archive' ? ['--expose-gc'] : NODE_FLAGS
+  return flags.filter((flag) => !given.includes(flag.replace(/^--(no-)?|=.*/g, '')))
 }
 
 /** Replaces this process by one that has the missing flags. The process ID stays. */

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import type { BackupRestored } from '../../lib/backup-result.ts'
 import { type Timeline, timelinesOf } from '../../member/src/archive/catalog.ts'
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../member/src/cli/dev/members.ts'
+import { NODE_ENVIRONMENT } from '../../member/src/cli/dev/members.ts'
 import { eventually } from '../support/eventually.ts'
 import { checkNoFailure } from './compare/cluster/checks.ts'
 import { Cluster } from './compare/cluster/cluster.ts'
@@ -84,7 +84,7 @@ function locationOf(cluster: Cluster): string {
 }
 
 function spawnCommand(cluster: Cluster, name: string, flags: readonly string[]) {
-  const program = [process.execPath, ...NODE_FLAGS, join(REPOSITORY, BUNDLED)]
+  const program = [process.execPath, '--expose-gc', join(REPOSITORY, BUNDLED)]
   const words = ['archive', name, locationOf(cluster), `--encryption-key-file=${keyFile}`]
   return workspace.spawn([...program, ...words, ...flags], {
     env: NODE_ENVIRONMENT,

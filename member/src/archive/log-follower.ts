@@ -15,6 +15,8 @@ import { TimelineWriter, type WriterOptions } from './timeline-writer.ts'
 
 /** An entry counts as this much more than its data, for its memory. */
 const ENTRY_OVERHEAD_BYTES = 200
+/** A change waits for this share of the interval. The rest is left for the poll and the upload. */
+const WAIT_SHARE = 0.6
 /** An idle cluster gets an empty batch after this many intervals, to show that nothing changed. */
 const IDLE_INTERVALS = 3
 
@@ -79,7 +81,7 @@ export class LogFollower {
     }
     this.confirmedAtMs = askedAtMs
     take(following, page, askedAtMs)
-    const intervalMs = policy.intervalMs * (following.bytes > 0 ? 1 : IDLE_INTERVALS)
+    const intervalMs = policy.intervalMs * (following.bytes > 0 ? WAIT_SHARE : IDLE_INTERVALS)
     if (following.bytes >= policy.batchBytes / 4 || askedAtMs - this.#storedAtMs >= intervalMs) {
       await this.#store(following)
     }
