@@ -265,7 +265,7 @@ export function archiveEvents(
   // A new gap is reported even while the condition has a more urgent reason, or an older gap.
   const { lastGap: gap, gapCount = 0, gapFoundAt } = after.archive ?? {}
   if (gap !== undefined && gapFoundAt !== before.archive?.gapFoundAt) {
-    const others = gapCount > 1 ? `; \`raftbase archive status\` lists all ${gapCount} gaps` : ''
+    const others = gapCount > 1 ? `; the archive has ${gapCount} gaps in all` : ''
     events.push({
       type: 'Warning',
       reason: 'ArchiveGap',
