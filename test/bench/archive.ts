@@ -1,6 +1,7 @@
 // Measures an encrypted archive in a directory: its lag, its cost to writers, and a large restore.
 // The values are random, so compression does not flatter the figures. After `make bundle`:
 //   node test/bench/archive.ts [lag|cost|restore]... --seconds=10 --pairs=6 --megabytes=1000
+// With --nice, the archiver runs under nice(1).
 
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -29,6 +30,7 @@ const { values, positionals } = parseArgs({
   options: {
     seconds: { type: 'string', default: '10' },
     pairs: { type: 'string', default: '6' },
+    nice: { type: 'boolean' },
     megabytes: { type: 'string', default: '1000' },
   },
 })
@@ -38,7 +40,7 @@ const workspace = new Workspace().removeAtExit()
 const keyFile = join(workspace.directory, 'key')
 writeFileSync(keyFile, randomBytes(32).toString('hex'), { mode: 0o600 })
 
-function whole(name: keyof typeof values): number {
+function whole(name: 'seconds' | 'pairs' | 'megabytes'): number {
   if (/^[1-9]\d*$/.test(values[name])) return Number(values[name])
   throw new Error(`--${name}=${values[name]} is not a whole number above zero`)
 }
@@ -84,7 +86,8 @@ function locationOf(cluster: Cluster): string {
 }
 
 function spawnCommand(cluster: Cluster, name: string, flags: readonly string[]) {
-  const program = [process.execPath, '--expose-gc', join(REPOSITORY, BUNDLED)]
+  const nice = values.nice === true ? ['nice'] : []
+  const program = [...nice, process.execPath, '--expose-gc', join(REPOSITORY, BUNDLED)]
   const words = ['archive', name, locationOf(cluster), `--encryption-key-file=${keyFile}`]
   return workspace.spawn([...program, ...words, ...flags], {
     env: NODE_ENVIRONMENT,
