@@ -1,6 +1,7 @@
-// The segment that takes new records: where the next one goes, room made for it ahead of time, marks. One append at a
-// time; room is made beside it. A file that does not grow costs half per flush, so zeros are written and flushed ahead of
-// the tail in steps of 1 MiB; a recycled file has its room already.
+// The segment that takes new records, one append at a time. An fsync costs half as much when the
+// file does not grow, so zeros are written and fsynced ahead of small records. Large records grow
+// the file themselves, because the zeros would double their bytes on the disk. A recycled file has
+// its space already.
 
 import type { Buffer } from 'node:buffer'
 import { join } from 'node:path'
@@ -26,6 +27,10 @@ const FIRST_ROOM_BYTES = 64 * 1024
 const STEP_BYTES = ZEROS.length
 /** How far ahead of the tail there is room under a steady load. */
 const AHEAD_BYTES = 4 * STEP_BYTES
+/** From this mean size of records on, the zeros cost more than the cheaper fsync saves. */
+const LARGE_RECORD_BYTES = 64 * 1024
+/** The mean follows about this many recent records. */
+const MEAN_RECORDS = 8
 
 export interface SegmentWriterOptions {
   readonly fs: FileSystem
@@ -39,7 +44,7 @@ interface SegmentState {
   readonly file: FileHandle
   readonly header: SegmentHeader
   readonly tail: number
-  /** Everything before it is zeros or records, allocated and durable. */
+  /** Everything before it is zeros or records, for which the file system has space. */
   readonly room: number
   readonly mark: Mark
 }
@@ -51,6 +56,7 @@ export class SegmentWriter {
   /** Invariant: RECORDS_AT <= tail, everything before it flushed. */
   #tail: number
   #room: number
+  #meanRecordBytes = 0
   #mark: Mark
   /** Never rejects. */
   #growing: Promise<void> | undefined
@@ -109,10 +115,16 @@ export class SegmentWriter {
 
   /** Makes room for a record. NO_SPACE leaves everything as it was. */
   async reserve(bytes: number): Promise<void> {
-    while (this.#tail + bytes > this.#room) {
-      if (this.#failure !== undefined) throw this.#failure.cause
-      await (this.#growing ?? this.#grow())
-    }
+    this.#meanRecordBytes += (bytes - this.#meanRecordBytes) / MEAN_RECORDS
+    const end = this.#tail + bytes
+    while (end > this.#room && this.#growing !== undefined) await this.#growing
+    if (end <= this.#room) return
+    if (this.#failure !== undefined) throw this.#failure.cause
+    // These zeros claim the space, so that a full disk shows before the record is begun. They are
+    // not fsynced: the record replaces them in the page cache, and its fsync covers the file's size.
+    const room = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES
+    await this.#file.write(zeros(room - this.#room), this.#room)
+    this.#room = room
   }
 
   /** Writes and flushes a record for which there is room. After a failure the segment takes no further ones. */
@@ -148,7 +160,7 @@ export class SegmentWriter {
   #growAhead(): void {
     if (this.#closed || this.#growing !== undefined) return
     const goal = Math.min(this.#options.segmentBytes, this.#tail + AHEAD_BYTES)
-    if (this.#room >= goal) return
+    if (this.#room >= goal || this.#meanRecordBytes >= LARGE_RECORD_BYTES) return
     this.#growing = this.#growBeside()
   }
 
@@ -169,13 +181,17 @@ export class SegmentWriter {
 
   async #grow(): Promise<void> {
     const from = this.#room
-    const { segmentBytes } = this.#options
-    const left = from < segmentBytes ? segmentBytes - from : segmentBytes
-    const bytes = Math.min(STEP_BYTES, left)
-    await this.#file.write([ZEROS.subarray(0, bytes)], from)
+    const bytes = Math.min(STEP_BYTES, this.#options.segmentBytes - from)
+    await this.#file.write(zeros(bytes), from)
     await flushed(() => this.#file.flush())
     this.#room = from + bytes
   }
+}
+
+function zeros(bytes: number): Buffer[] {
+  const pieces: Buffer[] = []
+  for (let left = bytes; left > 0; left -= ZEROS.length) pieces.push(ZEROS.subarray(0, left))
+  return pieces
 }
 
 /** A complete segment under a name that means nothing yet; returns its room. A failure leaves no file behind. */
@@ -188,8 +204,8 @@ async function writeUnnamed(
   try {
     return await withFile(file, async () => {
       const room = header.recycled ? Math.max(await file.size(), RECORDS_AT) : firstRoom
-      const zeros = ZEROS.subarray(PAGE_BYTES, header.recycled ? RECORDS_AT : firstRoom)
-      await file.writeAndFlush([encodeSegmentHeader(header), zeros], 0)
+      const rest = zeros((header.recycled ? RECORDS_AT : firstRoom) - PAGE_BYTES)
+      await file.writeAndFlush([encodeSegmentHeader(header), ...rest], 0)
       return room
     })
   } catch (error) {

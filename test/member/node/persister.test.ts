@@ -122,6 +122,18 @@ describe('the queue to the log', () => {
     ])
   })
 
+  test('writes a large backlog in parts, and reports each when it is stored', async () => {
+    const { wal, persister, persisted } = setUp()
+    const data = new Uint8Array(3 * 1024 * 1024)
+    for (let i = 1; i <= 6; i++)
+      persister.enqueue(ready(i, { entries: [{ ...entry(i, 1), data }] }))
+    while (wal.isBusy) {
+      wal.finish()
+      await settle()
+    }
+    expect(persisted).toEqual([1, 4, 6])
+  })
+
   test('reports at once what stores nothing while nothing is under way', () => {
     const { persister, persisted } = setUp()
     persister.enqueue(ready(1))

@@ -133,6 +133,25 @@ describe('the room ahead', () => {
     expect([kinds.at(-1), kinds.includes('write'), reported]).toEqual(['close', false, []])
   })
 
+  test('is not made for large records, which are durable after one fsync all the same', async () => {
+    const fs = new MemoryFileSystem()
+    const options = { segmentBytes: 64 * MIB }
+    const { wal } = await openLog(fs, options)
+    await settle()
+    const kinds = record(fs)
+    await wal.save(batch([entry(1, 1, 7 * MIB)]))
+    await settle()
+    expect(kinds).toEqual(['write', 'writeAndFlush'])
+    const crashed = fs.clone()
+    crashed.losePower('none')
+    expect((await openLog(crashed, options)).lastIndex).toBe(1)
+    // Small records get their room again.
+    for (let i = 2; i <= 40; i++) await wal.save(batch([entry(i, 1)]))
+    await settle()
+    expect(fs.contents(FIRST).length).toBeGreaterThan(11 * MIB)
+    await wal.close()
+  })
+
   test('may wait for space on the disk: what there is room for is saved (F27)', async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 100_000 })
     const reported: unknown[] = []
@@ -142,7 +161,7 @@ describe('the room ahead', () => {
     })
     await settle()
     await saveTen(wal)
-    const large = batch([entry(11, 1, 50_000)])
+    const large = batch([entry(11, 1, 60_000)])
     await expect(wal.save(large)).rejects.toMatchObject({ code: 'NO_SPACE' })
     fs.capacityBytes = 10 * MIB
     await wal.save(large)

@@ -39,6 +39,11 @@ const SPACE_RETRY_MS = 250
 const QUEUE_MAX = 256
 /** Messages that wait for one write; of more the oldest are dropped, as if they were lost on their way. */
 const MESSAGES_MAX = 4096
+/**
+ * A write takes no further Ready once it has this many bytes. A larger one would gain nothing, and
+ * its duration would make a busy disk look like a failing one.
+ */
+const WRITE_BYTES = 8 * 1024 * 1024
 
 /** What of a Ready is to be stored, and what leaves once it is. */
 interface Waiting {
@@ -133,8 +138,13 @@ export class Persister {
 
   /** The first that waits and those behind it, up to the next that has something to do before. */
   #take(): Waiting[] {
-    let count = 1
-    while (count < this.#queue.length && this.#queue[count]!.before === undefined) count++
+    let count = 0
+    let bytes = 0
+    for (const { part, before } of this.#queue) {
+      if (count > 0 && (before !== undefined || bytes >= WRITE_BYTES)) break
+      for (const { data } of part?.entries ?? []) bytes += data.length
+      count++
+    }
     return this.#queue.splice(0, count)
   }
 
