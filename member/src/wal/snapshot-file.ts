@@ -87,14 +87,17 @@ export class SnapshotStore {
    * Stores a snapshot; durable when it resolves. Nothing of it is left when it rejects: with what `chunks` threw, NO_SPACE
    * or DISK_FAILED.
    */
-  async save(header: SnapshotHeader, chunks: Chunks): Promise<StoredSnapshot> {
+  async save(header: SnapshotHeader, chunks: Chunks): Promise<StoredSnapshot & { bytes: number }> {
     invariant(header.clusterId === this.#clusterId, 'snapshot of another cluster', {
       clusterId: header.clusterId,
     })
     const temporary = this.#temporaryPath()
-    await this.#write(temporary, encodeSnapshotStream(header, chunks), () => undefined)
+    let bytes = 0
+    await this.#write(temporary, encodeSnapshotStream(header, chunks), (chunk) => {
+      bytes += chunk?.length ?? 0
+    })
     try {
-      return { meta: header.meta, path: await this.#name(temporary, header.meta) }
+      return { meta: header.meta, path: await this.#name(temporary, header.meta), bytes }
     } catch (error) {
       // After want of space the member goes on, and tries again under another name.
       if (hasCode(error, 'NO_SPACE')) await removeIfPresent(this.#fs, temporary)

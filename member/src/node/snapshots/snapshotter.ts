@@ -1,4 +1,4 @@
-// Snapshots in both directions: to this member's disk when the log has grown by half of what the state is large, to a peer
+// Snapshots in both directions: to this member's disk when snapshot-policy.ts says so, to a peer
 // whose entries are gone from memory, and from a leader. None of them stops writes: the state is captured in an instant
 // and read piece by piece. One save, one transfer per peer and one arrival at a time.
 
@@ -16,6 +16,7 @@ import {
   type StagedSnapshot,
 } from '../../wal/snapshot-file.ts'
 import { paced } from '../paced.ts'
+import { isSnapshotDue } from './snapshot-policy.ts'
 
 /** A snapshot there was no space for is tried again after this time. */
 const SPACE_RETRY_MS = 10_000
@@ -36,10 +37,7 @@ interface SnapshotterOptions {
   readonly onSaved?: (durationMs: number) => void
   /** A snapshot could not be written: the disk failed. */
   readonly onFailure: (error: unknown) => void
-  /**
-   * A snapshot is due when the log has grown by this much and by half the size of the state. (Not by all of it: a state that
-   * keeps its history grows as fast as the log, which would then never catch up.)
-   */
+  /** The log grows by at least this much between two snapshots. */
   readonly snapshotLogBytes: () => number
 }
 
@@ -60,6 +58,8 @@ export class Snapshotter {
   #accepted: StagedSnapshot | undefined
   /** Index of the newest snapshot on this disk; 0 before the first. */
   #index: Index
+  /** The size of that snapshot, or Infinity if another process wrote it. */
+  #snapshotBytes: number
 
   /** @param options.replayedBytes what of the log behind the newest snapshot was applied at the start */
   constructor(
@@ -67,6 +67,7 @@ export class Snapshotter {
   ) {
     this.#options = options
     this.#index = options.index
+    this.#snapshotBytes = options.index === 0 ? 0 : Infinity
     this.#savedAtBytes = -options.replayedBytes
   }
 
@@ -83,8 +84,13 @@ export class Snapshotter {
   maybeSave(appliedBytes: number): void {
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
     const { snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
-    const due = Math.max(snapshotLogBytes(), stateMachine().store.bytes / 2)
-    if (appliedBytes - this.#savedAtBytes < due) return
+    const sizes = {
+      stateBytes: stateMachine().store.bytes,
+      snapshotBytes: this.#snapshotBytes,
+      logBytes: appliedBytes - this.#savedAtBytes,
+      logEntries: stateMachine().appliedIndex - this.#index,
+    }
+    if (!isSnapshotDue(sizes, snapshotLogBytes())) return
     if (clock.monotonicMs() < this.#notBeforeMs) return
     const savedAtBytes = this.#savedAtBytes
     this.#savedAtBytes = appliedBytes
@@ -153,6 +159,7 @@ export class Snapshotter {
     const path = await accepted.commit()
     this.#accepted = undefined
     this.#index = accepted.meta.index
+    this.#snapshotBytes = Infinity
     return this.#options.snapshots.read(path)
   }
 
@@ -184,7 +191,8 @@ export class Snapshotter {
       const { meta } = capture
       // failpoint: await snapshotSaving
       await unlessAborted(persistedUpTo(meta.index), this.#abort.signal)
-      await snapshots.save({ clusterId, meta }, this.#paced(capture))
+      const { bytes } = await snapshots.save({ clusterId, meta }, this.#paced(capture))
+      if (meta.index > this.#index) this.#snapshotBytes = bytes
       this.#index = Math.max(this.#index, meta.index)
       this.#isOutOfSpace = false
       // failpoint: await snapshotSaved

@@ -1,0 +1,27 @@
+// Decides when a member writes a snapshot. A snapshot costs as many bytes as the state has. In
+// return it frees the log, and a restart has less to read.
+
+/** A state below this size is cheap enough to write without asking what that saves. */
+const SMALL_STATE_BYTES = 64 * 1024 * 1024
+/** From this many entries on, their number slows a restart more than their size does. */
+const MANY_ENTRIES = 100_000
+/** The last snapshot and the log may together be this many times as large as the state. */
+const STORED_RATIO_MAX = 1.5
+
+export interface StoredSizes {
+  readonly stateBytes: number
+  /** The size of the last snapshot, or Infinity if it is not known. */
+  readonly snapshotBytes: number
+  /** These two describe the log after the last snapshot. */
+  readonly logBytes: number
+  readonly logEntries: number
+}
+
+export function isSnapshotDue(sizes: StoredSizes, logBytesMin: number): boolean {
+  const { stateBytes, snapshotBytes, logBytes, logEntries } = sizes
+  // A state that keeps its history grows as fast as the log, which would never reach all of it.
+  if (logBytes < Math.max(logBytesMin, stateBytes / 2)) return false
+  if (stateBytes < SMALL_STATE_BYTES || logEntries >= MANY_ENTRIES) return true
+  // Until a compaction drops the large values of the log, a snapshot would only write them again.
+  return snapshotBytes + logBytes >= STORED_RATIO_MAX * stateBytes
+}
