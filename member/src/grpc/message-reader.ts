@@ -6,6 +6,8 @@ import type { ByteBudget } from '../budget/byte-budget.ts'
 
 /** In front of every message, here and in what we send. */
 export const PREFIX_BYTES = 5
+/** A message gets all of its memory once this share of it has arrived. */
+const TRUSTED_SHARE = 1 / 8
 
 export type Unreadable =
   | { readonly reason: 'compressed' }
@@ -90,7 +92,7 @@ export class MessageReader {
     const taken = bytes.subarray(0, end - this.#bytes)
     const needed = this.#bytes + taken.length
     if (needed > this.#memory.length) {
-      const larger = Buffer.allocUnsafe(Math.max(needed, Math.min(end, 2 * this.#memory.length)))
+      const larger = Buffer.allocUnsafe(needed >= end * TRUSTED_SHARE ? end : 2 * needed)
       larger.set(this.#memory.subarray(0, this.#bytes))
       this.#isWithinBudget = this.#budget?.hold(this.#memory.length, larger.length) ?? true
       this.#memory = larger

@@ -38,7 +38,23 @@ export class FrameReader {
 
   /** Throws a Failure, and whatever `onFrame` throws. */
   push(chunk: Buffer): void {
-    const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk])
+    let rest = chunk
+    // Only the frame that spans two chunks is copied.
+    while (this.#partial.length > 0 && rest.length > 0) {
+      const missing = this.#wholeBytes() - this.#partial.length
+      this.#read(Buffer.concat([this.#partial, rest.subarray(0, missing)]))
+      rest = rest.subarray(missing)
+    }
+    if (rest.length > 0) this.#read(rest)
+  }
+
+  /** Returns the size of the preface, frame header or frame that `#partial` begins. */
+  #wholeBytes(): number {
+    if (!this.#hasPreface) return PREFACE.length
+    return HEAD_BYTES + (this.#partial.length < HEAD_BYTES ? 0 : this.#partial.readUIntBE(0, 3))
+  }
+
+  #read(bytes: Buffer): void {
     let at = this.#hasPreface ? 0 : this.#preface(bytes)
     while (this.#hasPreface && at + HEAD_BYTES <= bytes.length) {
       const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
