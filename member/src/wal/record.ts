@@ -61,7 +61,7 @@ interface RecordHeader {
 
 /** Memory for records that is kept; a larger record has memory of its own. */
 const KEPT_BYTES_MIN = 16 * 1024
-const KEPT_BYTES_MAX = 1024 * 1024
+const KEPT_BYTES_MAX = 16 * 1024 * 1024
 
 const HEADER_ROOM = new Uint8Array(RECORD_HEADER_BYTES)
 const PADDING = new Uint8Array(RECORD_ALIGNMENT)
@@ -95,6 +95,11 @@ export class RecordEncoder {
     const flags = (hardState ? HAS_HARD_STATE : 0) | (snapshot ? HAS_SNAPSHOT : 0)
     bytes.writeUInt16LE(flags, 14)
     return bytes
+  }
+
+  /** Lets go of the memory that large records needed. */
+  shrink(): void {
+    if (this.#memory.length > KEPT_BYTES_MIN) this.#memory = Buffer.alloc(0)
   }
 
   #writer(capacity: number): Writer {

@@ -382,6 +382,7 @@ export class Wal {
 
   /** Nothing is under way: stores the deferred commit index, then how far the log is flushed. */
   async #settle(): Promise<void> {
+    this.#encoder.shrink()
     if (this.#isUnwritten) await this.#storeDeferred()
     if (this.#writer.isMarked) return
     try {

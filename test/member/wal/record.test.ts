@@ -69,7 +69,7 @@ describe('a record', () => {
   test('encoded into the memory of others before it holds nothing of them', () => {
     const encoder = new RecordEncoder()
     // Of every remainder modulo 8, around the memory kept at first and around all that is ever kept.
-    const sizes = [900_000, 1, 2, 3, 4, 5, 6, 7, 8, 16_300, 16_400, 1_048_500, 1_048_600, 9]
+    const sizes = [900_000, 1, 2, 3, 4, 5, 6, 7, 8, 16_300, 16_400, 16_777_100, 16_777_300, 9]
     for (const [i, size] of sizes.entries()) {
       const entry = { index: i + 1, term: 1, type: 'normal', change: undefined } as const
       const data = new Uint8Array(size).fill(i + 1)
