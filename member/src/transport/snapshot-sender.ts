@@ -54,6 +54,9 @@ class SnapshotUpload {
   readonly #outcome: Promise<typeof ENDED>
   readonly #leave: Promise<void>
   #settle: (error: unknown) => void = () => {}
+  #isSettled = false
+  /** This ends the current wait. */
+  #interrupt: () => void = () => {}
   #deadline: TimerHandle | undefined
 
   constructor(options: SnapshotUploadOptions) {
@@ -79,6 +82,8 @@ class SnapshotUpload {
         signal.removeEventListener('abort', abort)
         if (error === undefined) resolve(ENDED)
         else reject(error)
+        this.#isSettled = true
+        this.#interrupt()
       }
     })
     // Awaited wherever we wait for something else; here only so that no rejection is unobserved in between.
@@ -93,14 +98,14 @@ class SnapshotUpload {
   /** Resolves when the receiver wants the body. */
   async leave(): Promise<void> {
     this.#within(this.#options.limits.handshakeTimeoutMs)
-    await Promise.race([this.#leave, this.#outcome])
+    await this.#unlessSettled(this.#leave)
   }
 
   /** `promise`, unless the request ends first. */
   async orEnd<T>(promise: Promise<T>): Promise<T | typeof ENDED> {
     // The source reads a local file; its own failures end the wait.
     this.#deadline?.cancel()
-    return await Promise.race([promise, this.#outcome])
+    return await this.#unlessSettled(promise)
   }
 
   /** Returns once there is room for more; false when the receiver has answered already. */
@@ -108,7 +113,7 @@ class SnapshotUpload {
     if (this.#request.write(chunk)) return true
     this.#within(this.#options.limits.snapshotIdleMs)
     const drained = new Promise<void>((resolve) => this.#request.once('drain', resolve))
-    return (await Promise.race([drained, this.#outcome])) !== ENDED
+    return (await this.#unlessSettled(drained)) !== ENDED
   }
 
   async finish(): Promise<void> {
@@ -123,6 +128,15 @@ class SnapshotUpload {
     this.#settle(this.#unreachable('closed', undefined))
     this.#request.destroy()
     this.#socket.destroy()
+  }
+
+  /** `Promise.race` with the outcome would keep every chunk in memory until the transfer ends. */
+  #unlessSettled<T>(promise: Promise<T>): Promise<T | typeof ENDED> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = () => resolve(this.#outcome)
+      if (this.#isSettled) this.#interrupt()
+      promise.then(resolve, reject)
+    })
   }
 
   #within(delayMs: number): void {

@@ -6,6 +6,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { SNAPSHOT_PATH, helloFields } from '../../../member/src/transport/handshake.ts'
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../member/src/transport/options.ts'
 import { eventually } from '../../support/eventually.ts'
+import { countHeld } from '../../support/garbage.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'
 import { closed, identityOf, rawConnect, startAcceptor, startProxy, welcome } from './raw-peer.ts'
@@ -337,4 +338,20 @@ test.each([
   await (side === 'sends' ? a! : b!).transport.stop(600_000)
   expect((await sending).code).toBe(code)
   await eventually('the receiver', () => broken)
+})
+
+test('the sender does not keep the chunks that it has sent', async () => {
+  const [a, b] = await startCluster(2)
+  b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
+  const sent: WeakRef<object>[] = []
+  let heldCount: number | undefined
+  async function* source(): AsyncGenerator<Uint8Array> {
+    for await (const piece of pieces(20)) {
+      sent.push(new WeakRef(piece))
+      yield piece
+    }
+    heldCount = await countHeld(sent.slice(0, 15))
+  }
+  await a!.transport.sendSnapshot(b!.id, source(), NEVER)
+  expect(heldCount).toBe(0)
 })
