@@ -136,6 +136,6 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     hasStickyAlarms: user.hasStickyAlarms === true,
     flushSlowMs: electionMs,
     flushHungMs: 30 * electionMs,
-    tailBytesMax: (stateBytes) => Math.min(64 * MIB, Math.max(8 * MIB, Math.floor(stateBytes / 8))),
+    tailBytesMax: (stateBytes) => Math.max(8 * MIB, Math.floor(stateBytes / 8)),
   }
 }

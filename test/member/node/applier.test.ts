@@ -268,3 +268,14 @@ test('a snapshot ends the work on a costly transaction', () => {
   applier.enqueue([entry(4001)])
   expect(applier.applySlice()).toBe(4001)
 })
+
+test('the tail is bounded by its number of entries too, and later for a peer that catches up', () => {
+  const data = new Uint8Array(0)
+  const before = Array.from(
+    { length: 260_000 },
+    (_, i): Entry => ({ index: i + 1, term: 1, type: 'normal', data, change: undefined }),
+  )
+  const { applier } = scene({ before })
+  expect(applier.compactable(0)).toBe(undefined)
+  expect(applier.compactable()).toBeCloseTo(10_000, -3)
+})

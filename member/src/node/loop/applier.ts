@@ -30,7 +30,10 @@ const CHECKPOINT_BYTES = 128 * 1024
 const SPARE_TAIL_BYTES = 512 * 1024
 /** The tail may grow by a quarter of the state for a peer that catches up, within these bounds. */
 const CATCH_UP_BYTES_MIN = 16 * 1024 * 1024
-const CATCH_UP_BYTES_MAX = 256 * 1024 * 1024
+const CATCH_UP_BYTES_MAX = 4 * 1024 * 1024 * 1024
+/** Entries are objects on the heap, whose limit does not grow with the state. */
+const TAIL_ENTRIES_MAX = 250_000
+const CATCH_UP_ENTRIES_MAX = 1_250_000
 /** What an entry costs in memory beside its data. */
 export const ENTRY_OVERHEAD_BYTES = 200
 
@@ -161,8 +164,14 @@ export class Applier {
     const max = this.#options.tailBytesMax(stateBytes)
     const extra = Math.min(CATCH_UP_BYTES_MAX, Math.max(CATCH_UP_BYTES_MIN, stateBytes / 4))
     let index: Index | undefined
-    while (this.#checkpointedBytes > max) {
-      if (this.#checkpoints[0]!.index > neededAfter && this.#checkpointedBytes <= max + extra) break
+    while (this.#checkpoints.length > 0) {
+      const oldest = this.#checkpoints[0]!.index
+      const count = this.#stateMachine.appliedIndex - oldest
+      const fits =
+        oldest > neededAfter
+          ? this.#checkpointedBytes <= max + extra && count <= CATCH_UP_ENTRIES_MAX
+          : this.#checkpointedBytes <= max && count <= TAIL_ENTRIES_MAX
+      if (fits) break
       index = this.#forgetOldest()
     }
     return index

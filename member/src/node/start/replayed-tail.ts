@@ -13,6 +13,8 @@ import { PackedEntries } from './packed-entries.ts'
 
 /** So much more than what is kept may wait before it is forgotten, as a share: forgetting takes time. */
 const EXCESS = 0.25
+/** A longer tail would slow the start, and only helps if this member soon becomes the leader. */
+const TAIL_BYTES_MAX = 64 * 1024 * 1024
 
 interface ReplayedTailOptions {
   readonly stateMachine: StateMachine
@@ -88,7 +90,7 @@ export class ReplayedTail {
   }
 
   #max(): number {
-    return this.#tailBytesMax(this.#stateMachine.store.bytes)
+    return Math.min(TAIL_BYTES_MAX, this.#tailBytesMax(this.#stateMachine.store.bytes))
   }
 
   /** As the applier counts it while the member runs. */
