@@ -15,6 +15,13 @@ import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 export const REMEMBERED_MAX = 10
 /** Copying a record is cheaper than looking at it by about this factor. */
 const COPIES_PER_RECORD = 8
+/**
+ * While work is left, a step reads this many bytes more for each byte that was written since the
+ * last one. Writes then add about an eighth to the store before a compaction has read all of it.
+ */
+const BYTES_PER_WRITTEN_BYTE = 8
+/** Writes extend a step by at most this multiple of its budget. */
+const EXTRA_BUDGETS_MAX = 64
 /** A slab is copied once this part of it is dead: 1/4. */
 const DEAD_PART = 4
 /**
@@ -71,6 +78,8 @@ export class Compactor {
   /** Of the last sweep that came to its end. Invariant: at most the compact revision. */
   #sweptRevision: number
   #sweptTrimmed: TrimmedPrefixes
+  /** The size of the records after the last step, if that left work to do. */
+  #bytesAfterStep = Infinity
   /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
   readonly #pins: Horizon[] = []
   /** Sealed slabs that keep nothing below these prefixes. Trims are frequent, and skip them. */
@@ -83,9 +92,9 @@ export class Compactor {
     this.#remembered = remembered.map((entry) => ({ ...entry }))
   }
 
-  /** The last compactions, oldest first, as they are now. */
-  get remembered(): readonly Remembered[] {
-    return this.#remembered.map((entry) => ({ ...entry }))
+  /** The last compactions, oldest first. A missing hash appears in its entry once it is computed. */
+  get remembered(): readonly Readonly<Remembered>[] {
+    return this.#remembered.slice()
   }
 
   get sweptRevision(): number {
@@ -116,7 +125,6 @@ export class Compactor {
     this.#remembered.push({ revision, previousCompactRevision, hash: undefined, trimmed })
     if (this.#remembered.length > REMEMBERED_MAX) this.#remembered.shift()
     state.compactRevision = revision
-    this.#sweep = undefined
     return { ok: true }
   }
 
@@ -148,33 +156,50 @@ export class Compactor {
     return { revision: hashRevision, compactRevision, trimmed: state.trimmed }
   }
 
-  /** Does part of the physical work, about `maxRecords` records of ordinary size. Returns whether more is left. */
+  /**
+   * Does part of the physical work: about `maxRecords` records of ordinary size, and more if that
+   * is needed to keep up with writes. Returns whether more is left.
+   */
   step(maxRecords: number): boolean {
-    let left = maxRecords
-    for (;;) {
-      const pending = this.#remembered.find((entry) => entry.hash === undefined)
-      if (pending === undefined) break
-      left = this.#stepHash(pending, left)
+    const { log } = this.#state
+    const writtenWords = Math.max(0, log.usedBytes - this.#bytesAfterStep) / 4
+    const extra = Math.floor((writtenWords * BYTES_PER_WRITTEN_BYTE) / WORDS_PER_RECORD)
+    const hasMore = this.#work(maxRecords + Math.min(extra, maxRecords * EXTRA_BUDGETS_MAX))
+    this.#bytesAfterStep = hasMore ? log.usedBytes : Infinity
+    return hasMore
+  }
+
+  /** Sweeps between two hashes, so that memory comes back even if a hash is always pending. */
+  #work(budget: number): boolean {
+    for (let left = budget; !this.isSwept; ) {
       if (left <= 0) return true
-    }
-    while (!this.isSwept) {
-      const pinned = this.#pins.map((pin) => pin.revision)
-      const revision = Math.min(this.#state.compactRevision, ...pinned)
-      const { trimmed } = this.#pins[0] ?? this.#state
-      const isHeldBack = revision <= this.#sweptRevision && trimmed === this.#sweptTrimmed
-      if (left <= 0 || isHeldBack) return true
-      this.#sweep ??= {
-        revision,
-        trimmed,
-        position: 0,
-        record: 0,
-        deadWords: 0,
-        deadCount: 0,
-        isTrimmable: false,
-      }
-      left = this.#stepSweep(this.#sweep, left)
+      const pending = this.#remembered.find((entry) => entry.hash === undefined)
+      // A hash in progress holds a position in the slabs, which a sweep would move.
+      const isHashing = pending !== undefined && this.#task?.revision === pending.revision
+      if (!isHashing) this.#sweep ??= this.#nextSweep(pending)
+      if (this.#sweep !== undefined) left = this.#stepSweep(this.#sweep, left)
+      else if (pending === undefined) return true
+      else left = this.#stepHash(pending, left)
     }
     return false
+  }
+
+  /** Returns undefined if readers or the oldest pending hash still need everything that is left. */
+  #nextSweep(pending: Remembered | undefined): Sweep | undefined {
+    const goal = pending?.previousCompactRevision ?? this.#state.compactRevision
+    const revision = Math.min(goal, ...this.#pins.map((pin) => pin.revision))
+    const trimmed =
+      pending === undefined ? (this.#pins[0] ?? this.#state).trimmed : this.#sweptTrimmed
+    if (revision <= this.#sweptRevision && trimmed === this.#sweptTrimmed) return undefined
+    return {
+      revision,
+      trimmed,
+      position: 0,
+      record: 0,
+      deadWords: 0,
+      deadCount: 0,
+      isTrimmable: false,
+    }
   }
 
   #stepHash(pending: Remembered, budget: number): number {
@@ -301,5 +326,5 @@ function copyRetained(
       if (isKept(source, word, horizon)) slab.adopt(source, word, source.sequenceAt(record))
     }
   }
-  return { slab, work: Math.ceil(count / COPIES_PER_RECORD + words / WORDS_PER_RECORD / 4) }
+  return { slab, work: Math.ceil(count / COPIES_PER_RECORD + words / WORDS_PER_RECORD) }
 }

@@ -208,7 +208,7 @@ export class RecordLog {
 
   #addSlab(words: number): Slab {
     this.sealLast()
-    const shared = Math.min(SLAB_WORDS_MAX, Math.max(FIRST_SLAB_WORDS, this.#usedBytes >>> 2))
+    const shared = Math.min(SLAB_WORDS_MAX, Math.max(FIRST_SLAB_WORDS, this.#usedBytes / 4))
     const size = words > SHARED_RECORD_WORDS_MAX ? words : Math.max(words, shared)
     const slab = new Slab({ words: size, firstSequence: this.#nextSequence })
     this.#slabs.push(slab)

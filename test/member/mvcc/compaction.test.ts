@@ -228,3 +228,29 @@ describe('hash', () => {
     expect(readHashes(lazy)).toEqual(expected)
   })
 })
+
+describe('compaction under continuous writes', () => {
+  const KEY_COUNT = 1000
+  const VALUE = 'v'.repeat(4096)
+
+  /** Overwrites all keys ten times, with one step for ten puts. Returns the peak size over the live size. */
+  function peakGrowth({ compactsEvery }: { readonly compactsEvery: number }): number {
+    const store = new Store()
+    let peakBytes = 0
+    for (let i = 1; i <= 10 * KEY_COUNT; i++) {
+      put(store, `key-${i % KEY_COUNT}`, VALUE)
+      if (i % compactsEvery === 0) accepted(store.compact(store.revision))
+      if (i % 10 === 0) store.compactStep(20)
+      peakBytes = Math.max(peakBytes, store.usedBytes)
+    }
+    return peakBytes / store.liveBytes
+  }
+
+  test('keeps up with writes that exceed the budget of its steps', () => {
+    expect(peakGrowth({ compactsEvery: KEY_COUNT / 2 })).toBeLessThan(2)
+  })
+
+  test('frees memory although compactions arrive faster than they are hashed', () => {
+    expect(peakGrowth({ compactsEvery: 20 })).toBeLessThan(2)
+  })
+})
