@@ -141,7 +141,7 @@ export async function settle(): Promise<void> {
 /** All pieces of a stream. */
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
   const list: Uint8Array[] = []
-  for await (const chunk of chunks) list.push(chunk)
+  for await (const chunk of chunks) list.push(Buffer.from(chunk))
   return list
 }
 

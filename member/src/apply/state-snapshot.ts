@@ -7,7 +7,7 @@
 
 import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import type { StoreSnapshot } from '../mvcc/store.ts'
+import type { ChunkOptions, StoreSnapshot } from '../mvcc/store.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
 import { encodeStateHeader } from '../wire/state.gen.ts'
 import { fromAlarm, type RaisedAlarm } from './alarms.ts'
@@ -58,11 +58,11 @@ export class StateSnapshot {
     return this.#store.bytes + sectionBytes(this.#header.revisionBlocks)
   }
 
-  /** The stream in pieces of bounded size, made when asked for; writes go on meanwhile. Each belongs to the caller. */
-  *chunks(): Generator<Uint8Array, void, undefined> {
+  /** The stream in pieces of bounded size, made when asked for; writes go on meanwhile. */
+  *chunks(options?: ChunkOptions): Generator<Uint8Array, void, undefined> {
     const sections = [encoded(this.#header), ...this.#header.revisionBlocks]
     while (sections.length > 0) yield chunkOf(sections.splice(0, SECTIONS_PER_CHUNK))
-    yield* this.#store.chunks()
+    yield* this.#store.chunks(undefined, options)
   }
 
   /** Lets go of the pinned state; chunks() must not be read afterwards. Calling it again does nothing. */

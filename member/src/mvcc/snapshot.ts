@@ -32,6 +32,11 @@ const HIGH = 2 ** 32
 const STEP_RECORDS_MAX = 16_384
 const COPY_LOOP_WORDS_MAX = 16
 
+export interface ChunkOptions {
+  /** If set, a chunk is valid only until the next one is requested. Otherwise the caller owns it. */
+  readonly reusesMemory?: boolean
+}
+
 interface Pinned {
   readonly slabs: readonly Slab[]
   /** Records of the last slab at the time; those after it are newer. */
@@ -56,15 +61,20 @@ export class StoreSnapshot {
     this.#pinned = { slabs, lastCount: slabs.at(-1)?.count ?? 0, remembered }
   }
 
-  /** The stream in pieces of 4 to `maxBytes` bytes, made when asked for; each belongs to the caller. */
-  *chunks(maxBytes = 256 * 1024): Generator<Uint8Array, void, undefined> {
-    const out = new WordStream(Math.floor(maxBytes / 4))
+  /** The stream in pieces of 4 to `maxBytes` bytes, each made when it is requested. */
+  *chunks(
+    maxBytes = 256 * 1024,
+    options: ChunkOptions = {},
+  ): Generator<Uint8Array, void, undefined> {
+    const out = new WordStream(Math.floor(maxBytes / 4), options)
     out.addHeader(this)
     const { slabs, lastCount, remembered } = this.#mustBePinned()
-    const tasks = remembered.filter((entry) => entry.hash === undefined).map(taskOf)
+    let tasks = remembered.filter((entry) => entry.hash === undefined).map(taskOf)
     let count = 0
     let work = 0
     for (let position = 0; position < slabs.length; position++) {
+      // The compactor works on the same hashes, and is usually faster.
+      tasks = tasks.filter((task) => isPending(remembered, task))
       const slab = slabs[position]!
       const end = position === slabs.length - 1 ? lastCount : slab.count
       for (let record = 0; record < end; record++) {
@@ -97,6 +107,10 @@ export class StoreSnapshot {
   }
 }
 
+function isPending(remembered: readonly Remembered[], task: HashTask): boolean {
+  return remembered.some(({ revision, hash }) => revision === task.revision && hash === undefined)
+}
+
 function taskOf(entry: Remembered): HashTask {
   return new HashTask({
     revision: entry.revision,
@@ -111,11 +125,14 @@ class WordStream {
   readonly #hash = new WordHash()
   #current: Uint32Array<ArrayBuffer>
   #used = 0
-  #full: Uint8Array[] = []
+  readonly #full: Uint8Array<ArrayBuffer>[] = []
+  /** The memory of chunks that were consumed. It is undefined if the caller keeps them. */
+  readonly #spares: Uint32Array<ArrayBuffer>[] | undefined
 
-  constructor(chunkWords: number) {
+  constructor(chunkWords: number, { reusesMemory }: ChunkOptions) {
     invariant(chunkWords > 0, 'snapshot chunk too small')
     this.#chunkWords = chunkWords
+    this.#spares = reusesMemory === true ? [] : undefined
     this.#current = new Uint32Array(chunkWords)
   }
 
@@ -124,10 +141,11 @@ class WordStream {
   }
 
   /** The chunks that are complete. */
-  take(): Uint8Array[] {
-    const chunks = this.#full
-    this.#full = []
-    return chunks
+  *take(): Generator<Uint8Array, void, undefined> {
+    for (const chunk of this.#full.splice(0)) {
+      yield chunk
+      this.#spares?.push(new Uint32Array(chunk.buffer))
+    }
   }
 
   /** Completes the chunk begun, with a filler if it is empty. */
@@ -207,7 +225,7 @@ class WordStream {
 
   #complete(): void {
     this.#full.push(new Uint8Array(this.#current.buffer, 0, this.#used * 4))
-    this.#current = new Uint32Array(this.#chunkWords)
+    this.#current = this.#spares?.pop() ?? new Uint32Array(this.#chunkWords)
     this.#used = 0
   }
 }

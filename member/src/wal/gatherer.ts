@@ -1,5 +1,6 @@
 // Writes a large file from small pieces, in few writes, and flushes what has been written as it goes.
 
+import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
 import { flushed } from './files.ts'
 
@@ -7,22 +8,32 @@ const WRITE_BYTES = 1024 * 1024
 /** Flushed so often: one flush of everything at the end would keep the log's flushes waiting behind it. */
 const FLUSH_BYTES = 8 * 1024 * 1024
 
-/** Turns many small pieces into few large writes, without copying them; each is left alone until it is written. */
+/** Turns many small pieces into few large writes. */
 export class Gatherer {
   readonly #file: FileHandle
   #position = 0
   #unflushedBytes = 0
-  #pending: Uint8Array[] = []
+  readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES)
   #pendingBytes = 0
 
   constructor(file: FileHandle) {
     this.#file = file
   }
 
+  /** The size of everything that was added. */
+  get bytes(): number {
+    return this.#position + this.#pendingBytes
+  }
+
+  /** The caller may overwrite `chunk` once this has resolved. */
   async add(chunk: Uint8Array): Promise<void> {
-    this.#pending.push(chunk)
-    this.#pendingBytes += chunk.length
-    if (this.#pendingBytes >= WRITE_BYTES) await this.#drain()
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + WRITE_BYTES - this.#pendingBytes)
+      this.#pending.set(part, this.#pendingBytes)
+      this.#pendingBytes += part.length
+      at += part.length
+      if (this.#pendingBytes === WRITE_BYTES) await this.#drain()
+    }
   }
 
   /** Everything added is durable when this resolves. */
@@ -33,11 +44,10 @@ export class Gatherer {
 
   async #drain(): Promise<void> {
     if (this.#pendingBytes === 0) return
-    const buffers = this.#pending
+    const buffers = [this.#pending.subarray(0, this.#pendingBytes)]
     const position = this.#position
     this.#position += this.#pendingBytes
     this.#unflushedBytes += this.#pendingBytes
-    this.#pending = []
     this.#pendingBytes = 0
     await this.#file.write(buffers, position)
     if (this.#unflushedBytes >= FLUSH_BYTES) await this.#flush()

@@ -9,6 +9,7 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
 import { Gatherer } from './gatherer.ts'
+import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,
   SnapshotDecoder,
@@ -54,7 +55,7 @@ function paddingAfter(bytes: number): number {
 
 /**
  * Takes a file in pieces of any size and gives back the data of each frame once it is verified. Throws SNAPSHOT_CORRUPT
- * (details: offset, and what `context` adds), or SNAPSHOT_REFUSED for a newer format. Memory: one frame.
+ * (details: offset, and what `context` adds), or SNAPSHOT_REFUSED for a newer format. Memory: two frames.
  */
 export class PortableSnapshotDecoder {
   readonly #context: Readonly<Record<string, unknown>>
@@ -69,7 +70,7 @@ export class PortableSnapshotDecoder {
     this.#stream = new SnapshotDecoder(context)
   }
 
-  /** Verified data, in order; may be views into what was pushed. */
+  /** Verified data, in order. It is valid until the next push, or until `chunk` is overwritten. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.#stream.pushUntilEnd(chunk)
     const own = chunk.subarray(0, chunk.length - rest.length)
@@ -177,7 +178,7 @@ async function refuseToReplace({ fs, path, replaces }: SaveOptions): Promise<voi
 }
 
 /**
- * Reads a file whole. Each verified piece is handed to `onData`; only a reader that got to the end knows that nothing is
+ * Reads a file whole. Each verified piece is lent to `onData`; only a reader that got to the end knows that nothing is
  * missing. Rejects with NOT_FOUND, DISK_FAILED, the decoder's codes (details: file, offset) or what `onData` throws.
  */
 export async function readPortableSnapshot(
@@ -187,12 +188,9 @@ export async function readPortableSnapshot(
 ): Promise<PortableSnapshot> {
   const decoder = new PortableSnapshotDecoder({ file: path })
   return withFile(await fs.open(path, 'read'), async (file) => {
-    for (let position = 0; ; ) {
-      const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-      const count = await file.read(buffer, position)
-      if (count === 0) return decoder.finish()
-      position += count
-      for (const data of decoder.push(buffer.subarray(0, count))) await onData(data)
+    for await (const chunk of readAhead(file, READ_BYTES)) {
+      for (const data of decoder.push(chunk)) await onData(data)
     }
+    return decoder.finish()
   })
 }

@@ -10,6 +10,7 @@ import type { Index, SnapshotMeta } from '../raft/types.ts'
 import { flushed, namesIn, removeIfPresent, withFile } from './files.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 import { Gatherer } from './gatherer.ts'
+import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,
   decodeSnapshotEnd,
@@ -58,6 +59,7 @@ export class SnapshotStore {
   readonly #directory: string
   readonly #clusterId: string
   #temporaryCount = 0
+  #newestBytes = 0
 
   /** Removes leftovers. Rejects with DISK_FAILED. */
   static async open(options: SnapshotStoreOptions): Promise<SnapshotStore> {
@@ -83,18 +85,27 @@ export class SnapshotStore {
     this.#clusterId = clusterId
   }
 
+  /** The file size of the snapshot that was last stored or found by `newest`, or 0. */
+  get newestBytes(): number {
+    return this.#newestBytes
+  }
+
   /**
    * Stores a snapshot; durable when it resolves. Nothing of it is left when it rejects: with what `chunks` threw, NO_SPACE
-   * or DISK_FAILED.
+   * or DISK_FAILED. It is done with each chunk before it requests the next.
    */
   async save(header: SnapshotHeader, chunks: Chunks): Promise<StoredSnapshot> {
     invariant(header.clusterId === this.#clusterId, 'snapshot of another cluster', {
       clusterId: header.clusterId,
     })
     const temporary = this.#temporaryPath()
-    await this.#write(temporary, encodeSnapshotStream(header, chunks), () => undefined)
+    const bytes = await this.#write(
+      temporary,
+      encodeSnapshotStream(header, chunks),
+      () => undefined,
+    )
     try {
-      return { meta: header.meta, path: await this.#name(temporary, header.meta) }
+      return { meta: header.meta, path: await this.#name(temporary, header.meta, bytes) }
     } catch (error) {
       // After want of space the member goes on, and tries again under another name.
       if (hasCode(error, 'NO_SPACE')) await removeIfPresent(this.#fs, temporary)
@@ -110,7 +121,7 @@ export class SnapshotStore {
   async stage(chunks: Chunks): Promise<StagedSnapshot> {
     const temporary = this.#temporaryPath()
     const decoder = new SnapshotDecoder({})
-    await this.#write(temporary, chunks, (chunk) => {
+    const bytes = await this.#write(temporary, chunks, (chunk) => {
       if (chunk === undefined) decoder.finish()
       else decoder.push(chunk)
       const header = decoder.header
@@ -123,7 +134,7 @@ export class SnapshotStore {
     const { meta } = decoder.finish()
     return {
       meta,
-      commit: () => this.#name(temporary, meta),
+      commit: () => this.#name(temporary, meta, bytes),
       discard: () => removeIfPresent(this.#fs, temporary),
     }
   }
@@ -144,19 +155,13 @@ export class SnapshotStore {
 
   /**
    * The data of a snapshot, each piece verified before it is handed out. Only a reader that got to the end knows that
-   * nothing is missing. Throws SNAPSHOT_CORRUPT (details: file, offset).
+   * nothing is missing. A piece is valid until the next one is requested. Throws SNAPSHOT_CORRUPT (details: file, offset).
    */
   async *read(path: string): AsyncGenerator<Uint8Array, void, undefined> {
     const decoder = new SnapshotDecoder({ file: path })
     const file = await this.#fs.open(path, 'read')
     try {
-      for (let position = 0; ; ) {
-        const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-        const count = await file.read(buffer, position)
-        if (count === 0) break
-        position += count
-        yield* decoder.push(buffer.subarray(0, count))
-      }
+      for await (const chunk of readAhead(file, READ_BYTES)) yield* decoder.push(chunk)
       decoder.finish()
     } finally {
       await file.close()
@@ -182,14 +187,14 @@ export class SnapshotStore {
     return join(this.#directory, `${this.#temporaryCount}.tmp`)
   }
 
-  /** Writes and flushes `chunks`, each seen by `inspect` before it is written, and undefined after the last. */
+  /** Writes and flushes `chunks`, each seen by `inspect` before it is written, and undefined after the last. Returns the size. */
   async #write(
     path: string,
     chunks: Chunks,
     inspect: (chunk: Uint8Array | undefined) => void,
-  ): Promise<void> {
+  ): Promise<number> {
     try {
-      await withFile(await this.#fs.open(path, 'create'), async (file) => {
+      return await withFile(await this.#fs.open(path, 'create'), async (file) => {
         const gatherer = new Gatherer(file)
         for await (const chunk of chunks) {
           inspect(chunk)
@@ -197,6 +202,7 @@ export class SnapshotStore {
         }
         inspect(undefined)
         await gatherer.finish()
+        return gatherer.bytes
       })
     } catch (error) {
       await removeIfPresent(this.#fs, path)
@@ -204,13 +210,14 @@ export class SnapshotStore {
     }
   }
 
-  async #name(temporary: string, meta: SnapshotMeta): Promise<string> {
+  async #name(temporary: string, meta: SnapshotMeta, bytes: number): Promise<string> {
     const path = join(this.#directory, snapshotName(meta))
     // failpoint: await snapshotWritten
     await this.#fs.rename(temporary, path)
     // failpoint: await snapshotRenamed
     await flushed(() => this.#fs.flushDirectory(this.#directory))
     // failpoint: await snapshotNamed
+    this.#newestBytes = bytes
     return path
   }
 
@@ -239,6 +246,7 @@ export class SnapshotStore {
     if (found === undefined || size !== snapshotBytes(header, found)) {
       throw corrupt('snapshot is cut short', { file: file.path, offset: endAt })
     }
+    this.#newestBytes = size
     return header.meta
   }
 }

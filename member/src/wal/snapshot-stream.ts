@@ -125,15 +125,18 @@ function readEnd(payload: Buffer): SnapshotEnd {
 
 /**
  * Takes a stream in pieces of any size and gives back the data of each frame once it is verified. Throws SNAPSHOT_CORRUPT
- * (details: offset in the stream, and what `context` adds). Memory: one frame.
+ * (details: offset in the stream, and what `context` adds). Memory: two frames.
  */
 export class SnapshotDecoder {
   readonly #context: Readonly<Record<string, unknown>>
   readonly #hash: Hash = createHash('sha256')
   #header: SnapshotHeader | undefined
-  #parts: Uint8Array[] = []
+  /** This collects a preamble, frame header or payload that spans several chunks. */
+  #partial: Buffer = Buffer.alloc(0)
+  /** This holds the last one that was collected, which the caller may still be reading. */
+  #collected: Buffer = Buffer.alloc(0)
   #buffered = 0
-  /** Of the first byte in `#parts` in the stream. */
+  /** Of the first byte in `#partial` in the stream. */
   #offset = 0
   #wanted = PREAMBLE_BYTES
   #state: 'preamble' | 'frame' | 'payload' | 'end' = 'preamble'
@@ -150,7 +153,7 @@ export class SnapshotDecoder {
     return this.#header
   }
 
-  /** Verified data, in order. The returned arrays may be views into what was pushed. */
+  /** Verified data, in order. It is valid until the next push, or until `chunk` is overwritten. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.pushUntilEnd(chunk)
     if (rest.length > 0) throw this.#corrupt('snapshot has bytes behind its end')
@@ -164,10 +167,8 @@ export class SnapshotDecoder {
     while (rest.length > 0 && this.#state !== 'end') {
       const taken = rest.subarray(0, this.#wanted - this.#buffered)
       rest = rest.subarray(taken.length)
-      this.#parts.push(taken)
-      this.#buffered += taken.length
-      if (this.#buffered < this.#wanted) break
-      const unit = this.#takeUnit()
+      const unit = this.#collect(taken)
+      if (unit === undefined) break
       const verified = this.#accept(unit)
       this.#offset += unit.length
       if (verified !== undefined) data.push(verified)
@@ -183,13 +184,15 @@ export class SnapshotDecoder {
     return this.#header
   }
 
-  #takeUnit(): Buffer {
-    const [first] = this.#parts
-    const unit =
-      this.#parts.length === 1 && first !== undefined
-        ? Buffer.from(first.buffer, first.byteOffset, first.length)
-        : Buffer.concat(this.#parts, this.#buffered)
-    this.#parts = []
+  /** Returns the wanted bytes once all of them have arrived. */
+  #collect(part: Uint8Array): Buffer | undefined {
+    if (part.length === this.#wanted) return Buffer.from(part.buffer, part.byteOffset, part.length)
+    if (this.#partial.length < this.#wanted) this.#partial = Buffer.allocUnsafeSlow(this.#wanted)
+    this.#partial.set(part, this.#buffered)
+    this.#buffered += part.length
+    if (this.#buffered < this.#wanted) return undefined
+    const unit = this.#partial.subarray(0, this.#wanted)
+    ;[this.#partial, this.#collected] = [this.#collected, this.#partial]
     this.#buffered = 0
     return unit
   }

@@ -172,3 +172,16 @@ describe('a damaged snapshot', () => {
     }
   })
 })
+
+test('chunks that reuse their memory carry the same stream in a few buffers', () => {
+  const store = new Store()
+  for (let i = 0; i < 100; i++) put(store, `key-${i}`, String(i).repeat(i))
+  const capture = store.capture()
+  const buffers = new Set<ArrayBufferLike>()
+  const copies = Array.from(capture.chunks(128, { reusesMemory: true }), (chunk) => {
+    buffers.add(chunk.buffer)
+    return chunk.slice()
+  })
+  expect(copies).toEqual([...capture.chunks(128)])
+  expect(buffers.size).toBeLessThan(5)
+})

@@ -68,6 +68,8 @@ test('what takes too long is given up, and makes room for the next', async () =>
   for (let i = 0; i < 5; i++) {
     await expect(exporter.hash(0, { timeoutMs: 600 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   }
+  const abandoned = exporter.hash(0, { timeoutMs: 60_000, isAborted: true })
+  await expect(abandoned).rejects.toMatchObject({ code: 'TIMEOUT' })
   expect(await exporter.hash(0, { timeoutMs: 60_000 })).toMatchObject({ ok: true })
   exporter.stop()
   await expect(exporter.hash(0, { timeoutMs: 1 })).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })

@@ -330,3 +330,19 @@ describe('a snapshot on disk that is damaged (F25)', () => {
     await expect(store.newest()).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' })
   })
 })
+
+test('a snapshot of many reads is saved from one reused chunk, and its size is known', async () => {
+  const fs = new MemoryFileSystem()
+  const chunk = Buffer.alloc(700_001)
+  function* chunks(): Generator<Uint8Array> {
+    for (let i = 1; i <= 8; i++) yield chunk.fill(i)
+  }
+  const expected = Buffer.concat(Array.from(chunks(), (one) => Buffer.from(one)))
+  const store = await open(fs)
+  const { path } = await store.save({ clusterId, meta: snapshotAt(5, 1) }, chunks())
+  expect(Buffer.concat(await collect(store.read(path))).equals(expected)).toBe(true)
+  const reopened = await open(fs)
+  await reopened.newest()
+  const size = await (await fs.open(path, 'read')).size()
+  expect([store.newestBytes, reopened.newestBytes]).toEqual([size, size])
+})

@@ -15,6 +15,8 @@ import { paced } from '../paced.ts'
 
 /** Records that are hashed before anybody looks at the time: fewer if they are large. */
 const HASHED_AT_ONCE = 2000
+/** A hash gets this much more time for each whole GiB, because request timeouts are capped. */
+const HASH_MS_PER_GIB = 5000
 
 interface ExporterOptions {
   readonly clusterId: string
@@ -76,7 +78,7 @@ export class Exporter {
       chunks: () =>
         sealSnapshot(encodeSnapshotStream({ clusterId, meta }, paced(capture.chunks(), pace))),
       bytesBeforeDigest: () =>
-        bytesBeforeDigest({ clusterId, meta }, paced(capture.chunks(), pace)),
+        bytesBeforeDigest({ clusterId, meta }, paced(capture.chunks({ reusesMemory: true }), pace)),
       release: () => {
         if (!this.#pins.delete(pin)) return
         this.#count--
@@ -91,16 +93,17 @@ export class Exporter {
    */
   async hash(
     revision: number,
-    { timeoutMs }: Pick<CallOptions, 'timeoutMs'>,
+    call: Pick<CallOptions, 'timeoutMs'> & { readonly isAborted?: boolean },
   ): Promise<HashResult | Refusal> {
     this.#enter()
-    const { clock } = this.#options
-    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const { clock, stateMachine } = this.#options
+    const extraMs = Math.floor(stateMachine().store.usedBytes / 2 ** 30) * HASH_MS_PER_GIB
+    const deadlineMs = clock.monotonicMs() + call.timeoutMs + extraMs
     const pace = { ...this.#options, signal: this.#abort.signal }
     try {
       for await (const result of paced(this.#hashing(revision), pace)) {
         if (result !== undefined) return result
-        if (clock.monotonicMs() >= deadlineMs) break
+        if (call.isAborted === true || clock.monotonicMs() >= deadlineMs) break
       }
       throw new RaftbaseError('TIMEOUT', 'the key space could not be hashed in time')
     } finally {

@@ -227,7 +227,7 @@ async function write(
     await SnapshotStore.clear(fs, snapshotPath)
     const snapshots = await SnapshotStore.open({ fs, directory: snapshotPath, clusterId })
     const capture = machine.capture()
-    await snapshots.save({ clusterId, meta: capture.meta }, capture.chunks())
+    await snapshots.save({ clusterId, meta: capture.meta }, capture.chunks({ reusesMemory: true }))
     await options.beforeComplete?.()
     await completeRestore(fs, directory)
   } catch (error) {

@@ -1,4 +1,4 @@
-// Snapshots in both directions: to this member's disk when the log has grown by half of what the state is large, to a peer
+// Snapshots in both directions: to this member's disk when one is due (schedule.ts), to a peer
 // whose entries are gone from memory, and from a leader. None of them stops writes: the state is captured in an instant
 // and read piece by piece. One save, one transfer per peer and one arrival at a time.
 
@@ -6,7 +6,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/logger.ts'
-import type { StateMachine, StateSnapshot } from '../../apply/state-machine.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MsgSnap } from '../../raft/message.ts'
 import type { Index, MemberId, SnapshotMeta } from '../../raft/types.ts'
 import type { Transport } from '../../transport/transport.ts'
@@ -16,6 +16,7 @@ import {
   type StagedSnapshot,
 } from '../../wal/snapshot-file.ts'
 import { paced } from '../paced.ts'
+import { isSnapshotDue } from './schedule.ts'
 
 /** A snapshot there was no space for is tried again after this time. */
 const SPACE_RETRY_MS = 10_000
@@ -36,10 +37,7 @@ interface SnapshotterOptions {
   readonly onSaved?: (durationMs: number) => void
   /** A snapshot could not be written: the disk failed. */
   readonly onFailure: (error: unknown) => void
-  /**
-   * A snapshot is due when the log has grown by this much and by half the size of the state. (Not by all of it: a state that
-   * keeps its history grows as fast as the log, which would then never catch up.)
-   */
+  /** The log grows by at least this much between two snapshots. */
   readonly snapshotLogBytes: () => number
 }
 
@@ -82,9 +80,14 @@ export class Snapshotter {
   /** Starts a snapshot to disk when one is due. `appliedBytes`: bytes applied since the process started. */
   maybeSave(appliedBytes: number): void {
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
-    const { snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
-    const due = Math.max(snapshotLogBytes(), stateMachine().store.bytes / 2)
-    if (appliedBytes - this.#savedAtBytes < due) return
+    const { snapshots, snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
+    const sizes = {
+      stateBytes: stateMachine().store.bytes,
+      snapshotBytes: snapshots.newestBytes,
+      logBytes: appliedBytes - this.#savedAtBytes,
+      entryCount: stateMachine().appliedIndex - this.#index,
+    }
+    if (!isSnapshotDue(sizes, snapshotLogBytes())) return
     if (clock.monotonicMs() < this.#notBeforeMs) return
     const savedAtBytes = this.#savedAtBytes
     this.#savedAtBytes = appliedBytes
@@ -184,7 +187,7 @@ export class Snapshotter {
       const { meta } = capture
       // failpoint: await snapshotSaving
       await unlessAborted(persistedUpTo(meta.index), this.#abort.signal)
-      await snapshots.save({ clusterId, meta }, this.#paced(capture))
+      await snapshots.save({ clusterId, meta }, this.#paced(capture.chunks({ reusesMemory: true })))
       this.#index = Math.max(this.#index, meta.index)
       this.#isOutOfSpace = false
       // failpoint: await snapshotSaved
@@ -210,7 +213,7 @@ export class Snapshotter {
       const level = this.#failing.has(peer) ? 'debug' : 'info'
       log[level]({ peer, index: meta.index, term: meta.term }, 'snapshot transfer started')
       // failpoint: await snapshotSending
-      const stream = encodeSnapshotStream({ clusterId, meta }, this.#paced(capture))
+      const stream = encodeSnapshotStream({ clusterId, meta }, this.#paced(capture.chunks()))
       await transport.sendSnapshot(peer, stream, this.#abort.signal)
       // failpoint: await snapshotSent
       // The message that makes the follower's core decide travels behind the bytes.
@@ -231,9 +234,9 @@ export class Snapshotter {
   }
 
   /** The state in pieces that leave room for writes; ends with an error once this member stops. */
-  #paced(capture: StateSnapshot): AsyncGenerator<Uint8Array> {
+  #paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const { clock, timers } = this.#options
-    return paced(capture.chunks(), { signal: this.#abort.signal, clock, timers })
+    return paced(chunks, { signal: this.#abort.signal, clock, timers })
   }
 
   async #dropStaged(): Promise<void> {

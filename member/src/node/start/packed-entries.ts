@@ -7,8 +7,8 @@ import { invariant } from '../../../../lib/assert.ts'
 import type { ConfChange, Entry, Index, Term } from '../../raft/types.ts'
 
 const BLOCK_BYTES = 256 * 1024
-/** Emptied blocks that are kept for the next entries. */
-const SPARE_BLOCKS_MAX = 2
+/** Emptied blocks that are kept for the next entries. They cover what a replay forgets at once. */
+const SPARE_BLOCKS_MAX = 128
 /** Forgotten rows at the front are reclaimed once there are this many and they are half of all. */
 const RECLAIM_COUNT_MIN = 1024
 
@@ -36,7 +36,7 @@ export class PackedEntries {
   readonly #changes = new Map<Index, ConfChange>()
   #dataBytes = 0
   #open: Block | undefined
-  #spares: Block[] = []
+  readonly #spares: Block[] = []
 
   constructor(start: Start) {
     this.#start = start
@@ -139,8 +139,9 @@ export class PackedEntries {
   #blockFor(bytes: number): Block {
     const open = this.#open
     if (open !== undefined && open.memory.length - open.used >= bytes) return open
-    if (bytes > BLOCK_BYTES) return newBlock(bytes)
-    const block = this.#spares.pop() ?? newBlock(BLOCK_BYTES)
+    const size = Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES
+    const spare = this.#spares.pop()
+    const block = spare?.memory.length === size ? spare : newBlock(size)
     block.used = 0
     this.#open = block
     return block
@@ -153,8 +154,7 @@ export class PackedEntries {
     this.#blocks[row] = undefined
     if (block === undefined || --block.count > 0) return
     if (block === this.#open) block.used = 0
-    else if (block.memory.length === BLOCK_BYTES && this.#spares.length < SPARE_BLOCKS_MAX)
-      this.#spares.push(block)
+    else if (this.#spares.length < SPARE_BLOCKS_MAX) this.#spares.push(block)
   }
 }
 

@@ -126,7 +126,10 @@ export class Survivor {
     const { clusterId } = identity
     const capture = machine.capture()
     const staging = await this.#snapshots(join(directory.path, STAGING_DIRECTORY), identity)
-    const { path } = await staging.save({ clusterId, meta: capture.meta }, capture.chunks())
+    const { path } = await staging.save(
+      { clusterId, meta: capture.meta },
+      capture.chunks({ reusesMemory: true }),
+    )
     // The old data is given up only for a file that can be read.
     await verify(staging.read(path), this.#yielder())
     const isWanted = options.isWanted()
