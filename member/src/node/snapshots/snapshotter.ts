@@ -1,4 +1,4 @@
-// Snapshots in both directions: to this member's disk when one is due (schedule.ts), to a peer
+// Snapshots in both directions: to this member's disk when one is due (snapshot-policy.ts), to a peer
 // whose entries are gone from memory, and from a leader. None of them stops writes: the state is captured in an instant
 // and read piece by piece. One save, one transfer per peer and one arrival at a time.
 
@@ -16,7 +16,7 @@ import {
   type StagedSnapshot,
 } from '../../wal/snapshot-file.ts'
 import { paced } from '../paced.ts'
-import { isSnapshotDue } from './schedule.ts'
+import { isSnapshotDue } from './snapshot-policy.ts'
 
 /** A snapshot there was no space for is tried again after this time. */
 const SPACE_RETRY_MS = 10_000
@@ -85,7 +85,7 @@ export class Snapshotter {
       stateBytes: stateMachine().store.bytes,
       snapshotBytes: snapshots.newestBytes,
       logBytes: appliedBytes - this.#savedAtBytes,
-      entryCount: stateMachine().appliedIndex - this.#index,
+      logEntries: stateMachine().appliedIndex - this.#index,
     }
     if (!isSnapshotDue(sizes, snapshotLogBytes())) return
     if (clock.monotonicMs() < this.#notBeforeMs) return
