@@ -5,6 +5,8 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 
 /** How long the pieces of one turn may take together; the last one may run over. */
 const HOLD_MS = 2
+/** The same for work that has fallen behind. */
+const BEHIND_HOLD_MS = 20
 
 interface Pace {
   readonly signal: AbortSignal
@@ -12,6 +14,8 @@ interface Pace {
   readonly timers: Timers
   /** While it says so, other work gets as much time as this: requests pass the loop several times before they are answered. */
   readonly isBusy?: () => boolean
+  /** While this holds, the work takes longer turns. */
+  readonly isBehind?: () => boolean
 }
 
 /**
@@ -20,13 +24,14 @@ interface Pace {
  */
 export async function* paced<Piece>(
   pieces: Iterable<Piece>,
-  { signal, clock, timers, isBusy }: Pace,
+  { signal, clock, timers, isBusy, isBehind }: Pace,
 ): AsyncGenerator<Piece, void, undefined> {
   let sinceMs = clock.monotonicMs()
   for (const piece of pieces) {
     signal.throwIfAborted()
     yield piece
-    if (clock.monotonicMs() - sinceMs < HOLD_MS) continue
+    const holdMs = isBehind?.() === true ? BEHIND_HOLD_MS : HOLD_MS
+    if (clock.monotonicMs() - sinceMs < holdMs) continue
     await new Promise<void>((resolve) => {
       if (isBusy?.() === true) timers.after(HOLD_MS, resolve)
       else timers.endOfTurn(resolve)

@@ -4,7 +4,10 @@ import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
 import { flushed } from './files.ts'
 
+/** Writes begin at this size and grow with the file, because each takes a turn of a busy event loop. */
 const WRITE_BYTES = 1024 * 1024
+/** The write size doubles when the file has reached this multiple of it, up to FLUSH_BYTES. */
+const GROWTH_RATIO = 32
 /** Flushed so often: one flush of everything at the end would keep the log's flushes waiting behind it. */
 const FLUSH_BYTES = 8 * 1024 * 1024
 
@@ -13,7 +16,7 @@ export class Gatherer {
   readonly #file: FileHandle
   #position = 0
   #unflushedBytes = 0
-  readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES)
+  #pending = Buffer.allocUnsafeSlow(WRITE_BYTES)
   #pendingBytes = 0
 
   constructor(file: FileHandle) {
@@ -28,11 +31,11 @@ export class Gatherer {
   /** The caller may overwrite `chunk` once this has resolved. */
   async add(chunk: Uint8Array): Promise<void> {
     for (let at = 0; at < chunk.length; ) {
-      const part = chunk.subarray(at, at + WRITE_BYTES - this.#pendingBytes)
+      const part = chunk.subarray(at, at + this.#pending.length - this.#pendingBytes)
       this.#pending.set(part, this.#pendingBytes)
       this.#pendingBytes += part.length
       at += part.length
-      if (this.#pendingBytes === WRITE_BYTES) await this.#drain()
+      if (this.#pendingBytes === this.#pending.length) await this.#drain()
     }
   }
 
@@ -51,6 +54,10 @@ export class Gatherer {
     this.#pendingBytes = 0
     await this.#file.write(buffers, position)
     if (this.#unflushedBytes >= FLUSH_BYTES) await this.#flush()
+    const size = this.#pending.length
+    if (size < FLUSH_BYTES && this.#position >= size * GROWTH_RATIO) {
+      this.#pending = Buffer.allocUnsafeSlow(2 * size)
+    }
   }
 
   async #flush(): Promise<void> {

@@ -59,6 +59,14 @@ test('as long as requests wait they have as much time as the pieces', async () =
   expect(log.join(' ')).toBe('0 1 2 ms 2 3 2 ms 4 5 turn 6 7 turn 8 9 turn')
 })
 
+test('work that has fallen behind takes longer turns until it has caught up', async () => {
+  const { pieces, log, time, timers } = working(5)
+  const { signal } = new AbortController()
+  const isBehind = (): boolean => !log.includes('6')
+  await Array.fromAsync(paced(pieces(), { signal, clock: time, timers, isBehind }))
+  expect(log.join(' ')).toBe('0 1 2 3 turn 4 5 6 turn 7 turn 8 turn 9 turn')
+})
+
 test('work that nobody wants any more ends at the next piece, with the reason', async () => {
   const { pieces, log, time, timers } = working(1)
   const stop = new AbortController()

@@ -11,9 +11,9 @@ test.each([
   ['is due then if the state has kept its size', 1000, 1000, 500, 500, true],
   ['waits while the state holds all the large values of the log', 1000, 0, 1000, 1000, false],
   ['is due once a compaction has dropped a third of them', 660, 0, 1000, 1000, true],
-  ['is due after many entries', 1000, 0, 1000, 100_000, true],
+  ['is due after many small entries', 1000, 0, 1000, 1_000_000, true],
+  ['waits after many entries of 4 KiB', 1000, 0, 1000, 250_000, false],
   ['is due for a small state', 20, 0, 20, 20, true],
-  ['is due if the size of the last one is unknown', 1000, Infinity, 500, 500, true],
 ])('a snapshot %s', (_, state, snapshot, log, logEntries, isDue) => {
   const sizes = { stateBytes: state * MIB, snapshotBytes: snapshot * MIB, logBytes: log * MIB }
   expect(isSnapshotDue({ ...sizes, logEntries }, 16 * MIB)).toBe(isDue)

@@ -5,6 +5,8 @@
 const SMALL_STATE_BYTES = 64 * 1024 * 1024
 /** From this many entries on, their number slows a restart more than their size does. */
 const MANY_ENTRIES = 100_000
+/** Entries of this average size replay as fast as a snapshot loads, however many they are. */
+const LARGE_ENTRY_BYTES = 2048
 /** The last snapshot and the log may together be this many times as large as the state. */
 const STORED_RATIO_MAX = 1.5
 
@@ -21,7 +23,8 @@ export function isSnapshotDue(sizes: StoredSizes, logBytesMin: number): boolean 
   const { stateBytes, snapshotBytes, logBytes, logEntries } = sizes
   // A state that keeps its history grows as fast as the log, which would never reach all of it.
   if (logBytes < Math.max(logBytesMin, stateBytes / 2)) return false
-  if (stateBytes < SMALL_STATE_BYTES || logEntries >= MANY_ENTRIES) return true
+  const isSlowToReplay = logEntries >= MANY_ENTRIES && logBytes < logEntries * LARGE_ENTRY_BYTES
+  if (stateBytes < SMALL_STATE_BYTES || isSlowToReplay) return true
   // Until a compaction drops the large values of the log, a snapshot would only write them again.
   return snapshotBytes + logBytes >= STORED_RATIO_MAX * stateBytes
 }

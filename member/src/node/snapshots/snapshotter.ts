@@ -20,6 +20,8 @@ import { isSnapshotDue } from './snapshot-policy.ts'
 
 /** A snapshot there was no space for is tried again after this time. */
 const SPACE_RETRY_MS = 10_000
+/** A snapshot tries to be this much faster than writes, whose entries must be kept until it ends. */
+const BYTES_PER_APPLIED_BYTE = 4
 
 interface SnapshotterOptions {
   readonly snapshots: SnapshotStore
@@ -48,6 +50,7 @@ export class Snapshotter {
   /** Peers whose last transfer failed: that was said once and is not worth a line each second. */
   readonly #failing = new Set<MemberId>()
   #isOutOfSpace = false
+  #appliedBytes = 0
   #savedAtBytes = 0
   #notBeforeMs = 0
   #saving: Promise<void> | undefined
@@ -79,6 +82,7 @@ export class Snapshotter {
 
   /** Starts a snapshot to disk when one is due. `appliedBytes`: bytes applied since the process started. */
   maybeSave(appliedBytes: number): void {
+    this.#appliedBytes = appliedBytes
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
     const { snapshots, snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
     const sizes = {
@@ -234,9 +238,21 @@ export class Snapshotter {
   }
 
   /** The state in pieces that leave room for writes; ends with an error once this member stops. */
-  #paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const { clock, timers } = this.#options
-    return paced(chunks, { signal: this.#abort.signal, clock, timers })
+    const appliedBefore = this.#appliedBytes
+    let bytes = 0
+    const isBehind = (): boolean =>
+      bytes < (this.#appliedBytes - appliedBefore) * BYTES_PER_APPLIED_BYTE
+    for await (const chunk of paced(chunks, {
+      signal: this.#abort.signal,
+      clock,
+      timers,
+      isBehind,
+    })) {
+      bytes += chunk.length
+      yield chunk
+    }
   }
 
   async #dropStaged(): Promise<void> {
