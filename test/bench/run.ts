@@ -18,6 +18,7 @@ const ALL = [
   'snapshot',
   'round-trip',
   'save',
+  'large-store',
   'archive',
   'kubernetes',
   'operator',

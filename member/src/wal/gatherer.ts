@@ -1,28 +1,42 @@
 // Writes a large file from small pieces, in few writes, and flushes what has been written as it goes.
 
+import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
 import { flushed } from './files.ts'
 
+/** Writes begin at this size and grow with the file, because each takes a turn of a busy event loop. */
 const WRITE_BYTES = 1024 * 1024
+/** The write size doubles when the file has reached this multiple of it, up to FLUSH_BYTES. */
+const GROWTH_RATIO = 32
 /** Flushed so often: one flush of everything at the end would keep the log's flushes waiting behind it. */
 const FLUSH_BYTES = 8 * 1024 * 1024
 
-/** Turns many small pieces into few large writes, without copying them; each is left alone until it is written. */
+/** Turns many small pieces into few large writes. */
 export class Gatherer {
   readonly #file: FileHandle
   #position = 0
   #unflushedBytes = 0
-  #pending: Uint8Array[] = []
+  #pending = Buffer.allocUnsafeSlow(WRITE_BYTES)
   #pendingBytes = 0
 
   constructor(file: FileHandle) {
     this.#file = file
   }
 
+  /** The size of everything that was added. */
+  get bytes(): number {
+    return this.#position + this.#pendingBytes
+  }
+
+  /** The caller may overwrite `chunk` once this has resolved. */
   async add(chunk: Uint8Array): Promise<void> {
-    this.#pending.push(chunk)
-    this.#pendingBytes += chunk.length
-    if (this.#pendingBytes >= WRITE_BYTES) await this.#drain()
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + this.#pending.length - this.#pendingBytes)
+      this.#pending.set(part, this.#pendingBytes)
+      this.#pendingBytes += part.length
+      at += part.length
+      if (this.#pendingBytes === this.#pending.length) await this.#drain()
+    }
   }
 
   /** Everything added is durable when this resolves. */
@@ -33,14 +47,17 @@ export class Gatherer {
 
   async #drain(): Promise<void> {
     if (this.#pendingBytes === 0) return
-    const buffers = this.#pending
+    const buffers = [this.#pending.subarray(0, this.#pendingBytes)]
     const position = this.#position
     this.#position += this.#pendingBytes
     this.#unflushedBytes += this.#pendingBytes
-    this.#pending = []
     this.#pendingBytes = 0
     await this.#file.write(buffers, position)
     if (this.#unflushedBytes >= FLUSH_BYTES) await this.#flush()
+    const size = this.#pending.length
+    if (size < FLUSH_BYTES && this.#position >= size * GROWTH_RATIO) {
+      this.#pending = Buffer.allocUnsafeSlow(2 * size)
+    }
   }
 
   async #flush(): Promise<void> {

@@ -1,4 +1,4 @@
-// Snapshots in both directions: to this member's disk when snapshot-policy.ts says so, to a peer
+// Snapshots in both directions: to this member's disk when one is due (snapshot-policy.ts), to a peer
 // whose entries are gone from memory, and from a leader. None of them stops writes: the state is captured in an instant
 // and read piece by piece. One save, one transfer per peer and one arrival at a time.
 
@@ -6,7 +6,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/logger.ts'
-import type { StateMachine, StateSnapshot } from '../../apply/state-machine.ts'
+import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MsgSnap } from '../../raft/message.ts'
 import type { Index, MemberId, SnapshotMeta } from '../../raft/types.ts'
 import type { Transport } from '../../transport/transport.ts'
@@ -20,6 +20,8 @@ import { isSnapshotDue } from './snapshot-policy.ts'
 
 /** A snapshot there was no space for is tried again after this time. */
 const SPACE_RETRY_MS = 10_000
+/** A snapshot tries to be this much faster than writes, whose entries must be kept until it ends. */
+const BYTES_PER_APPLIED_BYTE = 4
 
 interface SnapshotterOptions {
   readonly snapshots: SnapshotStore
@@ -48,6 +50,7 @@ export class Snapshotter {
   /** Peers whose last transfer failed: that was said once and is not worth a line each second. */
   readonly #failing = new Set<MemberId>()
   #isOutOfSpace = false
+  #appliedBytes = 0
   #savedAtBytes = 0
   #notBeforeMs = 0
   #saving: Promise<void> | undefined
@@ -58,8 +61,6 @@ export class Snapshotter {
   #accepted: StagedSnapshot | undefined
   /** Index of the newest snapshot on this disk; 0 before the first. */
   #index: Index
-  /** The size of that snapshot, or Infinity if another process wrote it. */
-  #snapshotBytes: number
 
   /** @param options.replayedBytes what of the log behind the newest snapshot was applied at the start */
   constructor(
@@ -67,7 +68,6 @@ export class Snapshotter {
   ) {
     this.#options = options
     this.#index = options.index
-    this.#snapshotBytes = options.index === 0 ? 0 : Infinity
     this.#savedAtBytes = -options.replayedBytes
   }
 
@@ -82,11 +82,12 @@ export class Snapshotter {
 
   /** Starts a snapshot to disk when one is due. `appliedBytes`: bytes applied since the process started. */
   maybeSave(appliedBytes: number): void {
+    this.#appliedBytes = appliedBytes
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
-    const { snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
+    const { snapshots, snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
     const sizes = {
       stateBytes: stateMachine().store.bytes,
-      snapshotBytes: this.#snapshotBytes,
+      snapshotBytes: snapshots.newestBytes,
       logBytes: appliedBytes - this.#savedAtBytes,
       logEntries: stateMachine().appliedIndex - this.#index,
     }
@@ -159,7 +160,6 @@ export class Snapshotter {
     const path = await accepted.commit()
     this.#accepted = undefined
     this.#index = accepted.meta.index
-    this.#snapshotBytes = Infinity
     return this.#options.snapshots.read(path)
   }
 
@@ -191,8 +191,7 @@ export class Snapshotter {
       const { meta } = capture
       // failpoint: await snapshotSaving
       await unlessAborted(persistedUpTo(meta.index), this.#abort.signal)
-      const { bytes } = await snapshots.save({ clusterId, meta }, this.#paced(capture))
-      if (meta.index > this.#index) this.#snapshotBytes = bytes
+      await snapshots.save({ clusterId, meta }, this.#paced(capture.chunks({ reusesMemory: true })))
       this.#index = Math.max(this.#index, meta.index)
       this.#isOutOfSpace = false
       // failpoint: await snapshotSaved
@@ -218,7 +217,7 @@ export class Snapshotter {
       const level = this.#failing.has(peer) ? 'debug' : 'info'
       log[level]({ peer, index: meta.index, term: meta.term }, 'snapshot transfer started')
       // failpoint: await snapshotSending
-      const stream = encodeSnapshotStream({ clusterId, meta }, this.#paced(capture))
+      const stream = encodeSnapshotStream({ clusterId, meta }, this.#paced(capture.chunks()))
       await transport.sendSnapshot(peer, stream, this.#abort.signal)
       // failpoint: await snapshotSent
       // The message that makes the follower's core decide travels behind the bytes.
@@ -239,9 +238,21 @@ export class Snapshotter {
   }
 
   /** The state in pieces that leave room for writes; ends with an error once this member stops. */
-  #paced(capture: StateSnapshot): AsyncGenerator<Uint8Array> {
+  async *#paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const { clock, timers } = this.#options
-    return paced(capture.chunks(), { signal: this.#abort.signal, clock, timers })
+    const appliedBefore = this.#appliedBytes
+    let bytes = 0
+    const isBehind = (): boolean =>
+      bytes < (this.#appliedBytes - appliedBefore) * BYTES_PER_APPLIED_BYTE
+    for await (const chunk of paced(chunks, {
+      signal: this.#abort.signal,
+      clock,
+      timers,
+      isBehind,
+    })) {
+      bytes += chunk.length
+      yield chunk
+    }
   }
 
   async #dropStaged(): Promise<void> {
