@@ -245,9 +245,8 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
 .PHONY: bench
-bench: bundle ## compare with etcd and write docs/benchmarks.md; ONLY=P1,P12, PAIRS, SECONDS, MINUTES, ETCD
-	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)' \
-	  --minutes='$(MINUTES)'
+bench: bundle ## compare with etcd and write docs/benchmarks.md; ONLY=puts-4k,mix, PAIRS, SECONDS, ETCD
+	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
 
 .PHONY: bench-parts
 bench-parts: bundle ## measure speed and memory of raftbase's parts and of the operator

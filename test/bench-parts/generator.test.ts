@@ -22,7 +22,8 @@ import { bytesField, numberField } from '../bench/compare/generator/protobuf.ts'
 import { Watchers } from '../bench/compare/generator/watchers.ts'
 import {
   batches,
-  lists,
+  mixed,
+  pages,
   puts,
   reads,
   updates,
@@ -46,9 +47,12 @@ class Store {
         prevKv: undefined,
       })
     if (path === TXN) return this.#txn(kv.decodeTxnRequest(request))
-    const { key, rangeEnd } = kv.decodeRangeRequest(request)
-    const all = rangeEnd.length > 0 ? [...this.entries.values()] : [this.entries.get(textOf(key))]
-    return kv.encodeRangeResponse(kv.newRangeResponse({ kvs: all.flatMap((entry) => entry ?? []) }))
+    const { key, rangeEnd, limit } = kv.decodeRangeRequest(request)
+    const following = [...this.entries.keys()].filter((name) => name >= textOf(key)).toSorted()
+    const names = rangeEnd.length > 0 ? following.slice(0, Number(limit)) : [textOf(key)]
+    return kv.encodeRangeResponse(
+      kv.newRangeResponse({ kvs: names.flatMap((name) => this.entries.get(name) ?? []) }),
+    )
   }
 
   #txn({ compare, success }: kv.TxnRequest): Uint8Array {
@@ -94,8 +98,8 @@ async function serve() {
   })
   await once(server.listen({ host: '127.0.0.1', port: 0 }), 'listening')
   const { port } = server.address() as AddressInfo
-  const channels = [new GrpcConnection(port), new GrpcConnection(port)]
-  const client = new Client(port)
+  const channels = [new GrpcConnection({ port }), new GrpcConnection({ port })]
+  const client = new Client({ port })
   onTestFinished(() => {
     for (const each of [...channels, client, server]) each.close()
   })
@@ -113,12 +117,27 @@ describe('a load', () => {
       await run(batches(keys, 4), 5),
       await run(puts(keys), 30),
       await run(updates(keys), 30),
-      await run(reads(keys, { isSerializable: false }), 20),
-      await run(lists(keys), 2),
+      await run(reads(keys), 20),
+      await run(pages(keys, 15), 2),
     ]
     expect(loads.map(({ acknowledged }) => acknowledged)).toEqual([5, 30, 30, 20, 2])
     expect([store.revision, store.entries.size]).toEqual([66, 20])
     await keys.readBack(client)
+  })
+
+  test('mixes workloads by weight, and lets each check its own responses', async () => {
+    const { client, run } = await serve()
+    const small = new Keys({ name: 'a', count: 20 })
+    const large = new Keys({ name: 'b', count: 20, valueBytes: 20_480 })
+    await run(
+      mixed([
+        { workload: updates(small), weight: 4 },
+        { workload: puts(large), weight: 1 },
+      ]),
+      50,
+    )
+    expect([small.acknowledgedWrites, large.acknowledgedWrites]).toEqual([40, 10])
+    for (const keys of [small, large]) await keys.readBack(client)
   })
 
   test('finds out a store that acknowledges writes and loses them', async () => {
@@ -128,10 +147,10 @@ describe('a load', () => {
     store.losesWrites = true
     await run(puts(keys), 20)
     await expect(keys.readBack(client)).rejects.toThrow('does not hold the write acknowledged')
-    await expect(run(reads(keys, { isSerializable: false }), 5)).rejects.toThrow('did not bring')
+    await expect(run(reads(keys), 5)).rejects.toThrow('did not bring')
     await expect(run(updates(keys), 5)).rejects.toThrow('a comparison with the acknowledged')
     store.entries.delete(textOf(keys.key(3)))
-    await expect(run(lists(keys), 1)).rejects.toThrow('a list has 19 of 20 entries')
+    await expect(run(pages(keys, 20), 1)).rejects.toThrow('a page has 19 of 20 entries')
   })
 
   test('credits neither refusals nor calls of unknown outcome', async () => {
@@ -141,7 +160,7 @@ describe('a load', () => {
     const refused = await run(workload, 10)
     expect(refused).toMatchObject({ acknowledged: 0, refused: 10, unknown: 0 })
     expect(() => checkNoFailure(refused)).toThrow('10 calls failed, the first with status 8: no')
-    await expect(run(updates(workload.writes!), 100)).rejects.toThrow(SpoiledRun)
+    await expect(run(updates(workload.writes![0]!), 100)).rejects.toThrow(SpoiledRun)
     for (const channel of channels) channel.close()
     expect(await run(workload, 10)).toMatchObject({ acknowledged: 0, refused: 0, unknown: 10 })
   })
@@ -175,22 +194,10 @@ describe('an open loop', () => {
     expect(load.acknowledged).toBe(20)
     expect(load.latencyMs.p50).toBeGreaterThan(75)
   })
-
-  test('counts the calls that it had no place for', async () => {
-    const channels = [stalling(100)]
-    const load = await runLoad({
-      ...plan,
-      perSecond: Infinity,
-      channels,
-      workload: somePuts(),
-      dropsWhenFull: true,
-    })
-    expect(load).toMatchObject({ acknowledged: 1, dropped: 19 })
-  })
 })
 
-const memberWith = (hash: string): { witness: Witness } => ({
-  witness: {
+const memberWith = (hash: string): { client: Witness } => ({
+  client: {
     status: async () => ({ isLeader: false, term: 1, revision: 7 }),
     get: async () => undefined,
     hash: async () => hash,
@@ -220,11 +227,9 @@ describe('the checks of a run', () => {
     )
   })
 
-  test('want every revision of a watch, in order', async () => {
-    const watchers = new Watchers((await serve()).port)
+  test('want the expected number of watch events, in order', async () => {
+    const watchers = new Watchers([await serve()])
     onTestFinished(() => watchers.close())
-    await watchers.open([[]])
-    watchers.onSend(0, performance.now())
     const bring = (revision: number) => {
       const entry = bytesField(2, numberField(3, revision), bytesField(5, Buffer.alloc(4)))
       const answer = bytesField(11, entry)
@@ -232,7 +237,8 @@ describe('the checks of a run', () => {
     }
     for (const revision of [5, 6]) bring(revision)
     await watchers.delivered(2)
-    bring(8)
-    await expect(watchers.delivered(3)).rejects.toThrow('a watch brought revision 8 after 6')
+    await expect(watchers.delivered(1)).rejects.toThrow('2 events instead of 1')
+    bring(6)
+    await expect(watchers.delivered(3)).rejects.toThrow('a watch brought revision 6 after 6')
   })
 })

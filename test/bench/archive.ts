@@ -16,7 +16,7 @@ import { eventually } from '../support/eventually.ts'
 import { checkNoFailure } from './compare/cluster/checks.ts'
 import { Cluster } from './compare/cluster/cluster.ts'
 import { memoryOf, processCounters } from './compare/cluster/counters.ts'
-import { drive, USUAL_LOAD } from './compare/cluster/observe.ts'
+import { drive, USUAL_LOAD } from './compare/cluster/drive.ts'
 import { BUNDLED, raftbase, REPOSITORY } from './compare/cluster/systems.ts'
 import { Workspace } from './compare/cluster/workspace.ts'
 import { Keys } from './compare/generator/keys.ts'
@@ -68,11 +68,11 @@ async function write(
 
 async function startCluster(size: number): Promise<Cluster> {
   const flags = [`--quota-backend-bytes=${2 ** 32}`]
-  const [cluster] = await Cluster.plan(workspace, [raftbase()], { size, flags })
-  await cluster!.start()
-  await write(cluster!, randomPuts(), { seconds: 1 })
-  await compact(cluster!)
-  return cluster!
+  const cluster = await Cluster.plan(workspace, raftbase(), { size, flags })
+  await cluster.start()
+  await write(cluster, randomPuts(), { seconds: 1 })
+  await compact(cluster)
+  return cluster
 }
 
 async function compact(cluster: Cluster): Promise<void> {

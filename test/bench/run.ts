@@ -19,7 +19,6 @@ const ALL = [
   'round-trip',
   'save',
   'archive',
-  'kubernetes',
   'operator',
 ]
 

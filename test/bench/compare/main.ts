@@ -1,21 +1,19 @@
-// `make bench`: raftbase and etcd side by side. Results, page and charts are written after each scene, so a run may be ended at
-// any time. A missed target is a figure like any other; the run fails only where something could not be measured.
+// `make bench` compares raftbase with etcd. The report is saved after each measure, so an
+// interrupted run keeps what it has measured. It fails only if something could not be measured.
 
 import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
+import { resolve } from 'node:path'
 import { otherCpuUs } from './cluster/counters.ts'
-import { findEtcd, raftbase, REPOSITORY } from './cluster/systems.ts'
+import { BUNDLED, findEtcd, raftbase, REPOSITORY, type System } from './cluster/systems.ts'
 import { Workspace } from './cluster/workspace.ts'
 import { messageOf } from './errors.ts'
-import { MEASURES } from './measures.ts'
-import { HELP, type Plan, readPlan, type Step } from './plan.ts'
+import { Bench, type Measure } from './measures/bench.ts'
+import { DOCS, HELP, type Plan, readPlan } from './plan.ts'
 import { readResults, updateReport } from './report/files.ts'
-import { describeResult, formatDuration } from './report/words.ts'
-import type { Results } from './results.ts'
-import { Stage } from './scenes/scene.ts'
-import { sum } from './statistics.ts'
-import { pairsOf } from './turns.ts'
+import { describeRow } from './report/format.ts'
+import { type Result, rowsOf } from './results.ts'
 
 const FILE_SYSTEMS = new Map([
   [0xef53, 'ext4'],
@@ -28,7 +26,7 @@ const FILE_SYSTEMS = new Map([
 function describeMachine(directory: string): string {
   const cores = `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`
   const disk = FILE_SYSTEMS.get(statfsSync(directory).type) ?? 'another file system'
-  return `${cores}, ${Math.round(totalmem() / 2 ** 30)} GB, Linux ${release()}, ${disk}`
+  return `${cores}, ${Math.round(totalmem() / 2 ** 30)} GiB, Linux ${release()}, ${disk}`
 }
 
 const git = (...args: string[]) =>
@@ -39,88 +37,70 @@ function describeCommit(): string {
   return git('rev-parse', '--short', 'HEAD') + (changes === '' ? '' : ' with changes')
 }
 
-async function measure(stage: Stage, { scene, keys }: Step): Promise<Results> {
-  const { workspace, systems, settings } = stage
-  const date = `${new Date().toISOString().slice(0, 16)}Z`
-  const commit = describeCommit()
-  const startMs = performance.now()
-  const otherBeforeUs = otherCpuUs(workspace.pids)
-  const outcome = await scene.run(stage)
-  const otherUs = Math.max(0, otherCpuUs(workspace.pids) - otherBeforeUs)
-  const other = systems[1]?.description
-  const circumstances = {
-    date,
-    commit,
-    machine: describeMachine(workspace.directory),
-    raftbase: systems[0]!.description,
-    ...(other !== undefined && { other }),
-    seconds: settings.seconds,
-    scale: settings.scale,
-    otherLoadCores: otherUs / 1000 / (performance.now() - startMs),
-    thrownAway: outcome.thrownAway,
-  }
-  return Object.fromEntries(
-    keys.map((key) => [key, { ...circumstances, pairs: pairsOf(outcome, key) }]),
-  )
-}
-
-function printEstimate({ steps, settings, action }: Plan): void {
-  const seconds = steps.map(({ scene }) => scene.estimateSeconds(settings))
-  for (const [i, { keys }] of action === 'estimate' ? steps.entries() : []) {
-    console.log(`${formatDuration(seconds[i]!).padStart(12)}  ${keys.join(', ')}`)
-  }
-  console.log(`about ${formatDuration(sum(seconds))} with an etcd, on two idle cores`)
-}
-
-/** Returns whether all that was begun was measured. */
-async function run(plan: Plan): Promise<boolean> {
-  readResults(plan.out)
+function systemsOf({ against, tuning }: Plan): readonly System[] {
+  const ours = raftbase(tuning)
+  if (against === 'none') return [ours]
+  if (against !== 'etcd')
+    return [ours, raftbase({ name: 'other', program: resolve(against, BUNDLED) })]
   const etcd = findEtcd(process.env)
-  const systems = etcd === undefined ? [raftbase()] : [raftbase(), etcd]
-  const workspace = new Workspace().removeAtExit()
-  const stage = new Stage({ settings: plan.settings, workspace, systems })
-  if (etcd === undefined) {
-    console.log('no etcd on the PATH or in ETCD: raftbase runs alone, with nothing to compare with')
+  if (etcd !== undefined) return [ours, etcd]
+  console.log('no etcd on the PATH or in ETCD: raftbase runs alone, with nothing to compare with')
+  return [ours]
+}
+
+async function takeMeasure(measure: Measure, bench: Bench): Promise<Result> {
+  const conditions = {
+    measure: measure.name,
+    date: new Date().toISOString().slice(0, 10),
+    commit: describeCommit(),
+    machine: describeMachine(bench.workspace.directory),
+    systems: bench.systems.map(({ description }) => description),
+    ...bench.settings,
   }
-  printEstimate(plan)
-  const endMs = performance.now() + plan.minutes * 60_000
-  await stage.prepare()
+  const startMs = performance.now()
+  const otherBeforeUs = otherCpuUs()
+  const samples = await measure.run(bench).finally(() => bench.removeClusters())
+  const elapsedMs = performance.now() - startMs
+  const otherLoadCores = Math.max(0, otherCpuUs() - otherBeforeUs) / 1000 / elapsedMs
+  console.log(
+    `  took ${(elapsedMs / 1000).toFixed(0)} s; other programs used ${otherLoadCores.toFixed(2)} cores`,
+  )
+  return { ...conditions, otherLoadCores, spoiled: bench.turns.spoiled, samples }
+}
+
+/** Returns whether every measure succeeded. */
+async function run(plan: Plan): Promise<boolean> {
+  const { out, settings } = plan
+  // A damaged results file is reported before any time is spent.
+  if (out !== undefined) readResults(out)
+  const systems = systemsOf(plan)
+  const workspace = new Workspace().removeAtExit()
+  // Node.js writes a profile only when it exits normally.
+  const stopSignal = plan.tuning.nodeFlags.length > 0 ? 'SIGTERM' : 'SIGKILL'
   const failed: string[] = []
-  const leftOut: string[] = []
-  for (const step of plan.steps) {
-    const startMs = performance.now()
-    const seconds = step.scene.estimateSeconds(plan.settings)
-    if (startMs + seconds * 1000 > endMs) {
-      leftOut.push(...step.keys)
-      continue
-    }
-    console.log(`\n${step.keys.join(', ')}: about ${formatDuration(seconds)}`)
+  for (const measure of plan.measures) {
+    console.log(`\n${measure.name}`)
     try {
-      const results = await measure(stage, step)
-      updateReport(plan.out, results)
-      for (const each of MEASURES.filter(({ key }) => key in results)) {
-        console.log(`  ${describeResult(each, results[each.key]!)}`)
-      }
-      const took = formatDuration((performance.now() - startMs) / 1000)
-      console.log(
-        `  took ${took}; other load ${results[step.keys[0]!]!.otherLoadCores.toFixed(2)} cores`,
+      const result = await takeMeasure(
+        measure,
+        new Bench({ settings, workspace, systems, stopSignal }),
       )
+      for (const reason of result.spoiled) console.log(`  repeated a run of ${reason}`)
+      for (const row of rowsOf(measure, result)) console.log(`  ${describeRow(row)}`)
+      if (out !== undefined) updateReport(out, [result])
     } catch (error) {
       console.error(`  not measured: ${messageOf(error)}`)
-      failed.push(...step.keys)
+      failed.push(measure.name)
     }
   }
-  await stage.removeShared()
-  if (leftOut.length > 0) console.log(`\nno time was left for ONLY=${leftOut.join(',')}`)
-  if (failed.length > 0) console.error(`\nfailed, and left as they were: ONLY=${failed.join(',')}`)
+  if (failed.length > 0) console.error(`\nrepeat the failed measures with ONLY=${failed.join(',')}`)
   return failed.length === 0
 }
 
 try {
   const plan = readPlan(process.argv.slice(2))
   if (plan.action === 'help') console.log(HELP)
-  else if (plan.action === 'estimate') printEstimate(plan)
-  else if (plan.action === 'page') updateReport(plan.out, {})
+  else if (plan.action === 'page') updateReport(plan.out ?? DOCS, [])
   else process.exit((await run(plan)) ? 0 : 1)
 } catch (error) {
   console.error(`bench: ${messageOf(error)}`)

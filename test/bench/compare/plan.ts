@@ -1,89 +1,90 @@
-// From the command line to the scenes of a run, in the order in which their measures were named.
+// Parses the command line into the measures to take and their settings.
 
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { REPOSITORY } from './cluster/systems.ts'
-import { selectKeys } from './measures.ts'
-import { GENERATOR_SCENE } from './scenes/generator.ts'
-import { GROWTH_SCENES } from './scenes/growth.ts'
-import { HOUSEKEEPING_SCENES } from './scenes/housekeeping.ts'
-import { LIFE_SCENES } from './scenes/life.ts'
-import type { Scene, Settings } from './scenes/scene.ts'
-import { STEADY_SCENES } from './scenes/steady.ts'
-import { WATCH_SCENE } from './scenes/watching.ts'
+import type { Measure } from './measures/bench.ts'
+import { MEASURES } from './measures/catalog.ts'
+import type { Settings } from './results.ts'
 
-export const HELP = `usage: node test/bench/compare/main.ts [flags], or make bench ONLY=… PAIRS=… SECONDS=… MINUTES=…
-  --only=P1,P12    these measures, in this order; also targets, growth, or one series
-  --pairs=5        pairs of runs of each measure
-  --seconds=2      length of each timed load
-  --minutes=N      leave out what would not end within this time
-  --estimate       say how long it would take, and run nothing
-  --page           write page and charts from the results that are there, and run nothing
-  --out=docs       the folder of benchmarks.md and benchmarks/
-  --scale=0.01     smaller stores and shorter waits, to try the program; needs another --out`
+export const DOCS = resolve(REPOSITORY, 'docs')
 
-export const SCENES: readonly Scene[] = [
-  GENERATOR_SCENE,
-  ...STEADY_SCENES,
-  WATCH_SCENE,
-  ...LIFE_SCENES,
-  ...HOUSEKEEPING_SCENES,
-  ...GROWTH_SCENES,
-]
+export const HELP = `usage: node test/bench/compare/main.ts [flags], after make bundle
+  --only=puts-4k,mix  take these measures, and keep the saved results of the others
+  --pairs=5           pairs of runs per measure
+  --seconds=20        duration of each timed load
+  --out=docs          directory of benchmarks.md and benchmarks/
+  --page              only regenerate the page and the chart from the saved results
 
-export interface Step {
-  readonly scene: Scene
-  /** Those of its measures that were asked for. */
-  readonly keys: readonly string[]
-}
+For tuning. With any of these flags, nothing is saved unless --out is given:
+  --against=etcd      compare with etcd, with none, or with the working copy in this directory
+  --flags='...'       extra flags for this working copy's members
+  --node-flags='...'  extra flags for their Node.js, such as --cpu-prof --cpu-prof-dir=DIR
+  --scale=0.01        shrink stores and warm-ups
+
+Measures, with their approximate duration on two cores at the default settings:
+${MEASURES.map(({ name, minutes }) => `  ${name.padEnd(20)}${minutes} min`).join('\n')}`
 
 export interface Plan {
-  readonly action: 'run' | 'estimate' | 'page' | 'help'
-  readonly steps: readonly Step[]
+  readonly action: 'run' | 'page' | 'help'
+  readonly measures: readonly Measure[]
   readonly settings: Settings
-  readonly minutes: number
-  readonly out: string
+  readonly against: string
+  readonly tuning: { readonly flags: readonly string[]; readonly nodeFlags: readonly string[] }
+  /** The directory of the report, or undefined if nothing is saved. */
+  readonly out: string | undefined
 }
 
-const DOCS = resolve(REPOSITORY, 'docs')
+function measureNamed(name: string): Measure {
+  const measure = MEASURES.find((each) => each.name === name)
+  if (measure !== undefined) return measure
+  throw new Error(
+    `ONLY names the unknown measure '${name}': choose from ${MEASURES.map((each) => each.name).join(', ')}`,
+  )
+}
 
-/** A flag with an empty value is one that was not given: make passes them all. */
+const words = (text: string): readonly string[] => text.match(/\S+/g) ?? []
+
+/** An empty value counts as an absent flag, because make passes every flag. */
 export function readPlan(args: readonly string[]): Plan {
   const text = { type: 'string', default: '' } as const
   const flag = { type: 'boolean' } as const
-  const texts = { only: text, pairs: text, seconds: text, minutes: text, scale: text, out: text }
+  const tuning = { against: text, flags: text, 'node-flags': text, scale: text }
   const { values } = parseArgs({
     args: [...args],
-    options: { ...texts, estimate: flag, page: flag, help: flag },
+    options: {
+      ...tuning,
+      only: text,
+      pairs: text,
+      seconds: text,
+      out: text,
+      page: flag,
+      help: flag,
+    },
   })
-  const number = (name: keyof typeof texts, usual: number, range: readonly [number, number]) => {
+  const number = (name: keyof Settings, usual: number, [min, max]: readonly [number, number]) => {
     if (values[name] === '') return usual
     const value = Number(values[name])
-    const isWhole = name !== 'pairs' || Number.isInteger(value)
-    if (isWhole && value >= range[0] && value <= range[1]) return value
+    if ((name !== 'pairs' || Number.isInteger(value)) && value >= min && value <= max) return value
     const kind = name === 'pairs' ? 'a whole number' : 'a number'
-    throw new Error(`${name} is '${values[name]}': give ${kind} from ${range[0]} to ${range[1]}`)
+    throw new Error(`${name} is '${values[name]}': give ${kind} from ${min} to ${max}`)
   }
-  const settings = {
-    pairs: number('pairs', 5, [1, 100]),
-    seconds: number('seconds', 2, [0.05, 30]),
-    scale: number('scale', 1, [0.001, 1]),
-  }
-  const out = values.out === '' ? DOCS : resolve(values.out)
-  if (settings.scale !== 1 && out === DOCS) {
-    throw new Error(
-      'figures of a trial with --scale do not belong in docs/: name a folder in --out',
-    )
-  }
-  const keys = selectKeys(values.only)
-  const scenes = new Set(keys.map((key) => SCENES.find((scene) => scene.keys.includes(key))!))
+  const isTuning = Object.entries(values).some(([name, value]) => name in tuning && value !== '')
+  const defaultOut = isTuning ? undefined : DOCS
+  const out = values.out === '' ? defaultOut : resolve(values.out)
+  if (isTuning && out === DOCS)
+    throw new Error('the results of a tuning run do not belong in docs/: give another --out')
+  const names = new Set(words(values.only.replaceAll(',', ' ')))
   return {
-    action: (['help', 'page', 'estimate'] as const).find((name) => values[name]) ?? 'run',
-    steps: [...scenes].map((scene) => {
-      return { scene, keys: scene.keys.filter((key) => keys.includes(key)) }
-    }),
-    settings,
-    minutes: number('minutes', Infinity, [0.1, 10_000]),
+    action: (['help', 'page'] as const).find((name) => values[name]) ?? 'run',
+    measures: names.size === 0 ? MEASURES : [...names].map(measureNamed),
+    settings: {
+      pairs: number('pairs', 5, [1, 100]),
+      seconds: number('seconds', 20, [0.5, 120]),
+      scale: number('scale', 1, [0.001, 1]),
+    },
+    against: values.against || 'etcd',
+    tuning: { flags: words(values.flags), nodeFlags: words(values['node-flags']) },
     out,
   }
 }

@@ -1,61 +1,46 @@
-// Pairs of runs in turns. A pair of which one run was spoiled is thrown away whole and made again.
+// Alternates the runs of one measure between the systems, and repeats spoiled runs.
 
-import { SpoiledRun } from './errors.ts'
-import type { Pair, Sample } from './results.ts'
+import { messageOf, SpoiledRun } from './errors.ts'
 import { inTurn } from './statistics.ts'
 
-const THROWN_AWAY_MAX = 3
+const SPOILED_RUNS_MAX = 3
 
-/** What one run found, by the key of the measure. */
-export type Samples = Readonly<Record<string, Sample>>
-
-export interface Outcome {
-  /** Each has the samples of raftbase, and then those of the other system if there is one. */
-  readonly pairs: readonly (readonly Samples[])[]
-  readonly thrownAway: readonly { readonly reason: string }[]
+/** Anything that belongs to one of the compared systems. */
+export interface Side {
+  readonly system: { readonly name: string }
 }
 
-/** `runPair` gets the sides in the order of their turns, and returns their samples in that order. */
-export async function repeatPairs<Side>(
-  sides: readonly Side[],
-  count: number,
-  runPair: (order: readonly Side[]) => Promise<readonly Samples[]>,
-): Promise<Outcome> {
-  const pairs: (readonly Samples[])[] = []
-  const thrownAway: { reason: string }[] = []
-  while (pairs.length < count) {
-    try {
-      pairs.push(inTurn(await runPair(inTurn(sides, pairs.length)), pairs.length))
-    } catch (error) {
-      if (!(error instanceof SpoiledRun)) throw error
-      if (thrownAway.push({ reason: error.message }) <= THROWN_AWAY_MAX) continue
-      const reasons = thrownAway.map(({ reason }) => reason).join('; ')
-      throw new Error(`too many runs were spoiled: ${reasons}`, { cause: error })
+export class Turns {
+  /** The system and the cause of each run that was repeated. */
+  readonly spoiled: string[] = []
+
+  /** Runs the sides in the order A B, B A, A B, and returns the results of each side. */
+  async alternate<S extends Side, T>(
+    sides: readonly S[],
+    pairs: number,
+    run: (side: S) => Promise<T>,
+  ): Promise<T[][]> {
+    const results = new Map(sides.map((side): [S, T[]] => [side, []]))
+    for (let pair = 0; pair < pairs; pair++) {
+      for (const side of inTurn(sides, pair))
+        results.get(side)!.push(await this.repeatIfSpoiled(side, () => run(side)))
+    }
+    return [...results.values()]
+  }
+
+  async repeatIfSpoiled<T>({ system }: Side, run: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await run()
+      } catch (error) {
+        const reason = `${system.name}: ${messageOf(error)}`
+        if (!(error instanceof SpoiledRun)) throw new Error(reason, { cause: error })
+        if (this.spoiled.push(reason) > SPOILED_RUNS_MAX) {
+          throw new Error(`too many runs were spoiled: ${this.spoiled.join('; ')}`, {
+            cause: error,
+          })
+        }
+      }
     }
   }
-  return { pairs, thrownAway }
-}
-
-/** The same where one side runs after the other. */
-export function takeTurns<Side>(
-  sides: readonly Side[],
-  count: number,
-  runOne: (side: Side) => Promise<Samples>,
-): Promise<Outcome> {
-  return repeatPairs(sides, count, async (order) => {
-    const samples: Samples[] = []
-    for (const side of order) samples.push(await runOne(side))
-    return samples
-  })
-}
-
-export function pairsOf(outcome: Outcome, key: string): readonly Pair[] {
-  return outcome.pairs.map((sides) => {
-    const [raftbase, other] = sides.map((samples) => {
-      const sample = samples[key]
-      if (sample !== undefined && sample.value > 0 && Number.isFinite(sample.value)) return sample
-      throw new Error(`a run gave ${sample?.value} for ${key}`)
-    })
-    return { raftbase: raftbase!, ...(other !== undefined && { other }) }
-  })
 }

@@ -31,21 +31,20 @@ export function checkRevision(
 }
 
 /** The status of each member once it has applied all that was committed. */
-export function currentStatuses(witnesses: readonly Witness[]): Promise<readonly Status[]> {
+export function currentStatuses(
+  members: readonly { readonly client: Witness }[],
+): Promise<readonly Status[]> {
   return Promise.all(
-    witnesses.map(async (witness) => {
-      await witness.get(Buffer.from('ready'))
-      return witness.status()
+    members.map(async ({ client }) => {
+      await client.get(Buffer.from('ready'))
+      return client.status()
     }),
   )
 }
 
-export async function checkHashes(
-  members: readonly { readonly witness: Witness }[],
-): Promise<void> {
-  const witnesses = members.map(({ witness }) => witness)
-  const revision = Math.min(...(await currentStatuses(witnesses)).map((status) => status.revision))
-  const hashes = await Promise.all(witnesses.map((witness) => witness.hash(revision)))
+export async function checkHashes(members: readonly { readonly client: Witness }[]): Promise<void> {
+  const revision = Math.min(...(await currentStatuses(members)).map((status) => status.revision))
+  const hashes = await Promise.all(members.map(({ client }) => client.hash(revision)))
   if (new Set(hashes).size === 1) return
   throw new WrongResult(`the members' hashes differ at revision ${revision}: ${hashes.join(', ')}`)
 }

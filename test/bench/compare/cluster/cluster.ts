@@ -8,22 +8,27 @@ import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts } from '../../../support/free-ports.ts'
 import { messageOf } from '../errors.ts'
-import { Client, type Witness } from '../generator/client.ts'
+import { Client } from '../generator/client.ts'
+import type { Endpoint } from '../generator/grpc-connection.ts'
 import { sum } from '../statistics.ts'
 import { processCounters } from './counters.ts'
+import { type Credentials, tlsFlags, writeCredentials } from './credentials.ts'
 import type { Ports, System } from './systems.ts'
 import type { Workspace } from './workspace.ts'
 
-const WAIT_MS_MAX = 120_000
+const WAIT_MS_MAX = 300_000
+const PORTS_PER_MEMBER = 4
 const RETRY_MS = 5
-const STOP_MS_MAX = 15_000
+const STOP_MS_MAX = 60_000
 /** Members are quiet when together they take less than this part of a core for so long. */
-const QUIET_CORES = 0.15
-const QUIET_MS = 60
-const QUIET_WAIT_MS_MAX = 5000
+const QUIET_CORES = 0.2
+const QUIET_MS = 200
+const QUIET_WAIT_MS_MAX = 30_000
 
 export interface ClusterOptions {
   readonly size?: number
+  /** Requires mutual TLS of clients and peers. */
+  readonly hasTls?: boolean
   /** For each member, of whichever system. */
   readonly flags?: readonly string[]
 }
@@ -32,46 +37,47 @@ export interface Member {
   readonly name: string
   readonly ports: Ports
   readonly client: Client
-  readonly witness: Witness
+  readonly endpoint: Endpoint
+  readonly clientUrl: string
+  readonly peerUrl: string
 }
 
 export class Cluster {
   readonly system: System
   readonly members: readonly Member[]
   readonly directory: string
+  readonly credentials: Credentials | undefined
   readonly #workspace: Workspace
   readonly #flags: readonly string[]
   readonly #processes = new Map<Member, ChildProcess>()
 
-  /** One for each system, on ports that differ. Starts nothing yet. */
-  static async plan(
-    workspace: Workspace,
-    systems: readonly System[],
-    options: ClusterOptions = {},
-  ) {
-    const { size = 3, flags = [] } = options
-    const free = [...(await freePorts(3 * size * systems.length))]
-    return systems.map((system) => {
-      const members = Array.from({ length: size }, (_, i): Member => {
-        const ports = { client: free.pop()!, peer: free.pop()!, api: free.pop()! }
-        const client = new Client(ports.client)
-        return { name: `n${i + 1}`, ports, client, witness: new Client(ports.client) }
-      })
-      return new Cluster({ workspace, system, members, flags })
-    })
+  /** Chooses ports and a directory, but starts nothing. */
+  static async plan(workspace: Workspace, system: System, options: ClusterOptions = {}) {
+    const free = await freePorts(PORTS_PER_MEMBER * (options.size ?? 3))
+    return new Cluster({ ...options, workspace, system, free: [...free] })
   }
 
-  private constructor(parts: {
-    workspace: Workspace
-    system: System
-    members: readonly Member[]
-    flags: readonly string[]
-  }) {
+  private constructor(
+    parts: ClusterOptions & { workspace: Workspace; system: System; free: number[] },
+  ) {
+    const { workspace, free, flags = [], hasTls = false } = parts
     this.system = parts.system
-    this.members = parts.members
-    this.directory = mkdtempSync(join(parts.workspace.directory, 'cluster-'))
-    this.#workspace = parts.workspace
-    this.#flags = parts.flags
+    this.directory = mkdtempSync(join(workspace.directory, 'cluster-'))
+    this.credentials = hasTls ? writeCredentials(this.directory) : undefined
+    this.#workspace = workspace
+    this.#flags = [...flags, ...(this.credentials ? tlsFlags(this.credentials) : [])]
+    const url = (port: number) => `${hasTls ? 'https' : 'http'}://127.0.0.1:${port}`
+    this.members = Array.from({ length: free.length / PORTS_PER_MEMBER }, (_, i) => {
+      const ports = {
+        client: free.pop()!,
+        peer: free.pop()!,
+        api: free.pop()!,
+        metrics: free.pop()!,
+      }
+      const endpoint = { port: ports.client, secureContext: this.credentials?.secureContext }
+      const urls = { clientUrl: url(ports.client), peerUrl: url(ports.peer) }
+      return { name: `n${i + 1}`, ports, endpoint, client: new Client(endpoint), ...urls }
+    })
   }
 
   /** Returns when all members serve. */
@@ -82,20 +88,21 @@ export class Cluster {
 
   async serving(): Promise<void> {
     const key = Buffer.from('ready')
-    for (const { witness } of this.members) await this.retry(() => witness.get(key))
+    for (const { client } of this.members) await this.retry(() => client.get(key))
   }
 
   launch(member: Member): void {
-    const clientUrl = `http://127.0.0.1:${member.ports.client}`
+    const { clientUrl, peerUrl, ports } = member
     const command = [
-      ...this.system.command(member.ports),
+      ...this.system.command(ports),
       `--name=${member.name}`,
       `--data-dir=${join(this.directory, member.name)}`,
       `--listen-client-urls=${clientUrl}`,
       `--advertise-client-urls=${clientUrl}`,
-      `--listen-peer-urls=${peerUrl(member)}`,
-      `--initial-advertise-peer-urls=${peerUrl(member)}`,
-      `--initial-cluster=${this.members.map((each) => `${each.name}=${peerUrl(each)}`).join(',')}`,
+      `--listen-peer-urls=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      `--listen-metrics-urls=http://127.0.0.1:${ports.metrics}`,
+      `--initial-cluster=${this.members.map((each) => `${each.name}=${each.peerUrl}`).join(',')}`,
       `--initial-cluster-token=${basename(this.directory)}`,
       ...this.#flags,
     ]
@@ -112,7 +119,6 @@ export class Cluster {
     const child = this.#processes.get(member)
     this.#processes.delete(member)
     member.client.close()
-    member.witness.close()
     if (child === undefined || hasEnded(child)) return
     const deadline = setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX)
     child.kill(signal)
@@ -132,10 +138,16 @@ export class Cluster {
     return pid
   }
 
+  /** Counts the snapshots that a member has saved, according to its log. */
+  snapshotCount(member: Member): number {
+    const log = readFileSync(this.#logPath(member), 'latin1')
+    return log.split(`"${this.system.snapshotMessage}"`).length - 1
+  }
+
   /** The one member that says it leads, once all are in its term. */
   leader(): Promise<Member> {
     return this.retry(async () => {
-      const statuses = await Promise.all(this.members.map(({ witness }) => witness.status()))
+      const statuses = await Promise.all(this.members.map(({ client }) => client.status()))
       const leader = this.members[statuses.findIndex(({ isLeader }) => isLeader)]
       if (leader !== undefined && statuses.every(({ term }) => term === statuses[0]!.term)) {
         return leader
@@ -160,7 +172,7 @@ export class Cluster {
     }
   }
 
-  /** Tries until it succeeds, a member ends, or two minutes are over. */
+  /** Tries until it succeeds, a member ends, or five minutes are over. */
   async retry<T>(attempt: () => Promise<T>): Promise<T> {
     const deadlineMs = performance.now() + WAIT_MS_MAX
     for (;;) {
@@ -188,10 +200,6 @@ export class Cluster {
   #logPath(member: Member): string {
     return join(this.directory, `${member.name}.log`)
   }
-}
-
-function peerUrl(member: Member): string {
-  return `http://127.0.0.1:${member.ports.peer}`
 }
 
 function hasEnded(child: ChildProcess): boolean {

@@ -55,12 +55,12 @@ export function diskCounters(directory: string): DiskCounters | undefined {
   return { writtenBytes: fields[6]! * SECTOR_BYTES, flushes: fields[15] ?? 0 }
 }
 
-/** CPU time of the machine so far that went neither to this process, nor to its children that have ended, nor to `pids`. */
-export function otherCpuUs(pids: readonly number[]): number {
+/** Returns the machine's CPU time so far, less that of this process and its exited children. */
+export function otherCpuUs(): number {
   const machine = readFileSync('/proc/stat', 'utf8').split('\n', 1)[0]!.split(/\s+/).slice(1)
   const [user, nice, system, , , interrupts, softInterrupts, stolen] = machine.map(Number)
   const busy = sum([user!, nice!, system!, interrupts!, softInterrupts!, stolen!])
-  const ours = [process.pid, ...pids].flatMap((pid) => statFields(pid).slice(11, 15))
+  const ours = statFields(process.pid).slice(11, 15)
   return (busy - sum(ours)) * TICK_US
 }
 

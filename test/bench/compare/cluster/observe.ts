@@ -1,21 +1,22 @@
-// One checked run: a load on a cluster, with what it cost each member and the disk. Costs count until the members are quiet again.
+// Observes one run: compacts during the load, checks the outcome, and records what it cost each
+// member and the disk. Costs are counted until the members are idle again.
 
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
-import type { Channel } from '../generator/channel.ts'
-import { GrpcConnection } from '../generator/grpc-connection.ts'
-import { type ClosedLoop, type LoadResult, type OpenLoop, runLoad } from '../generator/load.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Keys } from '../generator/keys.ts'
+import type { LoadResult } from '../generator/load.ts'
 import { sum } from '../statistics.ts'
 import { checkNoElection, checkNoFailure, checkRevision, currentStatuses } from './checks.ts'
 import type { Cluster, Member } from './cluster.ts'
 import { cpuUsBetween, diskCounters, type Memory, memoryOf, processCounters } from './counters.ts'
 
 export interface MemberCost extends Memory {
-  readonly name: string
   readonly isLeader: boolean
   readonly cpuUs: number
   readonly dirtiedBytes: number
+  readonly snapshots: number
   /** As the member counts them. */
   readonly logFlushes: number
   /** The longest; raftbase only. */
@@ -24,6 +25,7 @@ export interface MemberCost extends Memory {
 
 export interface Run extends LoadResult {
   readonly perSecond: number
+  readonly compactions: number
   /** Of all members together, for each acknowledged call. */
   readonly cpuUsPerCall: number
   readonly members: readonly MemberCost[]
@@ -32,62 +34,55 @@ export interface Run extends LoadResult {
   readonly diskFlushes: number | undefined
 }
 
-export type RunOptions = (Omit<ClosedLoop, 'channels'> | Omit<OpenLoop, 'channels'>) & {
-  readonly connections: number
-  /** The leader unless given. */
-  readonly through?: readonly Member[]
-  readonly connect?: (member: Member) => Channel
-  /** For a load that is meant to be too much. */
-  readonly mayFail?: boolean
-  /** Waits for what the calls have caused, such as events of watches. */
-  readonly effects?: (load: LoadResult) => Promise<void>
+export interface Observed {
+  readonly load: (leader: Member) => Promise<LoadResult>
+  /** The keys that the load writes. An external program writes once per call and reads back by itself. */
+  readonly writes: readonly Keys[] | 'external'
+  readonly compactionIntervalMs: number
 }
-
-export const USUAL_LOAD = { connections: 4, inFlight: 256 } as const
 
 /** Throws SpoiledRun or WrongResult. Nothing else may write to the cluster meanwhile. */
-export async function observe(cluster: Cluster, options: RunOptions): Promise<Run> {
-  try {
-    return await runAndCheck(cluster, options)
-  } catch (error) {
-    if (error instanceof Error) error.message = `${cluster.system.name}: ${error.message}`
-    throw error
-  }
-}
-
-async function runAndCheck(cluster: Cluster, options: RunOptions): Promise<Run> {
-  const witnesses = cluster.members.map(({ witness }) => witness)
-  const through = options.through ?? [await cluster.leader()]
-  const statusesBefore = await currentStatuses(witnesses)
+export async function observe(cluster: Cluster, observed: Observed): Promise<Run> {
+  const isExternal = observed.writes === 'external'
+  const keySets = observed.writes === 'external' ? [] : observed.writes
+  const leader = await cluster.leader()
+  const statusesBefore = await currentStatuses(cluster.members)
   const metricsBefore = await scrape(cluster)
+  const writesBefore = acknowledgedWrites(keySets)
   const before = count(cluster)
-  const load = await drive(through, options)
+  const loading = observed.load(leader)
+  const compacting =
+    isExternal || keySets.length > 0
+      ? compactDuring(loading, leader, observed.compactionIntervalMs)
+      : Promise.resolve(0)
+  // A failed compaction is thrown below, once it is known that no election caused it.
+  await Promise.allSettled([loading, compacting])
   const memories = cluster.members.map((member) => memoryOf(cluster.pid(member)))
-  if (load.refused + load.unknown === 0) await options.effects?.(load)
   await cluster.quiet()
   const after = count(cluster)
   const metrics = await scrape(cluster)
 
   await cluster.serving()
-  const statuses = await currentStatuses(witnesses)
+  const statuses = await currentStatuses(cluster.members)
+  const load = await loading
   checkNoElection(statusesBefore, statuses)
-  if (options.mayFail !== true) checkNoFailure(load)
-  const { writes } = options.workload
-  const grownBy = statuses[0]!.revision - statusesBefore[0]!.revision
-  checkRevision(grownBy, writes === undefined ? { acknowledged: 0, unknown: 0 } : load)
-  for (const witness of witnesses) await writes?.readBack(witness)
+  checkNoFailure(load)
+  const acknowledged = isExternal ? load.acknowledged : acknowledgedWrites(keySets) - writesBefore
+  checkRevision(statuses[0]!.revision - statusesBefore[0]!.revision, { acknowledged, unknown: 0 })
+  for (const { client } of cluster.members) for (const keys of keySets) await keys.readBack(client)
 
-  const members = cluster.members.map(({ name }, i) => ({
-    name,
+  const members = cluster.members.map((_, i) => ({
     isLeader: statuses[i]!.isLeader,
     cpuUs: cpuUsBetween(before.members[i]!, after.members[i]!),
     dirtiedBytes: after.members[i]!.dirtiedBytes - before.members[i]!.dirtiedBytes,
+    snapshots: after.snapshots[i]! - before.snapshots[i]!,
     logFlushes: metrics[i]!.logFlushes - metricsBefore[i]!.logFlushes,
     eventLoopDelayMs: metrics[i]!.eventLoopDelayMs,
     ...memories[i]!,
   }))
   return {
     ...load,
+    compactions: await compacting,
     perSecond: load.acknowledged / load.seconds,
     cpuUsPerCall: sum(members.map(({ cpuUs }) => cpuUs)) / Math.max(1, load.acknowledged),
     members,
@@ -96,22 +91,34 @@ async function runAndCheck(cluster: Cluster, options: RunOptions): Promise<Run> 
   }
 }
 
-/** The load alone, on connections of its own. */
-export async function drive(through: readonly Member[], options: RunOptions): Promise<LoadResult> {
-  const { connect = (member) => new GrpcConnection(member.ports.client) } = options
-  const channels = Array.from({ length: options.connections }, (_, i) =>
-    connect(through[i % through.length]!),
-  )
-  try {
-    return await runLoad({ ...options, channels })
-  } finally {
-    for (const channel of channels) channel.close()
+export function acknowledgedWrites(keySets: readonly Keys[]): number {
+  return sum(keySets.map((keys) => keys.acknowledgedWrites))
+}
+
+/** Compacts in the middle of each interval, up to the revision at its start. Returns the count. */
+async function compactDuring(load: Promise<unknown>, { client }: Member, intervalMs: number) {
+  const ended = Promise.allSettled([load]).then(() => true)
+  const endsBefore = (atMs: number) =>
+    Promise.race([ended, sleep(Math.max(0, atMs - performance.now()), false, { ref: false })])
+  let compactions = 0
+  let compactedRevision = 0
+  for (;;) {
+    const startMs = performance.now()
+    const { revision } = await client.status()
+    if (await endsBefore(startMs + intervalMs / 2)) return compactions
+    if (revision > compactedRevision) {
+      await client.compact(revision)
+      compactedRevision = revision
+      compactions++
+    }
+    if (await endsBefore(startMs + intervalMs)) return compactions
   }
 }
 
 function count(cluster: Cluster) {
   const members = cluster.members.map((member) => processCounters(cluster.pid(member)))
-  return { members, disk: diskCounters(cluster.directory) }
+  const snapshots = cluster.members.map((member) => cluster.snapshotCount(member))
+  return { members, snapshots, disk: diskCounters(cluster.directory) }
 }
 
 const LOG_FLUSHES =
@@ -120,7 +127,7 @@ const EVENT_LOOP_DELAY = /^raftbase_process_event_loop_delay_seconds\{quantile="
 
 function scrape(cluster: Cluster) {
   const pages = cluster.members.map(async ({ ports }) => {
-    const url = `http://127.0.0.1:${cluster.system.metricsPort(ports)}/metrics`
+    const url = `http://127.0.0.1:${ports.metrics}/metrics`
     // Not `fetch`: its first call compiles a parser in the background, during the load.
     const request = get(url, { agent: false, signal: AbortSignal.timeout(30_000) })
     const [answer] = (await once(request, 'response')) as [IncomingMessage]

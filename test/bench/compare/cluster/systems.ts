@@ -1,7 +1,7 @@
 // The programs that are compared, and how a member of each is started: with addresses and otherwise its defaults.
 
 import { execFileSync } from 'node:child_process'
-import { accessSync, constants, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev/members.ts'
 
@@ -12,8 +12,9 @@ export const BUNDLED = 'dist/member/src/entry.js'
 export interface Ports {
   readonly client: number
   readonly peer: number
-  /** raftbase's REST API. */
+  /** The port of raftbase's REST API, or of etcd's HTTP API. */
   readonly api: number
+  readonly metrics: number
 }
 
 export interface System {
@@ -23,20 +24,25 @@ export interface System {
   readonly environment: Readonly<Record<string, string>>
   /** The program and the flags that only this system has. */
   command(ports: Ports): readonly string[]
-  metricsPort(ports: Ports): number
+  /** The message that a member logs when it has saved a snapshot. */
+  readonly snapshotMessage: string
 }
 
 export interface RaftbaseOptions {
   readonly name?: string
   readonly program?: string
+  /** These follow the image's flags. */
   readonly nodeFlags?: readonly string[]
   readonly flags?: readonly string[]
 }
 
 /** The bundle of this working copy, with the flags for Node.js that the image has. */
 export function raftbase(options: RaftbaseOptions = {}): System {
-  const { name = 'raftbase', nodeFlags = NODE_FLAGS, flags = [] } = options
+  const { name = 'raftbase', flags = [] } = options
+  const nodeFlags = [...NODE_FLAGS, ...(options.nodeFlags ?? [])]
   const program = options.program ?? join(REPOSITORY, BUNDLED)
+  if (!existsSync(program))
+    throw new Error(`${program} does not exist: run make bundle in that working copy`)
   const settings = Object.entries(NODE_ENVIRONMENT).map((setting) => setting.join('='))
   return {
     name,
@@ -49,7 +55,7 @@ export function raftbase(options: RaftbaseOptions = {}): System {
       `--api-addr=127.0.0.1:${api}`,
       ...flags,
     ],
-    metricsPort: ({ api }) => api,
+    snapshotMessage: 'snapshot saved',
   }
 }
 
@@ -71,10 +77,11 @@ export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
   }
   return {
     name: 'etcd',
-    description: `etcd ${version} with its defaults`,
+    description: `etcd ${version}`,
     environment: {},
-    command: () => [program],
-    metricsPort: ({ client }) => client,
+    // etcd recommends a separate HTTP port. On a shared TLS port, gRPC goes through Go's slower HTTP server.
+    command: ({ api }) => [program, `--listen-client-http-urls=http://127.0.0.1:${api}`],
+    snapshotMessage: 'saved snapshot to disk',
   }
 }
 

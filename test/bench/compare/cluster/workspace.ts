@@ -22,10 +22,6 @@ export class Workspace {
     this.directory = mkdtempSync(join(parent, 'raftbase-bench-'))
   }
 
-  get pids(): readonly number[] {
-    return [...this.#children].flatMap(({ pid }) => pid ?? [])
-  }
-
   spawn(command: readonly string[], options: SpawnOptions): ChildProcess {
     const child = spawn(command[0]!, command.slice(1), options)
     this.#children.add(child)

@@ -1,4 +1,4 @@
-// What a load needs of a connection, whether it speaks gRPC or HTTP/1.1.
+// The interface between a load and its connections.
 
 /** Statuses of gRPC. */
 export const OK = 0

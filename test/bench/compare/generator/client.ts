@@ -1,7 +1,7 @@
 // The calls around a load, one at a time and each with a deadline: a member's status, its hash, single reads and writes.
 
 import { OK, type Receiver } from './channel.ts'
-import { GrpcConnection } from './grpc-connection.ts'
+import { type Endpoint, GrpcConnection } from './grpc-connection.ts'
 import { bytesField, Fields, numberField, revisionOf } from './protobuf.ts'
 
 export const PUT = '/etcdserverpb.KV/Put'
@@ -9,14 +9,19 @@ export const RANGE = '/etcdserverpb.KV/Range'
 export const TXN = '/etcdserverpb.KV/Txn'
 export const WATCH = '/etcdserverpb.Watch/Watch'
 
-/** Long enough to hash, compact or send a gigabyte on a busy machine. */
-const CALL_MS_MAX = 180_000
+/** Long enough to hash or compact several gigabytes on a busy machine. */
+const CALL_MS_MAX = 600_000
 const NO_REQUEST = Buffer.alloc(0)
 
 export interface Status {
   readonly isLeader: boolean
   readonly term: number
   readonly revision: number
+}
+
+export interface KeyRange {
+  readonly key: Buffer
+  readonly end: Buffer
 }
 
 export interface Stored {
@@ -35,12 +40,12 @@ export interface Witness {
 }
 
 export class Client implements Witness {
-  readonly #port: number
+  readonly #endpoint: Endpoint
   #connection: GrpcConnection | undefined
 
   /** Connects with the first call, and again with the first after a loss. */
-  constructor(port: number) {
-    this.#port = port
+  constructor(endpoint: Endpoint) {
+    this.#endpoint = endpoint
   }
 
   async status(): Promise<Status> {
@@ -54,12 +59,19 @@ export class Client implements Witness {
   }
 
   async get(key: Buffer): Promise<Stored | undefined> {
-    return (await this.#range(bytesField(1, key)))[0]
+    const answer = await this.#ask(RANGE, bytesField(1, key))
+    const fields = new Fields().open(answer)
+    if (!fields.find(2)) return undefined
+    const modRevision = fields.enter().number(3)
+    const value = fields.find(5) ? answer.subarray(fields.start, fields.end) : Buffer.alloc(0)
+    return { value, modRevision }
   }
 
-  /** In the order of the keys. */
-  list(range: { readonly key: Buffer; readonly end: Buffer }): Promise<readonly Stored[]> {
-    return this.#range(Buffer.concat([bytesField(1, range.key), bytesField(2, range.end)]))
+  async deleteRange({ key, end }: KeyRange): Promise<void> {
+    await this.#ask(
+      '/etcdserverpb.KV/DeleteRange',
+      Buffer.concat([bytesField(1, key), bytesField(2, end)]),
+    )
   }
 
   async put(key: Buffer, value: Buffer): Promise<void> {
@@ -77,29 +89,8 @@ export class Client implements Witness {
     await this.#ask('/etcdserverpb.KV/Compact', Buffer.concat([numberField(1, revision), physical]))
   }
 
-  /** Reads a whole snapshot, keeps nothing, and returns how many bytes came. */
-  async snapshot(): Promise<number> {
-    let bytes = 0
-    await this.#call('/etcdserverpb.Maintenance/Snapshot', NO_REQUEST, (_tag, _, start, end) => {
-      bytes += end - start
-    })
-    return bytes
-  }
-
   close(): void {
     this.#connection?.close()
-  }
-
-  async #range(request: Buffer): Promise<readonly Stored[]> {
-    const answer = await this.#ask(RANGE, request)
-    const found: Stored[] = []
-    for (const fields = new Fields().open(answer); fields.find(2); ) {
-      const entry = new Fields().open(answer, fields.start, fields.end)
-      const modRevision = entry.number(3)
-      const value = entry.find(5) ? answer.subarray(entry.start, entry.end) : NO_REQUEST
-      found.push({ value, modRevision })
-    }
-    return found
   }
 
   async #ask(path: string, request: Buffer): Promise<Buffer> {
@@ -112,7 +103,7 @@ export class Client implements Witness {
   }
 
   #call(path: string, request: Buffer, onMessage: Receiver['onMessage']): Promise<void> {
-    if (this.#connection?.isClosed !== false) this.#connection = new GrpcConnection(this.#port)
+    if (this.#connection?.isClosed !== false) this.#connection = new GrpcConnection(this.#endpoint)
     const connection = this.#connection
     return new Promise((resolve, reject) => {
       const deadline = setTimeout(() => {

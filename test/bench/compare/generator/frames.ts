@@ -48,12 +48,12 @@ export class FrameOutput {
     this.#slab.set(payload, at)
   }
 
-  /** One message of gRPC that fits into one frame with its five bytes of prefix. */
-  message(flags: number, stream: number, message: Uint8Array): void {
-    const at = this.#begin(DATA, flags, stream, 5 + message.length)
+  /** Writes the first frame of a gRPC message of `messageBytes`: the five-byte prefix, then `head`. */
+  message(flags: number, stream: number, head: Uint8Array, messageBytes: number): void {
+    const at = this.#begin(DATA, flags, stream, 5 + head.length)
     this.#slab[at] = 0
-    this.#slab.writeUInt32BE(message.length, at + 1)
-    this.#slab.set(message, at + 5)
+    this.#slab.writeUInt32BE(messageBytes, at + 1)
+    this.#slab.set(head, at + 5)
   }
 
   windowUpdate(stream: number, bytes: number): void {
@@ -61,7 +61,7 @@ export class FrameOutput {
     this.#slab.writeUInt32BE(bytes, at)
   }
 
-  /** The first frames of either side. */
+  /** The first frames of a connection. */
   openWindows(): void {
     const at = this.#begin(SETTINGS, 0, 0, 6)
     this.#slab.writeUInt16BE(INITIAL_WINDOW_SIZE, at)

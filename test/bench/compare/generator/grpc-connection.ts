@@ -1,7 +1,8 @@
-// A gRPC client on a plain socket, made to cost little: no promise or timer for a call, one write for all calls of a turn. It
+// A gRPC client on a TCP or TLS socket, made to cost little: no promise or timer for a call, one write for all calls of a turn. It
 // keeps to the server's flow control. Its users bound the calls under way and the time they may take.
 
 import { connect, type Socket } from 'node:net'
+import { connect as connectTls, type SecureContext } from 'node:tls'
 import { HeaderReader } from '../../../../member/src/http2/hpack.ts'
 import { messageOf } from '../errors.ts'
 import { type Channel, type Receiver, UNAVAILABLE } from './channel.ts'
@@ -13,6 +14,12 @@ const HEADER_LIST_BYTES_MAX = 64 * 1024
 const MESSAGE_BYTES_MAX = 256 * 1024 * 1024
 const PREFIX_BYTES = 5
 
+/** A port on the loopback address. The connection uses TLS if there is a `secureContext`. */
+export interface Endpoint {
+  readonly port: number
+  readonly secureContext?: SecureContext | undefined
+}
+
 interface Call {
   readonly id: number
   readonly receiver: Receiver
@@ -20,7 +27,7 @@ interface Call {
   readonly isUnary: boolean
   sendWindow: number
   /** What waits for the server's windows. */
-  unsent: Buffer
+  unsent: Uint8Array
   receivedBytes: number
   /** Holds the first `partialBytes` of a message that spans frames. */
   partial: Buffer
@@ -47,21 +54,22 @@ export class GrpcConnection implements Channel {
   #willFlush = false
   #failure: string | undefined
 
-  /** To a port of the loopback address. Calls may follow at once. */
-  constructor(port: number) {
-    this.#socket = connect({
-      host: '127.0.0.1',
-      port,
-      noDelay: true,
-      onread: {
-        buffer: () => this.#input.subarray(this.#keptBytes),
-        callback: (bytes) => this.#onRead(bytes),
-      },
-    })
+  /** Calls may be made before the connection is established. */
+  constructor({ port, secureContext }: Endpoint) {
+    const onread = {
+      buffer: () => this.#input.subarray(this.#keptBytes),
+      callback: (bytes: number) => this.#onRead(bytes),
+    }
+    const options = { host: '127.0.0.1', port, onread }
+    const hasTls = secureContext !== undefined
+    this.#socket = hasTls
+      ? connectTls({ ...options, secureContext, ALPNProtocols: ['h2'] })
+      : connect(options)
+    this.#socket.setNoDelay(true)
     this.#socket.on('error', (error) => this.#fail(error.message))
     this.#socket.on('close', () => this.#fail('the server closed the connection'))
     this.#socket.write(h2.PREFACE)
-    this.#requestHeaders = new RequestHeaders(`127.0.0.1:${port}`)
+    this.#requestHeaders = new RequestHeaders(`127.0.0.1:${port}`, { hasTls })
     this.#output = new h2.FrameOutput(this.#socket)
     this.#output.openWindows()
     this.#output.flush()
@@ -111,7 +119,16 @@ export class GrpcConnection implements Channel {
     if (bytes <= room && this.#blocked.size === 0) {
       this.#sendWindow -= bytes
       call.sendWindow -= bytes
-      this.#output.message(call.isUnary ? h2.END_STREAM : 0, call.id, request)
+      this.#output.message(call.isUnary ? h2.END_STREAM : 0, call.id, request, request.length)
+    } else if (room > PREFIX_BYTES && this.#blocked.size === 0) {
+      this.#sendWindow -= room
+      call.sendWindow -= room
+      this.#output.message(0, call.id, request.subarray(0, room - PREFIX_BYTES), request.length)
+      call.unsent = request.subarray(room - PREFIX_BYTES)
+      this.#blocked.add(call)
+      this.#sendBlocked(call)
+      // The caller reuses the request, so the part that must wait for a window is copied.
+      call.unsent = Buffer.from(call.unsent)
     } else {
       const prefix = Buffer.alloc(PREFIX_BYTES)
       prefix.writeUInt32BE(request.length, 1)

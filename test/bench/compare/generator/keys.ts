@@ -6,7 +6,6 @@ import { WrongResult } from '../errors.ts'
 import type { Witness } from './client.ts'
 
 export const KEY_BYTES = 32
-export const STAMP_BYTES = 4
 const INDEX_DIGITS = 8
 /** A prime above any number of keys: its multiples reach each key once before one comes again. */
 const STRIDE = 2_750_159
@@ -22,6 +21,7 @@ export class Keys {
   readonly #filler: Buffer
   /** The stamp of the next write. */
   nextStamp = 0
+  acknowledgedWrites = 0
   /** After writes of unknown outcome a key may be newer than we know, but never older. */
   mayBeNewer = false
 
@@ -32,11 +32,6 @@ export class Keys {
     this.#stamps = new Uint32Array(this.count)
     this.#prefix = `${options.name}-`.padEnd(KEY_BYTES - INDEX_DIGITS, '-')
     this.#filler = randomBytes(this.valueBytes)
-  }
-
-  /** Holds all these keys and no others. */
-  get range(): { readonly key: Buffer; readonly end: Buffer } {
-    return { key: this.key(0), end: this.key(this.count) }
   }
 
   key(index: number): Buffer {
@@ -70,7 +65,9 @@ export class Keys {
     return index
   }
 
-  acknowledge(stamp: number, revision: number, index = this.indexOf(stamp)): void {
+  acknowledge(stamp: number, revision: number): void {
+    const index = this.indexOf(stamp)
+    this.acknowledgedWrites++
     if (revision === 0) throw new WrongResult('a write was acknowledged without a revision')
     if (revision < this.revisions[index]!) return
     this.revisions[index] = revision

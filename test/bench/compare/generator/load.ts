@@ -11,7 +11,7 @@ const SILENCE_MS_MAX = 30_000
 /** Timers are good to a millisecond, a sleeping thread to about this; the rest of a wait is spent looking at the clock. */
 const SPIN_MS = 0.25
 
-interface LoadOptions {
+export interface LoadOptions {
   readonly channels: readonly Channel[]
   readonly workload: Workload
   /** Over all channels. */
@@ -21,18 +21,9 @@ interface LoadOptions {
   readonly calls?: number
   readonly until?: () => boolean
   /** With times of `performance.now()`. */
-  readonly onSend?: (tag: number, plannedMs: number) => void
   readonly onAcknowledged?: (plannedMs: number, nowMs: number) => void
-}
-
-export interface ClosedLoop extends LoadOptions {
-  readonly perSecond?: undefined
-}
-
-export interface OpenLoop extends LoadOptions {
-  readonly perSecond: number
-  /** What becomes of a call that is due while `inFlight` are under way. It waits, unless this says otherwise. */
-  readonly dropsWhenFull?: boolean
+  /** Makes the loop open. A call that is due while `inFlight` calls are outstanding waits. */
+  readonly perSecond?: number
 }
 
 export interface LoadResult {
@@ -43,17 +34,16 @@ export interface LoadResult {
   readonly refused: number
   /** Failed in another way. */
   readonly unknown: number
-  readonly dropped: number
-  readonly firstFailure: string | undefined
+  readonly firstFailure?: string | undefined
   /** Of all calls that were sent, whatever their end. */
   readonly latencyMs: Percentiles
   /** How long after its planned time a call left, p99. Latencies include this. */
-  readonly sentLateMs: number
+  readonly sentLateMs?: number
   readonly generatorCpuUsPerCall: number
 }
 
 /** Rejects with WrongResult after an answer that the workload does not accept. Calls that fail are only counted. */
-export function runLoad(options: ClosedLoop | OpenLoop): Promise<LoadResult> {
+export function runLoad(options: LoadOptions): Promise<LoadResult> {
   return new Load(options).run()
 }
 
@@ -65,7 +55,7 @@ interface Slot {
 }
 
 class Load implements Receiver {
-  readonly #options: ClosedLoop | OpenLoop
+  readonly #options: LoadOptions
   readonly #slots: readonly Slot[]
   /** A ring of the slots without a call, so that calls go to all channels in turn. */
   readonly #free: Uint32Array
@@ -76,7 +66,6 @@ class Load implements Receiver {
   readonly #startMs = performance.now()
   #sent = 0
   #ended = 0
-  #dropped = 0
   #acknowledged = 0
   #refused = 0
   #firstFailure: string | undefined
@@ -84,7 +73,7 @@ class Load implements Receiver {
   #isOver = false
   #hasTimer = false
 
-  constructor(options: ClosedLoop | OpenLoop) {
+  constructor(options: LoadOptions) {
     const { channels, inFlight } = options
     this.#options = options
     this.#slots = Array.from({ length: inFlight }, (_, i) => {
@@ -114,7 +103,6 @@ class Load implements Receiver {
       acknowledged: this.#acknowledged,
       refused: this.#refused,
       unknown: this.#ended - this.#acknowledged - this.#refused,
-      dropped: this.#dropped,
       firstFailure: this.#firstFailure,
       latencyMs: this.#latency.percentiles(),
       sentLateMs: this.#lateness.percentiles().p99,
@@ -142,9 +130,9 @@ class Load implements Receiver {
       this.#acknowledged++
       this.#options.onAcknowledged?.(slot.plannedMs, nowMs)
     } else {
-      const { writes } = this.#options.workload
+      const { writes = [] } = this.#options.workload
       if (status === RESOURCE_EXHAUSTED) this.#refused++
-      else if (writes !== undefined) writes.mayBeNewer = true
+      else for (const keys of writes) keys.mayBeNewer = true
       this.#firstFailure ??= `status ${status}: ${message}`
     }
     this.#advance(nowMs)
@@ -159,14 +147,13 @@ class Load implements Receiver {
   #advance(nowMs: number): void {
     const options = this.#options
     while (!this.#isOver) {
-      const planned = this.#sent + this.#dropped
       const plannedMs =
         options.perSecond === undefined
           ? nowMs
-          : this.#startMs + (planned * 1000) / options.perSecond
+          : this.#startMs + (this.#sent * 1000) / options.perSecond
       this.#isOver =
         plannedMs >= this.#startMs + (options.seconds ?? Infinity) * 1000 ||
-        planned === options.calls ||
+        this.#sent === options.calls ||
         options.until?.() === true
       if (this.#isOver) break
       if (plannedMs > nowMs) {
@@ -174,19 +161,17 @@ class Load implements Receiver {
         return
       }
       if (this.#sent - this.#ended < options.inFlight) this.#send(plannedMs, nowMs)
-      else if (options.perSecond !== undefined && options.dropsWhenFull === true) this.#dropped++
       else return
     }
     if (this.#sent === this.#ended) this.#done.resolve()
   }
 
   #send(plannedMs: number, nowMs: number): void {
-    const { workload, onSend } = this.#options
+    const { workload } = this.#options
     const index = this.#free[this.#sent % this.#free.length]!
     const slot = this.#slots[index]!
     try {
       slot.tag = workload.next()
-      onSend?.(slot.tag, plannedMs)
     } catch (error) {
       this.#abort(error as Error)
       return
@@ -200,8 +185,7 @@ class Load implements Receiver {
 
   /** A late timer would be most of a short latency. With one call at a time no answer can come meanwhile, so the thread sleeps. */
   #wake(plannedMs: number, nowMs: number): void {
-    const { inFlight, dropsWhenFull = false } = this.#options as OpenLoop
-    const isExact = inFlight === 1 && !dropsWhenFull
+    const isExact = this.#options.inFlight === 1
     if (this.#hasTimer || (isExact && this.#sent > this.#ended)) return
     this.#hasTimer = true
     const onTime = () => {

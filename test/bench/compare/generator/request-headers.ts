@@ -3,6 +3,7 @@
 
 const POST = 0x83
 const HTTP = 0x86
+const HTTPS = 0x87
 const INDEXED = 0x80
 const LITERAL_TO_REMEMBER = 0x40
 const STATIC_FIELDS = 61
@@ -12,11 +13,13 @@ const TEXT_BYTES_MAX = 64
 
 export class RequestHeaders {
   readonly #authority: string
+  readonly #scheme: number
   /** Newest first. */
   readonly #table: string[] = []
   readonly #blocks = new Map<string, Buffer>()
 
-  constructor(authority: string) {
+  constructor(authority: string, options: { hasTls: boolean }) {
+    this.#scheme = options.hasTls ? HTTPS : HTTP
     this.#authority = authority
   }
 
@@ -27,7 +30,7 @@ export class RequestHeaders {
     const fieldCount = this.#table.length
     const block = Buffer.from([
       POST,
-      HTTP,
+      this.#scheme,
       ...this.#field(':path', path),
       ...this.#field(':authority', this.#authority),
       ...this.#field('content-type', 'application/grpc'),

@@ -1,73 +1,47 @@
-// Watch streams on one member. Each busy stream has to bring every revision once and in order; the delay of an event counts from
-// the time for which its put was planned.
+// Watchers as kube-apiserver opens them: one per stream, with previous values. Each must receive
+// its events in revision order, and together they must receive exactly the expected number.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SpoiledRun, WrongResult } from '../errors.ts'
-import { Histogram, type Percentiles } from '../statistics.ts'
 import type { Receiver } from './channel.ts'
-import { WATCH } from './client.ts'
-import { GrpcConnection } from './grpc-connection.ts'
-import { bytesField, Fields } from './protobuf.ts'
+import { type KeyRange, WATCH } from './client.ts'
+import { type Endpoint, GrpcConnection } from './grpc-connection.ts'
+import { bytesField, Fields, numberField } from './protobuf.ts'
 
-const CONNECTIONS = 4
 const WAIT_MS_MAX = 60_000
 const CREATED = 3
 const CANCELED = 4
 const EVENT = 11
-
-interface Watched {
-  readonly key: Buffer
-  readonly end?: Buffer
-}
+const WITH_PREVIOUS_VALUE = numberField(6, 1)
 
 export class Watchers implements Receiver {
   readonly #connections: readonly GrpcConnection[]
   /** Of the last event of each stream. */
   readonly #revisions: number[] = []
-  readonly #plannedMs = new Map<number, number>()
-  readonly #delay = new Histogram()
   readonly #answer = new Fields()
   readonly #event = new Fields()
   #created = 0
   #events = 0
   #error: Error | undefined
 
-  constructor(port: number) {
-    this.#connections = Array.from({ length: CONNECTIONS }, () => new GrpcConnection(port))
+  constructor(endpoints: readonly Endpoint[]) {
+    this.#connections = endpoints.map((endpoint) => new GrpcConnection(endpoint))
   }
 
-  get events(): number {
-    return this.#events
-  }
-
-  get delayMs(): Percentiles {
-    return this.#delay.percentiles()
-  }
-
-  /** One stream for each list of watchers. Returns when the member has confirmed them all. */
-  async open(streams: readonly (readonly Watched[])[]): Promise<void> {
-    for (const [i, watchers] of streams.entries()) {
-      this.#revisions.push(0)
-      const send = this.#connections[i % CONNECTIONS]!.stream(WATCH, this, i)
-      for (const { key, end } of watchers) {
-        send(bytesField(1, bytesField(1, key), ...(end === undefined ? [] : [bytesField(2, end)])))
-      }
+  /** Spreads the watchers over the endpoints, and resolves when all are confirmed. */
+  async open(ranges: readonly KeyRange[]): Promise<void> {
+    for (const [i, { key, end }] of ranges.entries()) {
+      const send = this.#connections[i % this.#connections.length]!.stream(WATCH, this, i)
+      send(bytesField(1, bytesField(1, key), bytesField(2, end), WITH_PREVIOUS_VALUE))
     }
-    const count = streams.flat().length
-    await this.#until(() => this.#created >= count, `${count} watchers`)
+    await this.#until(() => this.#created >= ranges.length, `${ranges.length} watchers`)
   }
 
-  readonly onSend = (stamp: number, plannedMs: number): void => {
-    this.#plannedMs.set(stamp, plannedMs)
-  }
-
-  /** Returns when each stream has brought exactly so many events. */
-  async delivered(each: number): Promise<void> {
-    const count = each * this.#revisions.length
+  /** Resolves when the watchers have received `count` events in total. */
+  async delivered(count: number): Promise<void> {
     await this.#until(() => this.#events >= count, `${count} events`)
-    if (this.#events > count || new Set(this.#revisions).size > 1) {
-      throw new WrongResult(`the streams did not bring ${each} events each`)
-    }
+    if (this.#events > count)
+      throw new WrongResult(`the watchers received ${this.#events} events instead of ${count}`)
   }
 
   close(): void {
@@ -75,20 +49,15 @@ export class Watchers implements Receiver {
   }
 
   onMessage(stream: number, bytes: Buffer, start: number, end: number): void {
-    const nowMs = performance.now()
     const answer = this.#answer.open(bytes, start, end)
     for (let field = answer.next(); field !== 0; field = answer.next()) {
       if (field === CREATED) this.#created++
-      if (field === CANCELED) this.#error ??= new WrongResult('a watcher was canceled')
+      if (field === CANCELED) this.#error ??= new SpoiledRun('a watcher was canceled')
       if (field !== EVENT) continue
       const event = this.#event.open(bytes, answer.start, answer.end)
       const revision = event.find(2) ? event.enter().number(3) : 0
-      const stamp = event.find(5) ? bytes.readUInt32BE(event.start) : -1
-      const plannedMs = this.#plannedMs.get(stamp)
-      const last = this.#revisions[stream]!
-      if (plannedMs === undefined) this.#error ??= new WrongResult('an event belongs to no put')
-      else this.#delay.add(nowMs - plannedMs)
-      if (last !== 0 && revision !== last + 1) {
+      const last = this.#revisions[stream] ?? 0
+      if (revision <= last) {
         this.#error ??= new WrongResult(`a watch brought revision ${revision} after ${last}`)
       }
       this.#revisions[stream] = revision

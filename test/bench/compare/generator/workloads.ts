@@ -7,9 +7,9 @@ import { bytesField, Fields, numberField, revisionOf } from './protobuf.ts'
 
 export interface Workload {
   readonly path: string
-  /** The keys that it writes; each acknowledged call is one revision. */
-  readonly writes?: Keys
-  /** Makes `request` the next call, and returns a tag that no other call has. */
+  /** The keys that it writes. */
+  readonly writes?: readonly Keys[]
+  /** Sets `path` and `request` for the next call, and returns a tag that no other call has. */
   next(): number
   readonly request: Buffer
   /** Throws WrongResult. */
@@ -25,7 +25,7 @@ export function puts(keys: Keys): Workload {
   const fields = new Fields()
   return {
     path: PUT,
-    writes: keys,
+    writes: [keys],
     request,
     next() {
       const stamp = keys.nextStamp++
@@ -47,7 +47,7 @@ export function batches(keys: Keys, size: number): Workload {
   const fields = new Fields()
   return {
     path: TXN,
-    writes: keys,
+    writes: [keys],
     request,
     next() {
       for (let at = 0; at < request.length; at += operation.length) {
@@ -90,7 +90,7 @@ export function updates(keys: Keys): Workload {
   const fields = new Fields()
   return {
     path: TXN,
-    writes: keys,
+    writes: [keys],
     request,
     next() {
       for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
@@ -121,10 +121,9 @@ export function updates(keys: Keys): Workload {
   }
 }
 
-/** Single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
-export function reads(keys: Keys, options: { isSerializable: boolean }): Workload {
-  const serializable = options.isSerializable ? [numberField(7, 1)] : []
-  const request = Buffer.concat([bytesField(1, keys.key(0)), ...serializable])
+/** Linearizable reads of single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
+export function reads(keys: Keys): Workload {
+  const request = bytesField(1, keys.key(0))
   const revisions = keys.revisions.slice()
   const fields = new Fields()
   let count = 0
@@ -148,22 +147,58 @@ export function reads(keys: Keys, options: { isSerializable: boolean }): Workloa
   }
 }
 
-/** All keys in one answer. */
-export function lists(keys: Keys): Workload {
-  const { key, end: rangeEnd } = keys.range
+/** Lists the keys over and over. Each call reads the next page, at the current revision. */
+export function pages(keys: Keys, limit: number): Workload {
+  const request = Buffer.concat([
+    bytesField(1, keys.key(0)),
+    bytesField(2, keys.key(keys.count)),
+    numberField(3, limit),
+  ])
+  const firstIndex = (page: number) => (page % Math.ceil(keys.count / limit)) * limit
   const fields = new Fields()
   let count = 0
   return {
     path: RANGE,
-    request: Buffer.concat([bytesField(1, key), bytesField(2, rangeEnd)]),
-    next: () => count++,
-    check(_tag, bytes, start, end) {
+    request,
+    next() {
+      keys.patchKey(request, 2 + KEY_BYTES, firstIndex(count))
+      return count++
+    },
+    check(page, bytes, start, end) {
+      const expected = Math.min(limit, keys.count - firstIndex(page))
       let found = 0
       for (fields.open(bytes, start, end); fields.find(2); ) {
         if (fields.value > KEY_BYTES + keys.valueBytes) found++
       }
-      if (found !== keys.count)
-        throw new WrongResult(`a list has ${found} of ${keys.count} entries`)
+      if (found !== expected) throw new WrongResult(`a page has ${found} of ${expected} entries`)
+    },
+  }
+}
+
+/** Interleaves workloads evenly, each in proportion to its whole-number weight. */
+export function mixed(parts: readonly { workload: Workload; weight: number }[]): Workload {
+  const schedule = parts
+    .flatMap(({ weight }, part) =>
+      Array.from({ length: weight }, (_, i) => ({ part, position: (i + 0.5) / weight })),
+    )
+    .toSorted((a, b) => a.position - b.position)
+  let current = parts[0]!.workload
+  let count = 0
+  return {
+    writes: parts.flatMap(({ workload }) => workload.writes ?? []),
+    get path() {
+      return current.path
+    },
+    get request() {
+      return current.request
+    },
+    next() {
+      const { part } = schedule[count++ % schedule.length]!
+      current = parts[part]!.workload
+      return current.next() * parts.length + part
+    },
+    check(tag, bytes, start, end) {
+      parts[tag % parts.length]!.workload.check(Math.floor(tag / parts.length), bytes, start, end)
     },
   }
 }

@@ -1,63 +1,60 @@
-// The files of the report. New results replace those of the same measures and leave all others; page and charts follow from them.
+// Reads and writes the report. The results file has one line of JSON per measure, and a new result
+// replaces only its own line. The page and the chart are derived from that file.
 
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readTextFile } from '../../../../lib/text-file.ts'
 import { messageOf } from '../errors.ts'
-import { MEASURES } from '../measures.ts'
-import type { Results } from '../results.ts'
-import { growthChart } from './growth-chart.ts'
+import { MEASURES } from '../measures/catalog.ts'
+import { type Result, rowsOf } from '../results.ts'
+import { chart } from './chart.ts'
 import { page } from './page.ts'
-import { targetsChart } from './targets-chart.ts'
 
-const PAGE = 'benchmarks.md'
-const RESULTS = 'benchmarks/results.json'
+const RESULTS = 'benchmarks/results.jsonl'
 const FILE_BYTES_MAX = 64 * 1024 * 1024
 
-/** None where there is no file yet. Throws for one from which no page can be made. */
-export function readResults(folder: string): Results {
-  const path = join(folder, RESULTS)
-  if (!existsSync(path)) return {}
+/** Returns no results if the file is missing, and throws if no page can be made from it. */
+export function readResults(directory: string): readonly Result[] {
+  const path = join(directory, RESULTS)
+  if (!existsSync(path)) return []
   try {
-    const results = JSON.parse(readText(path)) as Results
-    page(results, '')
+    const lines = readTextFile(path, FILE_BYTES_MAX).match(/.+/g) ?? []
+    const results = lines.map((line) => JSON.parse(line) as Result)
+    renderReport(results)
     return results
   } catch (error) {
-    const cure = 'restore it, or delete it to begin anew'
-    throw new Error(`${path} holds no results (${messageOf(error)}): ${cure}`, { cause: error })
+    throw new Error(`${path} is invalid (${messageOf(error)}): restore or delete it`, {
+      cause: error,
+    })
   }
 }
 
-/** The text of each file, by its path in the folder. */
-export function renderReport(results: Results, pageBefore: string): Record<string, string> {
-  const ordered = Object.fromEntries(MEASURES.map(({ key }) => [key, results[key]]))
-  const json = JSON.stringify(ordered, shorten, 2)
-  // From the rounded figures, so that the same page can be made again from the file.
-  const kept = JSON.parse(json) as Results
+/** Returns the text of each file by its relative path. The last result of each measure counts. */
+export function renderReport(results: readonly Result[]): Record<string, string> {
+  const entries = MEASURES.flatMap((measure) => {
+    const result = results.findLast((each) => each.measure === measure.name)
+    return result === undefined ? [] : { measure, line: `${JSON.stringify(result, round)}\n` }
+  })
+  // The rows use the rounded figures, so that the file reproduces the same page.
+  const rows = entries.flatMap(({ measure, line }) => rowsOf(measure, JSON.parse(line) as Result))
   return {
-    [RESULTS]: `${json}\n`,
-    'benchmarks/targets.svg': targetsChart(kept),
-    'benchmarks/growth.svg': growthChart(kept),
-    [PAGE]: page(kept, pageBefore),
+    [RESULTS]: entries.map(({ line }) => line).join(''),
+    'benchmarks/chart.svg': chart(rows),
+    'benchmarks.md': page(rows),
   }
 }
 
-export function updateReport(folder: string, fresh: Results): void {
-  const pageBefore = existsSync(join(folder, PAGE)) ? readText(join(folder, PAGE)) : ''
-  const files = renderReport({ ...readResults(folder), ...fresh }, pageBefore)
-  mkdirSync(join(folder, 'benchmarks'), { recursive: true })
+export function updateReport(directory: string, fresh: readonly Result[]): void {
+  const files = renderReport([...readResults(directory), ...fresh])
+  mkdirSync(join(directory, 'benchmarks'), { recursive: true })
   for (const [name, content] of Object.entries(files)) {
-    const path = join(folder, name)
+    const path = join(directory, name)
     writeFileSync(`${path}.tmp`, content)
     renameSync(`${path}.tmp`, path)
   }
 }
 
-function shorten(_key: string, value: unknown): unknown {
+function round(_key: string, value: unknown): unknown {
   const isFraction = typeof value === 'number' && !Number.isInteger(value)
-  return isFraction ? Number(value.toPrecision(6)) : value
-}
-
-function readText(path: string): string {
-  return readTextFile(path, FILE_BYTES_MAX).replaceAll('\r\n', '\n')
+  return isFraction ? Number(value.toPrecision(4)) : value
 }

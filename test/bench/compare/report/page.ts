@@ -1,127 +1,144 @@
-// docs/benchmarks.md: the results, and the method by which they came about.
+// Generates docs/benchmarks.md from the results.
 
-import { OTHERS, TARGETS } from '../measures.ts'
-import type { Results } from '../results.ts'
-import {
-  circumstances,
-  growthTable,
-  loadsTable,
-  memoryTable,
-  tally,
-  targetsTable,
-} from './tables.ts'
+import { MEASURES } from '../measures/catalog.ts'
+import type { Result, Row, Sample } from '../results.ts'
+import { formatMedians, formatRatio } from './format.ts'
 
-/** From this heading to its end the page is written by hand. */
-export const NOTES_HEADING = '## What stands in the way'
+const OTHER_LOAD_CORES_MAX = 0.25
+
+const DESIGN_LIMITS = `Two differences follow from the design:
+
+* **Memory.** raftbase keeps every value and all uncompacted history [in memory](memory.md). etcd maps a file, whose
+  pages the kernel can reclaim. Resident memory includes such pages and anonymous memory does not.
+* **Cores.** A raftbase member serves requests on one thread, while etcd uses every core. Here all members and the load
+  generator share one machine, so CPU time per request decides most results. More cores favor etcd, and network latency
+  or slow disks narrow the differences.`
+
+const METHOD = `* **Clusters.** Each system runs three members on loopback, with fsync to one shared disk and a quota of 16 GiB. etcd
+  serves HTTP on a separate port, as it recommends for production. All other settings are the defaults. Mutual TLS covers
+  clients and peers, and is used in the rows that say so, in the Kubernetes mix and with kube-apiserver.
+* **Runs.** After a warm-up, the systems alternate in the order A B, B A. Throughput comes from a closed loop with 256
+  requests in flight on 4 connections to the leader (64 requests at 64 KiB, 16 at 1 MiB). A transaction is a
+  compare-and-swap. Latency comes from an open loop and counts from the planned send time. One put at a time means 250
+  puts of 256 B per second, after a minute at that rate.
+* **Compaction.** Timed write loads are compacted every 10 seconds, or twice if they last under 20 seconds. Kubernetes
+  compacts only every 5 minutes, and each compaction makes etcd scan its whole store.
+* **Checks.** The revision must grow by exactly the acknowledged writes, a sample is read back, and all members must end
+  with the same hash. A run with an unplanned election or a failed request is repeated, at most three times per measure.
+* **The Kubernetes mix** is synthetic and goes through all members: 45% updates of 500 B Leases, 30% updates of 2 to
+  20 KiB objects, 24.8% reads, and 0.2% list pages of 500 objects. Each write must reach two of 500 watchers.
+* **kube-apiserver** runs without its watch cache for pods, so that lists and watches reach the store.
+* **With 4 GiB of state** the systems run one after the other, so that they do not compete for memory. Each takes one
+  load as long as all its runs together, extended to span two snapshots, and then up to three restarts. Memory is the mean
+  per member right after the writes. A restart ends with the member's first linearizable read.
+* **Failover** is measured after a process crash, which closes the leader's connections. If the leader's machine goes
+  silent instead, both systems wait for the election timeout.`
 
 const COMMANDS = `\`\`\`sh
-make bench                          # everything; it first says how long that takes
-make bench ONLY=P1,P12              # these, in this order; the other results stay
-make bench ONLY=growth PAIRS=3 SECONDS=1 MINUTES=10
-npx node test/bench/compare/quick.ts put read --etcd     # one load, after make bundle; writes nothing
+make bench                                    # every measure, in about 80 minutes
+make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
+npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
 
-It needs Linux, and an \`etcd\` on the PATH or in \`ETCD\`; without one it measures raftbase alone. Members keep their data under
-\`TMPDIR\`, which must not be in memory. \`ONLY\` takes the names in the first column of any table here. \`MINUTES\` leaves out what would
-not end in time. \`npx node test/bench/compare/main.ts --help\` has the rest.`
+The benchmark needs Linux, and \`etcd\`, \`go\` and \`kube-apiserver\` on the PATH. \`ETCD\` can name another etcd binary;
+without any, raftbase is measured alone. \`TMPDIR\` must be on a disk. Allow 24 GiB of memory and 60 GiB of disk for the
+largest store.`
 
-const METHOD = `* **Clusters.** Three members of each system and the generator share one machine, over loopback, without TLS. Both systems run with
-  their defaults, raftbase with the flags for Node.js that its image has, and from [the bundle](performance.md#start) of the image and the npm
-  package, without a compile cache. Keys have 32 bytes, values 256 random ones. A megabyte is 2²⁰ bytes.
-* **Turns.** After a warm-up of each side the runs go A B, B A, A B. The other cluster is idle meanwhile, but not
-  frozen: it sends heartbeats, and after five idle seconds raftbase collects its garbage once, which can fall into a long run of etcd.
-* **Loads.** Unless a measure says otherwise, 4 connections to the leader carry 64 calls each, spread over 10,000 keys. History is
-  compacted between measures. Throughput comes from a closed loop. Latency comes from an open loop and counts from the planned
-  time of a call; with several calls in flight that includes up to a millisecond by which the generator's timer is late.
-* **The generator** speaks gRPC on plain sockets and sends no deadlines. Its CPU time stands beside each load, and includes its waits
-  for planned times.
-* **Checks.** After each load the revision has grown by exactly the acknowledged writes, and a sample is read back through each
-  member. After each measure all members have the same hash. Reads are checked for key, revision and length, watches for every
-  revision in order. A wrong answer ends the measure without a figure.
-* **Thrown away** is a pair with an election, or with a failed call where none should fail. It is made again and listed above.
-* **Costs.** CPU time is the kernel's count, and runs until the members are quiet again. Flushes of the log are the members' own
-  count. Bytes and flushes of the disk are those of the whole device, with the journal and whatever else the machine writes. Where
-  the file system names no device, the bytes are those that the members made dirty.
+const distinct = <T>(values: readonly T[]) => [...new Set(values)]
+const code = (name: string) => `\`${name}\``
 
-| Measure | How |
-| --- | --- |
-| P2, P18 | The runs of P1. A snapshot falls into only some runs, so the verdict takes the worse of the median and the total of all runs |
-| P3, P6 | 250 calls a second |
-| P4 | Both systems get half of what etcd did in P1 |
-| P8 | One list at a time; keys and values count |
-| P9 | If the key has the revision last seen, put it, else read it. Every comparison holds |
-| P10, P11 | 200 puts a second go to the leader. Each reaches 200 streams on 4 connections to a follower, whose whole CPU time counts. The delay runs from the planned time of the put |
-| P12, P13 | A follower is offered 200 puts a second. P12 ends when a put that was planned after the kill is acknowledged. P13 counts a call until it ends, with an error too. etcd answers what it had passed on to the dead leader only at its own timeout of 7 s; a client with a shorter deadline would give up sooner |
-| P14 | From starting the three processes to the first put that any of them acknowledges |
-| P15, restarts | A follower is stopped with SIGTERM. The time runs from its start to a linearizable read through it |
-| P16, P17 | The mean of the members of a fresh cluster, 8 s after the last write. The last 100,000 keys come in single puts, any before them 16 at a time |
-| P19 | 100,000 values of 10,000 bytes, with the quota raised on both sides. 55 % are overwritten, which makes raftbase write a snapshot of its own; a client reads a snapshot from the leader; the history is compacted. The figure is the longest gap between answers to 500 small puts a second meanwhile |
-| P20 | Each system is offered three times the peak that it showed just before, for twice as long, with at most 16,384 calls in flight. Every acknowledged put counts, however late. The peak is that of 256 calls in flight, so a share can exceed 100 % |
-| idle-watchers, unmatched | The leader has the watchers, 100 on a stream, each for a key that nobody writes |
-| history | 300 puts and 300 reads a second on 5,000 keys for 11 minutes, with 5 minutes of history kept and no memory limit. Both systems run at the same time, once |
-| watchers | As P10, with at most 40,000 events a second |
-| values, connections, load | 1,000 keys for the values; 256 calls in flight on any number of connections; refusals are allowed under load |
+/** Returns the fewest snapshots that the leader saved during a write load, if there was one. */
+function fewestSnapshots(samples: readonly Sample[]): readonly number[] {
+  const members = samples.flatMap(({ run }) => (run && run.compactions > 0 ? run.members : []))
+  const counts = members.filter(({ isLeader }) => isLeader).map(({ snapshots }) => snapshots)
+  return counts.length === 0 ? [] : [Math.min(...counts)]
+}
 
-**What this does not show.** Loopback has no delay and the members share one disk, so CPU time decides more than it does in a real
-cluster. etcd spreads a member's work over all cores and raftbase over few: a machine with more cores favours etcd. Runs of seconds
-say nothing about days.`
+function table(rows: readonly Row[]): string {
+  const head = ['Measure', 'raftbase', 'etcd', 'Times better (range)', 'Snapshots']
+  const body = rows.map((row, i) => {
+    const [ours, theirs = ''] = formatMedians(row)
+    const snapshots =
+      rows[i - 1]?.result === row.result ? [] : row.result.samples.flatMap(fewestSnapshots)
+    return [row.title, ours, theirs, formatRatio(row), snapshots.join(' / ')]
+  })
+  return [head, head.map(() => '---'), ...body]
+    .map((cells) => `| ${cells.join(' | ')} |`)
+    .join('\n')
+}
 
-const NO_NOTES = `${NOTES_HEADING}\n\nNo profile is recorded yet.\n`
+function whereEtcdIsAhead(rows: readonly Row[]): string {
+  const behind = rows.filter(({ ratio }) => ratio !== undefined && ratio.median < 1)
+  if (behind.length === 0) return 'No row of the table has etcd ahead.'
+  const items = behind.map((row) => {
+    const [ours, theirs] = formatMedians(row)
+    const overlap = row.ratio!.max > 1 ? ' raftbase was ahead in some pairs.' : ''
+    return `* ${row.title}: etcd ${theirs}, raftbase ${ours}.${overlap}`
+  })
+  return items.join('\n')
+}
 
-/** Keeps the handwritten end of the page as it was `before`. */
-export function page(results: Results, before: string): string {
-  const notesAt = before.indexOf(`\n${NOTES_HEADING}`)
+function conditionsOf(result: Result): readonly string[] {
+  const { machine, systems, pairs, seconds, scale, spoiled } = result
+  const spoiledSystems = distinct(spoiled.map((reason) => reason.split(':', 1)[0])).join(' and ')
+  return [
+    `Machine: ${machine}`,
+    `Versions: ${systems.join('; ')}`,
+    `Pairs of runs: ${pairs}, with loads of ${seconds} s`,
+    ...(scale < 1 ? [`Stores were shrunk to ${scale} of the stated size`] : []),
+    ...(result.otherLoadCores > OTHER_LOAD_CORES_MAX
+      ? [`Other programs used more than ${OTHER_LOAD_CORES_MAX} cores`]
+      : []),
+    ...(spoiled.length > 0 ? [`Repeated runs of ${spoiledSystems}: ${spoiled.length}`] : []),
+  ]
+}
+
+/** Lists each condition once, and names its measures unless it holds for all of them. */
+function conditions(results: readonly Result[]): string {
+  const items = distinct(results.flatMap(conditionsOf)).map((condition) => {
+    const names = results
+      .filter((result) => conditionsOf(result).includes(condition))
+      .map(({ measure }) => code(measure))
+    return names.length === results.length ? condition : `${condition} (${names.join(', ')})`
+  })
+  const missing = MEASURES.filter(({ name }) => !results.some(({ measure }) => measure === name))
+  if (missing.length > 0)
+    items.push(`Not measured: ${missing.map(({ name }) => code(name)).join(', ')}`)
+  return items.map((item) => `* ${item}.`).join('\n')
+}
+
+export function page(rows: readonly Row[]): string {
   return `# Benchmarks
 
-<!-- make bench writes this page, except for its last section. -->
+<!-- make bench generates this page from test/bench/compare/report/page.ts. -->
 
-raftbase and etcd on one machine, in turns, under the same load. Each target bounds raftbase's figure divided by etcd's in the same
-pair of runs: *ship* is the least that is acceptable, *goal* what is aimed at. "Measured" is the median of the pairs, with their
-range. [results.json](benchmarks/results.json) has every run, [performance.md](performance.md) the figures of raftbase's parts and
-of the operator.
+This page compares raftbase with etcd on the same machine under the same loads, to help you choose between them. Rely on
+the ratios rather than the absolute figures. [Performance](performance.md) covers raftbase by itself.
 
-![How many times better than etcd raftbase is in each measure; the table below has the figures](benchmarks/targets.svg)
+![The ratios of the table below as a bar chart](benchmarks/chart.svg)
 
-${tally(results)}
+${table(rows)}
 
-## Targets
+Figures are medians. "Times better" is the median ratio within a pair of runs; above 1, raftbase is ahead. "Snapshots" is
+the fewest that the leader saved in one run (raftbase / etcd). The [raw results](benchmarks/results.jsonl) have the dates,
+the commits, and each load's percentiles, CPU time, memory, disk writes and fsync counts.
 
-${targetsTable(TARGETS, results)}
+## Where etcd is ahead
 
-A target with a unit bounds raftbase's own figure.
+${whereEtcdIsAhead(rows)}
 
-${targetsTable(OTHERS, results)}
-
-## Growth
-
-![Both systems as keys, values, watchers, connections, members and load grow; the table below has the figures](benchmarks/growth.svg)
-
-${growthTable(results)}
-
-## What the loads cost
-
-Medians of the runs. Flushes of the log are those of all members together.
-
-${loadsTable(results)}
-
-## Memory
-
-etcd maps its database file, and those pages count as resident although the kernel can take them back. raftbase gives free memory
-back within the rest of 8 s; etcd's runtime may take minutes. So the figures stand here also without files, and before the rest.
-
-${memoryTable(results)}
-
-## When and where
-
-${circumstances(results)}
-
-## Running it
-
-${COMMANDS}
+${DESIGN_LIMITS}
 
 ## Method
 
 ${METHOD}
 
-${notesAt < 0 ? NO_NOTES : before.slice(notesAt + 1)}`
+The results were measured under these conditions:
+
+${conditions(distinct(rows.map(({ result }) => result)))}
+
+## Running it
+
+${COMMANDS}
+`
 }

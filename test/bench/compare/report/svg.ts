@@ -1,16 +1,15 @@
 // The elements and colours of the charts. A chart follows the reader's light or dark scheme, and brings its own background so
 // that it stays legible on a page of the other kind.
 
-const LIGHT = `--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d8dee4;--good:#0969da;--half:#9a6700;--bad:#cf222e;--band:#f6f8fa`
-const DARK = `--paper:#0d1117;--ink:#e6edf3;--faint:#9198a1;--grid:#30363d;--good:#4493f8;--half:#d29922;--bad:#ff7b72;--band:#151b23`
+const LIGHT = `--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d8dee4;--good:#0969da;--bad:#cf222e`
+const DARK = `--paper:#0d1117;--ink:#e6edf3;--faint:#9198a1;--grid:#30363d;--good:#4493f8;--bad:#ff7b72`
 
 const STYLE = `svg{${LIGHT};color:var(--ink);font:13px system-ui,sans-serif}
 @media (prefers-color-scheme:dark){svg{${DARK}}}
-text,circle,rect,polygon{fill:currentColor}
-line,polyline{stroke:currentColor;fill:none}
-${['paper', 'ink', 'faint', 'grid', 'good', 'half', 'bad', 'band'].map((name) => `.${name}{color:var(--${name})}`).join('')}
-.title{font-size:16px;font-weight:600}.strong{font-weight:600}.small{font-size:11px}
-.hollow{fill:var(--paper);stroke:currentColor;stroke-width:1.3}`
+text,rect{fill:currentColor}
+line{stroke:currentColor;fill:none}
+${['paper', 'ink', 'faint', 'grid', 'good', 'bad'].map((name) => `.${name}{color:var(--${name})}`).join('')}
+.title{font-size:16px;font-weight:600}.strong{font-weight:600}`
 
 type Attributes = Readonly<Record<string, string | number>>
 

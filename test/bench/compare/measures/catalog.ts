@@ -1,0 +1,21 @@
+// Lists every measure, in the order of the table.
+
+import { API_SERVER } from './api-server.ts'
+import type { Measure } from './bench.ts'
+import { GO_CLIENT } from './go-client.ts'
+import { LARGE_STORE } from './large-store.ts'
+import { FAILOVER, SMALL_STORE } from './lifecycle.ts'
+import { MIX, MIX_LATENCY } from './mix.ts'
+import { LONE_PUT, THROUGHPUTS } from './uniform.ts'
+
+export const MEASURES: readonly Measure[] = [
+  ...THROUGHPUTS,
+  GO_CLIENT,
+  LONE_PUT,
+  MIX,
+  MIX_LATENCY,
+  API_SERVER,
+  LARGE_STORE,
+  FAILOVER,
+  SMALL_STORE,
+]
