@@ -39,6 +39,9 @@ class Store {
   losesWrites = false
   /** Of every answer. */
   status = OK
+  /** Every nth request is rejected as overload. */
+  shedsEvery = Infinity
+  requests = 0
 
   answer(path: string, request: Buffer): Uint8Array {
     if (path === PUT)
@@ -84,6 +87,13 @@ async function serve() {
     const chunks: Buffer[] = []
     stream.on('data', (chunk: Buffer) => chunks.push(chunk))
     stream.on('end', () => {
+      if (++store.requests % store.shedsEvery === 0) {
+        stream.respond(
+          { 'grpc-status': 8, 'grpc-message': 'etcdserver: too many requests' },
+          { endStream: true },
+        )
+        return
+      }
       if (store.status !== OK) {
         stream.respond({ 'grpc-status': store.status, 'grpc-message': 'no' }, { endStream: true })
         return
@@ -125,18 +135,21 @@ describe('a load', () => {
     await keys.readBack(client)
   })
 
-  test('mixes workloads by weight, and lets each check its own responses', async () => {
-    const { client, run } = await serve()
+  test('mixes workloads by weight, and retries the calls that the server sheds', async () => {
+    const { store, client, run } = await serve()
+    store.shedsEvery = 3
     const small = new Keys({ name: 'a', count: 20 })
     const large = new Keys({ name: 'b', count: 20, valueBytes: 20_480 })
-    await run(
+    const load = await run(
       mixed([
         { workload: updates(small), weight: 4 },
-        { workload: puts(large), weight: 1 },
+        { workload: batches(large, 2), weight: 1 },
       ]),
       50,
     )
-    expect([small.acknowledgedWrites, large.acknowledgedWrites]).toEqual([40, 10])
+    expect([small.acknowledgedWrites, large.acknowledgedWrites]).toEqual([40, 20])
+    expect([load.retries, store.entries.size]).toEqual([24, 40])
+    store.shedsEvery = Infinity
     for (const keys of [small, large]) await keys.readBack(client)
   })
 

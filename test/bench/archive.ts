@@ -47,8 +47,8 @@ function whole(name: 'seconds' | 'pairs' | 'megabytes'): number {
 
 function randomPuts({ count = 10_000, valueBytes = 256 } = {}): Workload {
   const plain = puts(new Keys({ name: 'put', count, valueBytes }))
-  const next = (): number => {
-    const stamp = plain.next()
+  const next = (retried?: number): number => {
+    const stamp = plain.next(retried)
     const from = (stamp * valueBytes) % (NOISE.length - valueBytes)
     NOISE.copy(plain.request, plain.request.length - valueBytes, from)
     return stamp

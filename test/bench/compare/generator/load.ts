@@ -10,6 +10,10 @@ import type { Workload } from './workloads.ts'
 const SILENCE_MS_MAX = 30_000
 /** Timers are good to a millisecond, a sleeping thread to about this; the rest of a wait is spent looking at the clock. */
 const SPIN_MS = 0.25
+/** Both systems shed load with this message. Such a call is retried, and its latency keeps running. */
+const OVERLOADED = 'etcdserver: too many requests'
+const RETRY_DELAY_MS = 10
+const RETRYING_MS_MAX = 30_000
 
 export interface LoadOptions {
   readonly channels: readonly Channel[]
@@ -30,6 +34,8 @@ export interface LoadResult {
   /** From the first call to the end of the last. */
   readonly seconds: number
   readonly acknowledged: number
+  /** How often a call was sent again after the server had shed it. */
+  readonly retries: number
   /** Certainly without effect. */
   readonly refused: number
   /** Failed in another way. */
@@ -67,6 +73,7 @@ class Load implements Receiver {
   #sent = 0
   #ended = 0
   #acknowledged = 0
+  #retries = 0
   #refused = 0
   #firstFailure: string | undefined
   #error: Error | undefined
@@ -101,6 +108,7 @@ class Load implements Receiver {
     return {
       seconds: (performance.now() - this.#startMs) / 1000,
       acknowledged: this.#acknowledged,
+      retries: this.#retries,
       refused: this.#refused,
       unknown: this.#ended - this.#acknowledged - this.#refused,
       firstFailure: this.#firstFailure,
@@ -123,6 +131,10 @@ class Load implements Receiver {
   onEnd(index: number, status: number, message: string): void {
     const slot = this.#slots[index]!
     const nowMs = performance.now()
+    if (message === OVERLOADED && nowMs - slot.plannedMs < RETRYING_MS_MAX) {
+      this.#retryLater(index)
+      return
+    }
     this.#free[this.#ended++ % this.#free.length] = index
     this.#latency.add(nowMs - slot.plannedMs)
     if (status === OK) {
@@ -136,6 +148,16 @@ class Load implements Receiver {
       this.#firstFailure ??= `status ${status}: ${message}`
     }
     this.#advance(nowMs)
+  }
+
+  #retryLater(index: number): void {
+    const { workload } = this.#options
+    const { channel, tag } = this.#slots[index]!
+    this.#retries++
+    setTimeout(() => {
+      workload.next(tag)
+      channel.call(workload.path, workload.request, this, index)
+    }, RETRY_DELAY_MS)
   }
 
   #abort(error: Error): void {

@@ -9,8 +9,8 @@ export interface Workload {
   readonly path: string
   /** The keys that it writes. */
   readonly writes?: readonly Keys[]
-  /** Sets `path` and `request` for the next call, and returns a tag that no other call has. */
-  next(): number
+  /** Sets `path` and `request` for a new call, or for the `retried` one, and returns its unique tag. */
+  next(retried?: number): number
   readonly request: Buffer
   /** Throws WrongResult. */
   check(tag: number, bytes: Buffer, start: number, end: number): void
@@ -27,8 +27,7 @@ export function puts(keys: Keys): Workload {
     path: PUT,
     writes: [keys],
     request,
-    next() {
-      const stamp = keys.nextStamp++
+    next(stamp = keys.nextStamp++) {
       keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(stamp))
       request.writeUInt32BE(stamp, request.length - keys.valueBytes)
       return stamp
@@ -49,13 +48,13 @@ export function batches(keys: Keys, size: number): Workload {
     path: TXN,
     writes: [keys],
     request,
-    next() {
-      for (let at = 0; at < request.length; at += operation.length) {
-        const stamp = keys.nextStamp++
+    next(first = keys.nextStamp) {
+      keys.nextStamp = Math.max(keys.nextStamp, first + size)
+      for (let at = 0, stamp = first; at < request.length; at += operation.length, stamp++) {
         keys.patchKey(request, at + keyEnd, keys.indexOf(stamp))
         request.writeUInt32BE(stamp, at + operation.length - keys.valueBytes)
       }
-      return keys.nextStamp - size
+      return first
     },
     check(first, bytes, start, end) {
       const revision = revisionOf(fields.open(bytes, start, end))
@@ -87,17 +86,18 @@ export function updates(keys: Keys): Workload {
   const comparedEnd = compare.length - modRevision.length
   const putEnd = compare.length + success.indexOf(key) + KEY_BYTES
   const isUnderWay = new Uint8Array(keys.count)
+  const nextIdleStamp = () => {
+    for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
+      if (++skipped > keys.count) throw new SpoiledRun('each key has an update under way or failed')
+    }
+    return keys.nextStamp++
+  }
   const fields = new Fields()
   return {
     path: TXN,
     writes: [keys],
     request,
-    next() {
-      for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
-        if (++skipped > keys.count)
-          throw new SpoiledRun('each key has an update under way or failed')
-      }
-      const stamp = keys.nextStamp++
+    next(stamp = nextIdleStamp()) {
       const index = keys.indexOf(stamp)
       isUnderWay[index] = 1
       keys.patchKey(request, comparedEnd, index)
@@ -130,9 +130,9 @@ export function reads(keys: Keys): Workload {
   return {
     path: RANGE,
     request,
-    next() {
-      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(count))
-      return count++
+    next(tag = count++) {
+      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(tag))
+      return tag
     },
     check(tag, bytes, start, end) {
       const index = keys.indexOf(tag)
@@ -160,9 +160,9 @@ export function pages(keys: Keys, limit: number): Workload {
   return {
     path: RANGE,
     request,
-    next() {
-      keys.patchKey(request, 2 + KEY_BYTES, firstIndex(count))
-      return count++
+    next(tag = count++) {
+      keys.patchKey(request, 2 + KEY_BYTES, firstIndex(tag))
+      return tag
     },
     check(page, bytes, start, end) {
       const expected = Math.min(limit, keys.count - firstIndex(page))
@@ -192,10 +192,12 @@ export function mixed(parts: readonly { workload: Workload; weight: number }[]):
     get request() {
       return current.request
     },
-    next() {
-      const { part } = schedule[count++ % schedule.length]!
+    next(retried) {
+      const isNew = retried === undefined
+      const part = isNew ? schedule[count++ % schedule.length]!.part : retried % parts.length
       current = parts[part]!.workload
-      return current.next() * parts.length + part
+      const tag = isNew ? current.next() : current.next(Math.floor(retried / parts.length))
+      return tag * parts.length + part
     },
     check(tag, bytes, start, end) {
       parts[tag % parts.length]!.workload.check(Math.floor(tag / parts.length), bytes, start, end)

@@ -37,7 +37,7 @@ async function createPods(api: ApiServer, count: number): Promise<void> {
       await api.must('POST', PODS, { body: { metadata: { name: `pod-${i}` }, spec: POD_SPEC } })
     }
   })
-  // No writer may still be running when a failed run is repeated.
+  // No writer may still be running when a spoiled run is repeated.
   await Promise.allSettled(writers)
   await Promise.all(writers)
 }

@@ -41,6 +41,7 @@ export function describeRun(run: Run): string {
     `disk ${formatNumber(bytes / run.acknowledged)} B`,
     `${each(({ logFlushes }) => logFlushes)} fsyncs`,
     `${each(({ snapshots }) => snapshots)} snapshots`,
+    `${run.retries} retries`,
     `${run.compactions} compactions`,
     `${each(({ residentMb }) => residentMb)} MiB`,
   ].join('; ')

@@ -25,6 +25,7 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   compacts only every 5 minutes, and each compaction makes etcd scan its whole store.
 * **Checks.** The revision must grow by exactly the acknowledged writes, a sample is read back, and all members must end
   with the same hash. A run with an unplanned election or a failed request is repeated, at most three times per measure.
+  A request that is rejected as overload is retried after 10 ms, and the wait counts toward its latency.
 * **The Kubernetes mix** is synthetic and goes through all members: 45% updates of 500 B Leases, 30% updates of 2 to
   20 KiB objects, 24.8% reads, and 0.2% list pages of 500 objects. Each write must reach two of 500 watchers.
 * **kube-apiserver** runs without its watch cache for pods, so that lists and watches reach the store.
@@ -85,6 +86,9 @@ function conditionsOf(result: Result): readonly string[] {
     `Machine: ${machine}`,
     `Versions: ${systems.join('; ')}`,
     `Pairs of runs: ${pairs}, with loads of ${seconds} s`,
+    ...['raftbase', 'etcd']
+      .filter((_, side) => result.samples[side]?.some(({ run }) => (run?.retries ?? 0) > 0))
+      .map((name) => `${name} rejected some requests as overload`),
     ...(scale < 1 ? [`Stores were shrunk to ${scale} of the stated size`] : []),
     ...(result.otherLoadCores > OTHER_LOAD_CORES_MAX
       ? [`Other programs used more than ${OTHER_LOAD_CORES_MAX} cores`]

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -32,6 +33,7 @@ type writer struct {
 	key       string
 	value     [valueBytes]byte
 	latencies []time.Duration
+	retries   int
 	failure   error
 }
 
@@ -41,10 +43,21 @@ func (w *writer) run(ctx context.Context, id int, end time.Time) {
 		w.key = fmt.Sprintf("go-%029d", id*keysPerWriter+n%keysPerWriter)
 		binary.BigEndian.PutUint32(w.value[:], uint32(n))
 		start := time.Now()
-		if _, w.failure = w.client.Put(ctx, w.key, string(w.value[:])); w.failure != nil {
+		if w.failure = w.put(ctx); w.failure != nil {
 			return
 		}
 		w.latencies = append(w.latencies, time.Since(start))
+	}
+}
+
+// put retries while the server sheds load, until the context expires.
+func (w *writer) put(ctx context.Context) error {
+	for ; ; w.retries++ {
+		_, err := w.client.Put(ctx, w.key, string(w.value[:]))
+		if err == nil || !strings.Contains(err.Error(), "too many requests") {
+			return err
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -84,9 +97,10 @@ func main() {
 	must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 
 	var latencies []time.Duration
-	failures := 0
+	failures, retries := 0, 0
 	for _, w := range writers {
 		latencies = append(latencies, w.latencies...)
+		retries += w.retries
 		if w.failure == nil {
 			w.readBack(ctx)
 		} else if failures++; failures == 1 {
@@ -101,6 +115,7 @@ func main() {
 		return latencies[int(quantile*float64(len(latencies)-1))].Seconds() * 1000
 	}
 	result["acknowledged"] = len(latencies)
+	result["retries"] = retries
 	result["unknown"] = failures
 	result["latencyMs"] = map[string]float64{"p50": at(0.5), "p90": at(0.9), "p99": at(0.99), "p999": at(0.999), "max": at(1)}
 	result["generatorCpuUsPerCall"] = float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000 / float64(len(latencies))
