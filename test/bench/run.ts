@@ -20,7 +20,6 @@ const ALL = [
   'save',
   'large-store',
   'archive',
-  'kubernetes',
   'operator',
 ]
 

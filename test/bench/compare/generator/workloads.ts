@@ -7,10 +7,10 @@ import { bytesField, Fields, numberField, revisionOf } from './protobuf.ts'
 
 export interface Workload {
   readonly path: string
-  /** The keys that it writes; each acknowledged call is one revision. */
-  readonly writes?: Keys
-  /** Makes `request` the next call, and returns a tag that no other call has. */
-  next(): number
+  /** The keys that it writes. */
+  readonly writes?: readonly Keys[]
+  /** Sets `path` and `request` for a new call, or for the `retried` one, and returns its unique tag. */
+  next(retried?: number): number
   readonly request: Buffer
   /** Throws WrongResult. */
   check(tag: number, bytes: Buffer, start: number, end: number): void
@@ -25,10 +25,9 @@ export function puts(keys: Keys): Workload {
   const fields = new Fields()
   return {
     path: PUT,
-    writes: keys,
+    writes: [keys],
     request,
-    next() {
-      const stamp = keys.nextStamp++
+    next(stamp = keys.nextStamp++) {
       keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(stamp))
       request.writeUInt32BE(stamp, request.length - keys.valueBytes)
       return stamp
@@ -47,15 +46,15 @@ export function batches(keys: Keys, size: number): Workload {
   const fields = new Fields()
   return {
     path: TXN,
-    writes: keys,
+    writes: [keys],
     request,
-    next() {
-      for (let at = 0; at < request.length; at += operation.length) {
-        const stamp = keys.nextStamp++
+    next(first = keys.nextStamp) {
+      keys.nextStamp = Math.max(keys.nextStamp, first + size)
+      for (let at = 0, stamp = first; at < request.length; at += operation.length, stamp++) {
         keys.patchKey(request, at + keyEnd, keys.indexOf(stamp))
         request.writeUInt32BE(stamp, at + operation.length - keys.valueBytes)
       }
-      return keys.nextStamp - size
+      return first
     },
     check(first, bytes, start, end) {
       const revision = revisionOf(fields.open(bytes, start, end))
@@ -87,17 +86,18 @@ export function updates(keys: Keys): Workload {
   const comparedEnd = compare.length - modRevision.length
   const putEnd = compare.length + success.indexOf(key) + KEY_BYTES
   const isUnderWay = new Uint8Array(keys.count)
+  const nextIdleStamp = () => {
+    for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
+      if (++skipped > keys.count) throw new SpoiledRun('each key has an update under way or failed')
+    }
+    return keys.nextStamp++
+  }
   const fields = new Fields()
   return {
     path: TXN,
-    writes: keys,
+    writes: [keys],
     request,
-    next() {
-      for (let skipped = 0; isUnderWay[keys.indexOf(keys.nextStamp)] === 1; keys.nextStamp++) {
-        if (++skipped > keys.count)
-          throw new SpoiledRun('each key has an update under way or failed')
-      }
-      const stamp = keys.nextStamp++
+    next(stamp = nextIdleStamp()) {
       const index = keys.indexOf(stamp)
       isUnderWay[index] = 1
       keys.patchKey(request, comparedEnd, index)
@@ -121,19 +121,18 @@ export function updates(keys: Keys): Workload {
   }
 }
 
-/** Single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
-export function reads(keys: Keys, options: { isSerializable: boolean }): Workload {
-  const serializable = options.isSerializable ? [numberField(7, 1)] : []
-  const request = Buffer.concat([bytesField(1, keys.key(0)), ...serializable])
+/** Linearizable reads of single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
+export function reads(keys: Keys): Workload {
+  const request = bytesField(1, keys.key(0))
   const revisions = keys.revisions.slice()
   const fields = new Fields()
   let count = 0
   return {
     path: RANGE,
     request,
-    next() {
-      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(count))
-      return count++
+    next(tag = count++) {
+      keys.patchKey(request, 2 + KEY_BYTES, keys.indexOf(tag))
+      return tag
     },
     check(tag, bytes, start, end) {
       const index = keys.indexOf(tag)
@@ -148,22 +147,60 @@ export function reads(keys: Keys, options: { isSerializable: boolean }): Workloa
   }
 }
 
-/** All keys in one answer. */
-export function lists(keys: Keys): Workload {
-  const { key, end: rangeEnd } = keys.range
+/** Lists the keys over and over. Each call reads the next page, at the current revision. */
+export function pages(keys: Keys, limit: number): Workload {
+  const request = Buffer.concat([
+    bytesField(1, keys.key(0)),
+    bytesField(2, keys.key(keys.count)),
+    numberField(3, limit),
+  ])
+  const firstIndex = (page: number) => (page % Math.ceil(keys.count / limit)) * limit
   const fields = new Fields()
   let count = 0
   return {
     path: RANGE,
-    request: Buffer.concat([bytesField(1, key), bytesField(2, rangeEnd)]),
-    next: () => count++,
-    check(_tag, bytes, start, end) {
+    request,
+    next(tag = count++) {
+      keys.patchKey(request, 2 + KEY_BYTES, firstIndex(tag))
+      return tag
+    },
+    check(page, bytes, start, end) {
+      const expected = Math.min(limit, keys.count - firstIndex(page))
       let found = 0
       for (fields.open(bytes, start, end); fields.find(2); ) {
         if (fields.value > KEY_BYTES + keys.valueBytes) found++
       }
-      if (found !== keys.count)
-        throw new WrongResult(`a list has ${found} of ${keys.count} entries`)
+      if (found !== expected) throw new WrongResult(`a page has ${found} of ${expected} entries`)
+    },
+  }
+}
+
+/** Interleaves workloads evenly, each in proportion to its whole-number weight. */
+export function mixed(parts: readonly { workload: Workload; weight: number }[]): Workload {
+  const schedule = parts
+    .flatMap(({ weight }, part) =>
+      Array.from({ length: weight }, (_, i) => ({ part, position: (i + 0.5) / weight })),
+    )
+    .toSorted((a, b) => a.position - b.position)
+  let current = parts[0]!.workload
+  let count = 0
+  return {
+    writes: parts.flatMap(({ workload }) => workload.writes ?? []),
+    get path() {
+      return current.path
+    },
+    get request() {
+      return current.request
+    },
+    next(retried) {
+      const isNew = retried === undefined
+      const part = isNew ? schedule[count++ % schedule.length]!.part : retried % parts.length
+      current = parts[part]!.workload
+      const tag = isNew ? current.next() : current.next(Math.floor(retried / parts.length))
+      return tag * parts.length + part
+    },
+    check(tag, bytes, start, end) {
+      parts[tag % parts.length]!.workload.check(Math.floor(tag / parts.length), bytes, start, end)
     },
   }
 }
