@@ -8,6 +8,7 @@ const FLAGS = [
   '--no-parallel-scavenge',
   '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
+  '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ]
 const ENTRY = '/app/member/src/entry.js'

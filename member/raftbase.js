@@ -15,6 +15,7 @@ const NODE_FLAGS = [
   '--no-parallel-scavenge',
   '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
+  '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ]
 const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MIN

@@ -1,16 +1,36 @@
-// When garbage is collected because of the memory limit.
+// When garbage is collected ahead of V8's own schedule. Sizes are in MiB.
 
 import { expect, test } from 'vitest'
 import { collectUnderPressure } from '../../member/src/boot/pressure-collection.ts'
 import { ManualTimers } from '../support/manual-timers.ts'
 
-test('garbage is collected near the limit only, and not again until more is allocated', () => {
+const MIB = 1024 * 1024
+
+/** Lets a process grow through `sizes`, and returns those at which it collected. */
+function collectedAt(sizes: readonly number[], { limit = Infinity, heap = 20 } = {}): number[] {
   const timers = new ManualTimers()
-  const collectedAt: number[] = []
-  let bytes = 0
-  const size = (): number => bytes
-  const collect = (): void => void collectedAt.push(bytes)
-  collectUnderPressure(timers, { residentBytes: size, allocatedBytes: size, collect }, 1000)
-  for (bytes of [100, 600, 750, 760, 850]) timers.advance(100)
-  expect(collectedAt).toEqual([750, 850])
+  const collected: number[] = []
+  let size = 0
+  const memory = {
+    residentBytes: () => size * MIB,
+    allocatedBytes: () => size * MIB,
+    heapBytes: () => heap * MIB,
+    collect: () => void collected.push(size),
+  }
+  collectUnderPressure(timers, memory, limit * MIB)
+  for (size of sizes) timers.advance(100)
+  return collected
+}
+
+test('garbage is collected near the limit, and not again until more is allocated', () => {
+  expect(collectedAt([20, 120, 150, 152, 170], { limit: 200 })).toEqual([150, 170])
+})
+
+test('without a limit, garbage stays below 256 MiB or an eighth of the memory', () => {
+  expect(collectedAt([100, 350, 360, 400])).toEqual([360])
+  expect(collectedAt([8000, 8900, 9000])).toEqual([9000])
+})
+
+test('a large heap, whose pause would be long, is collected only near the limit', () => {
+  expect(collectedAt([1000, 2000, 3000], { limit: 4000, heap: 500 })).toEqual([3000])
 })

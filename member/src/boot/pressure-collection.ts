@@ -1,19 +1,27 @@
-// Collects garbage when the process nears its memory limit. V8 does not compare buffers with that
-// limit, so large requests and replaced states would otherwise stay until the kernel kills it.
+// Bounds the garbage in buffers. V8 lets buffers double between two full collections, which for a
+// large state is gigabytes. It does not compare them with the memory limit either, so large requests
+// and replaced states would stay until the kernel kills the process.
 
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 
 const PERIOD_MS = 10
-/** Nothing is collected while the resident memory is below this share of the limit. */
+/** The process is under pressure once its resident memory reaches this share of the limit. */
 const PRESSURE_SHARE = 0.7
-/** This share of the limit must have been allocated since the last collection. */
+/** Under pressure, it collects whenever this share of the limit has been allocated. */
 const GROWTH_SHARE = 1 / 16
+/** Otherwise it tolerates this much garbage, or this share of its live memory if that is more. */
+const GARBAGE_BYTES = 256 * 1024 * 1024
+const GARBAGE_SHARE = 1 / 8
+/** The pause grows with the heap. Above this size it is only worth it under pressure. */
+const QUICK_HEAP_BYTES = 128 * 1024 * 1024
 
 interface Memory {
   readonly residentBytes: () => number
   /** The size of all objects and buffers, garbage included. */
   readonly allocatedBytes: () => number
+  /** The size of the objects alone. */
+  readonly heapBytes: () => number
   readonly collect: () => void
 }
 
@@ -32,6 +40,7 @@ export function systemMemory(gc: NodeJS.GCFunction): Memory {
       const statistics = getHeapStatistics()
       return statistics.used_heap_size + statistics.external_memory
     },
+    heapBytes: () => getHeapStatistics().used_heap_size,
     collect() {
       gc()
       // A background thread frees the buffers. The next collection waits until it has finished.
@@ -40,6 +49,7 @@ export function systemMemory(gc: NodeJS.GCFunction): Memory {
   }
 }
 
+/** `limitBytes` may be Infinity. */
 export function collectUnderPressure(
   timers: Timers,
   memory: Memory,
@@ -49,8 +59,14 @@ export function collectUnderPressure(
   return timers.every(PERIOD_MS, () => {
     const bytes = memory.allocatedBytes()
     lowestBytes = Math.min(lowestBytes, bytes)
-    if (bytes - lowestBytes < limitBytes * GROWTH_SHARE) return
-    if (memory.residentBytes() < limitBytes * PRESSURE_SHARE) return
+    const grownBytes = bytes - lowestBytes
+    const isPressed =
+      grownBytes >= limitBytes * GROWTH_SHARE &&
+      memory.residentBytes() >= limitBytes * PRESSURE_SHARE
+    const isWasteful =
+      grownBytes >= Math.max(GARBAGE_BYTES, lowestBytes * GARBAGE_SHARE) &&
+      memory.heapBytes() <= QUICK_HEAP_BYTES
+    if (!isPressed && !isWasteful) return
     memory.collect()
     lowestBytes = memory.allocatedBytes()
   })

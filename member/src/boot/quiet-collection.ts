@@ -17,7 +17,7 @@ const GROWN_BYTES_MIN = 4 * 1024 * 1024
 
 /** What is collected; tests bring their own. */
 interface Heap {
-  /** Bytes it holds, garbage and free pages included. */
+  /** Bytes it holds, with buffers, garbage and free pages included. */
   readonly bytes: () => number
   /** The part of the time since the last call that the event loop was busy, 0 to 1. */
   readonly busyShare: () => number
@@ -28,7 +28,10 @@ interface Heap {
 /** `gc` is the function that --expose-gc provides. */
 export function systemHeap(gc: NodeJS.GCFunction): Heap {
   return {
-    bytes: () => getHeapStatistics().total_heap_size,
+    bytes() {
+      const statistics = getHeapStatistics()
+      return statistics.total_heap_size + statistics.external_memory
+    },
     busyShare: busyShareMeter(),
     // The flavour that gives pages back: the regular one keeps them for the next garbage.
     collect: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),

@@ -1,7 +1,10 @@
 // Finds a command by its words and runs it.
 
+import { systemTimers } from '../../../lib/clock.ts'
 import { EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { printError } from '../../../lib/terminal.ts'
+import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
+import { systemMemoryLimitBytes } from '../config/memory-limit.ts'
 import { COMMAND_TABLE } from './commands.ts'
 import { commandsOf, findCommand } from './find-command.ts'
 
@@ -12,7 +15,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   const found = findCommand(argv, COMMAND_TABLE)
   switch (found.kind) {
     case 'command':
-      return found.command.run(found.command, found.rest, COMMAND_TABLE)
+      return withBoundedGarbage(() => found.command.run(found.command, found.rest, COMMAND_TABLE))
     case 'group': {
       const { group, rest } = found
       if (rest.some((word) => HELP_FLAG.test(word))) {
@@ -24,6 +27,18 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     }
     default:
       return refuse(found.problem)
+  }
+}
+
+/** Commands that hold a whole state, such as a restore, run with a member's Node.js flags. */
+async function withBoundedGarbage(run: () => Promise<number>): Promise<number> {
+  const { gc } = globalThis
+  const collector =
+    gc && collectUnderPressure(systemTimers, systemMemory(gc), systemMemoryLimitBytes())
+  try {
+    return await run()
+  } finally {
+    collector?.cancel()
   }
 }
 

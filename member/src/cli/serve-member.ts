@@ -23,7 +23,7 @@ export function serveMember(
     log,
     timers: systemTimers,
     start: async (signal) => {
-      if (globalThis.gc !== undefined && config.memoryLimitBytes < Infinity) {
+      if (globalThis.gc !== undefined) {
         collectUnderPressure(systemTimers, systemMemory(globalThis.gc), config.memoryLimitBytes)
       }
       const member = await start(signal)

@@ -21,6 +21,7 @@ export const NODE_FLAGS = [
   '--no-parallel-scavenge',
   '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
+  '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ] as const
 
