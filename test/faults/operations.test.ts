@@ -1,5 +1,5 @@
-// docs/operations.md, run from its first command to its last on the members of the README's three terminals: what it prints below
-// a command is what comes. Members are started where it starts them and killed where it says so.
+// Runs docs/operations.md, and then the guides to backing up and restoring by hand, on three local
+// members. Each command must print what the page shows below it.
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,6 +16,21 @@ import {
   canRunDocument,
 } from '../support/documents.ts'
 
+/** These sections continue with the cluster that docs/operations.md leaves running. */
+const BACKUP_SECTIONS = [
+  ['docs/backups.md', 'Take a snapshot by hand'],
+  ['docs/backups.md', 'Run the archiver by hand'],
+  ['docs/restore.md', 'Restore a snapshot by hand'],
+  ['docs/restore.md', 'Restore to a point in time by hand'],
+] as const
+
+async function readSection(path: string, heading: string): Promise<string> {
+  const sections = (await readFile(join(ROOT, path), 'utf8')).split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`))
+  if (section === undefined) throw new Error(`${path} has no section "${heading}"`)
+  return section
+}
+
 interface Step {
   readonly script: string
   /** What is typed, and what the document prints below it; undefined where nothing is compared. */
@@ -24,7 +39,7 @@ interface Step {
 
 /** One line of a block that is typed: members run in terminals of their own, and some lines are for the reader's hands. */
 function typed(line: string): string {
-  const started = /^raftbase -name (\w+) /.exec(line)
+  const started = /^raftbase -name (\w+) /.exec(line) ?? /^raftbase (archive) run /.exec(line)
   if (started !== null) {
     return `${line} >>"$LOGS/${started[1]}.log" 2>&1 & pid_${started[1]}=$!; members="$members $!"`
   }
@@ -32,7 +47,7 @@ function typed(line: string): string {
   if (ctrlC !== null) return `kill -INT $pid_${ctrlC[1]}; wait $pid_${ctrlC[1]}`
   const killed = /^# kill -9 (\w+)$/.exec(line)
   if (killed !== null) return `kill -9 $pid_${killed[1]}; wait $pid_${killed[1]}`
-  const ended = /^# (\w+) has ended by itself$/.exec(line)
+  const ended = /^# wait until (\w+) has exited$/.exec(line)
   return ended === null ? line : `wait $pid_${ended[1]} || echo "ended with $?"`
 }
 
@@ -53,21 +68,23 @@ function stepsOf(document: string): readonly Step[] {
   })
 }
 
-/** Ids and epochs are those of another cluster. */
+/** The pages show the IDs, epochs and version of another cluster. */
 function masked(text: string): string {
   return text
     .replaceAll(/\b[0-9a-f]{16}\b/g, 'ID')
     .replaceAll(/epoch \d+/g, 'epoch N')
+    .replaceAll(/ \d+\.\d+\.\d+$/gm, ' VERSION')
     .trim()
 }
 
 test.runIf(canRunDocument('the commands of docs/operations.md'))(
-  'docs/operations.md works as it stands, from its first command to its last',
+  'the guides to operating, backing up and restoring by hand work as written',
   async () => {
     const readme = await readFile(join(ROOT, 'README.md'), 'utf8')
     const document = await readFile(join(ROOT, 'docs/operations.md'), 'utf8')
     const [example] = blocksOf(readme, 'Three terminals') as [string]
-    const steps = stepsOf(document)
+    const sections = BACKUP_SECTIONS.map(([path, heading]) => readSection(path, heading))
+    const steps = [document, ...(await Promise.all(sections))].flatMap(stepsOf)
     expect(steps.length).toBeGreaterThan(20)
     const directory = await mkdtemp(join(tmpdir(), 'raftbase-operations-'))
     const script = `${clusterScript(example)}
