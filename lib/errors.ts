@@ -59,12 +59,12 @@ export const ERROR_CODES = [
 export type ErrorCode = (typeof ERROR_CODES)[number]
 
 interface ErrorOptionsWithDetails {
-  /** What varies: the sentence stays constant. Never keys, values, tokens or private keys. */
+  /** The variable parts of the error. They never include keys, values, tokens or private keys. */
   readonly details?: Readonly<Record<string, unknown>>
   readonly cause?: unknown
 }
 
-/** A failure of the world. `message` is a lower-case fragment; everything that varies is in `details`. */
+/** An operational error. Branch on `code`; `details` holds the values involved. */
 export class RaftbaseError extends Error {
   readonly code: ErrorCode
   readonly details: Readonly<Record<string, unknown>>

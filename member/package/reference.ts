@@ -14,9 +14,10 @@ interface Place {
   readonly name: string
 }
 
-const HEAD = `# What the package exports
+const HEAD = `# JavaScript API reference
 
-Made from its types by \`make generate\`. [embedding.md](embedding.md) shows how it is used.
+This page lists everything that the npm package exports. \`make generate\` writes it from the type declarations.
+For examples, see [Embedding raftbase in a program](embedding.md).
 `
 
 export function makeReference(): string {
@@ -29,7 +30,7 @@ export function makeReference(): string {
     const sections = [
       ['raftbase', member],
       ['raftbase/simulator', simulator],
-      ['Types that these mention', mentionedBy([...member, ...simulator])],
+      ['Supporting types', mentionedBy([...member, ...simulator])],
     ] as const
     const texts = sections.map(([title, places]) => {
       const parts = places.map(({ path, name }) => declarationOf(readFileSync(path, 'utf8'), name))

@@ -16,7 +16,7 @@ export const SETTINGS_PATH = join(import.meta.dirname, '../src/embed/settings.ge
 
 const HEAD = `// Written by \`make generate\` from the settings of the command line and setting-types.ts: change those.
 
-/** Those of the command line, which docs/configuration.md has, but for what only a process of its own has. */
+/** The settings of docs/configuration.md, except those that apply only to a standalone process. */
 export interface MemberSettings {
 `
 const LINE_LENGTH_MAX = 110

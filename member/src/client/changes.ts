@@ -27,11 +27,11 @@ const PAUSE_MS = 100
 const FIRST_KEY = new Uint8Array(1)
 
 export interface WatchOptions {
-  /** One key. */
+  /** Watches a single key. */
   readonly key?: Key | undefined
-  /** Every key that begins so; without either, every key there is. */
+  /** Watches all keys with this prefix. Without `key` or `prefix`, all keys are watched. */
   readonly prefix?: Key | undefined
-  /** Only what came after this revision of the store; from now on unless given. */
+  /** Starts after this revision. By default, the watch starts with the next change. */
   readonly since?: number | undefined
   /** Yields the current value of each key as a put before any change. */
   readonly currentValuesFirst?: boolean | undefined

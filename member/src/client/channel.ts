@@ -3,7 +3,7 @@
 import type { Status } from '../grpc/status.ts'
 
 export interface CallOptions {
-  /** After which the request has failed, or nobody knows what became of it: 10,000 unless given. */
+  /** The default is 10,000. A write that times out may reject with OUTCOME_UNKNOWN. */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
 }

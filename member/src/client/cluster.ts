@@ -42,7 +42,10 @@ export class Cluster {
     this.kv = new Keys(caller)
   }
 
-  /** Ends with REVISION_COMPACTED if what it needs is no longer kept, and with the reason of the signal. */
+  /**
+   * Yields each change once and in order. Throws REVISION_COMPACTED if the required history is
+   * gone, or the signal's reason if it aborts.
+   */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkOptions('watch', options, WATCH_KINDS)
     if (options.key !== undefined) checkArgument('watch', 'prefix', options.prefix, NOT_BESIDE_KEY)
@@ -50,8 +53,8 @@ export class Cluster {
   }
 
   /**
-   * Runs `work` as soon as nobody else runs work of this name, on whichever member. Leadership that is lost aborts its signal, and
-   * once it has ended this program waits for its next turn. Resolves with what `work` returns while it leads.
+   * Runs `work` once this program wins the election `name`, and resolves with its result. If the
+   * leadership is lost, the work's signal aborts, and the program campaigns again after it returns.
    */
   async lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
     checkTenure('lead', name, work, options)
@@ -64,8 +67,8 @@ export class Cluster {
   }
 
   /**
-   * Runs `work` once, as soon as nobody else holds the lock. Rejects with LOCK_LOST if somebody else may have taken it before the
-   * end: work that must not overlap writes through `kv` of what it is given, or hands its token on.
+   * Acquires the lock and runs `work` once. Rejects with LOCK_LOST if the lock may have been lost
+   * meanwhile. To guard against that, write through the work's `kv` or use its fencing token.
    */
   async lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
     checkTenure('lock', name, work, options)
@@ -76,8 +79,8 @@ export class Cluster {
   }
 
   /**
-   * Starts `work` at each time of the cron expression, in one of all programs that use this name.
-   * Resolves after the signal has aborted or `close` was called, once running work has ended.
+   * Runs `work` on a cron schedule, in one of the programs that use this name. Resolves after the
+   * signal aborts or `close` is called, once running work has finished.
    */
   async schedule(
     name: string,
@@ -88,7 +91,7 @@ export class Cluster {
     await new Schedule(this.#caller, { name, cron, work, options }).run(this.tenures)
   }
 
-  /** Takes part in a state machine of the application's own. */
+  /** Opens a replicated state machine that the application defines. */
   machine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
   ): Promise<Machine<State, Command, Result>> {

@@ -15,7 +15,7 @@ const GIVEN_LENGTH_MAX = 200
 export interface ConnectOptions extends LoginOptions {
   /** Client URLs of some or all members. */
   readonly endpoints: string | readonly string[]
-  /** For members with https. */
+  /** The TLS settings for https endpoints. */
   readonly tls?: ClientTls | undefined
 }
 
@@ -61,7 +61,10 @@ export const CONNECT_KINDS: Kinds<ConnectOptions> = {
   ...LOGIN_KINDS,
 }
 
-/** Connects with the first request. Throws INVALID_ARGUMENT where an endpoint is no URL, or `tls` cannot be used. */
+/**
+ * Creates a client, which connects on its first request. Throws INVALID_ARGUMENT if an endpoint or
+ * `tls` is invalid.
+ */
 export function connect(options: ConnectOptions): ConnectedCluster {
   checkOptions('connect', options, CONNECT_KINDS)
   const { endpoints, tls = {} } = options

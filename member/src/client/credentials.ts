@@ -5,11 +5,11 @@ import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
 
-/** What is in the files, as it was read: PEM or DER. */
+/** Each field takes the contents of a PEM or DER file, not its path. */
 export interface ClientTls {
-  /** Authorities that the members are trusted by; those that Node.js trusts unless given. */
+  /** The CA certificates that verify the members. The default is the trust store of Node.js. */
   readonly ca?: string | Uint8Array | undefined
-  /** Shown to members that ask for one. */
+  /** The client certificate to present to members that require one. */
   readonly cert?: string | Uint8Array | undefined
   readonly key?: string | Uint8Array | undefined
 }

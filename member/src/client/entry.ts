@@ -16,7 +16,7 @@ export type Json =
 
 export type Key = string | Uint8Array
 
-/** Text and bytes are stored as they are, numbers, lists and plain objects as JSON. */
+/** Strings and bytes are stored unchanged. Other values are stored as JSON. */
 export type Value = string | Uint8Array | number | boolean | null | object
 
 /** Throws INVALID_ARGUMENT for what is no key; `field` is what the program calls it. */
@@ -62,7 +62,7 @@ export class Entry {
     return this.#kv.key
   }
 
-  /** As text. */
+  /** The value, decoded as UTF-8. */
   get value(): string {
     return textOf(this.#kv.value)
   }
@@ -71,22 +71,22 @@ export class Entry {
     return this.#kv.value
   }
 
-  /** What the value is as JSON, to be taken for what the program expects; throws SyntaxError if it is none. */
+  /** Parses the value as JSON. Throws SyntaxError if it is not valid JSON. */
   json(): unknown {
     return JSON.parse(this.value)
   }
 
-  /** Of its last change. As `ifRevision`, it lets a write happen only if there was no other since. */
+  /** The revision of the key's last change. Pass it as `ifRevision` for a compare-and-swap. */
   get revision(): number {
     return this.#kv.modRevision
   }
 
-  /** Of the write that made the key. */
+  /** The revision at which the key was created. */
   get createRevision(): number {
     return this.#kv.createRevision
   }
 
-  /** How often it has been written since it was made, which counts as the first time. */
+  /** The number of writes to the key, starting at 1 when it is created. */
   get version(): number {
     return this.#kv.version
   }
@@ -98,11 +98,11 @@ export class Entry {
   }
 }
 
-/** What a read finds where there is no such key. */
+/** The result of reading a key that does not exist. */
 export interface Missing {
   readonly value: undefined
   readonly bytes: undefined
-  /** As `ifRevision`, it lets a write happen only if there is still no such key. */
+  /** Pass it as `ifRevision` to write only if the key still does not exist. */
   readonly revision: 0
 }
 

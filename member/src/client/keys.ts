@@ -48,25 +48,28 @@ const ATTEMPTS_MAX = 100
 const FIRST_KEY = new Uint8Array(1)
 
 export interface ReadOptions extends CallOptions {
-  /** Reads the store as it was at this revision; as it is now unless given. */
+  /** Reads the store at this past revision instead of the current one. */
   readonly revision?: number | undefined
-  /** From the state as the member has it: at once and without a leader, and possibly old. */
+  /** Reads the member's local copy, which needs no leader but may be stale. */
   readonly isLocal?: boolean | undefined
 }
 
 export interface ListOptions extends ReadOptions {
-  /** Every key unless given. */
+  /** Lists only keys with this prefix. By default, all keys are listed. */
   readonly prefix?: Key | undefined
   readonly limit?: number | undefined
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Only if the last change of the key has this revision; 0: only if there is no such key. Else CONDITION_FAILED. */
+  /**
+   * Makes the write a compare-and-swap: it rejects with CONDITION_FAILED unless the key was last
+   * changed at this revision. 0 requires that the key does not exist.
+   */
   readonly ifRevision?: number | undefined
 }
 
 export interface PutOptions extends WriteOptions {
-  /** Deletes the key after so long, unless it is written again before. */
+  /** The key expires after this time, unless it is overwritten first. */
   readonly ttlSeconds?: number | undefined
 }
 
@@ -87,12 +90,12 @@ const DELETED: Kind = {
 }
 
 export interface Written {
-  /** Of the store, and of the keys that were written. */
+  /** The revision of the store after the write. */
   readonly revision: number
 }
 
 export interface Deleted extends Written {
-  /** How many keys there were. */
+  /** The number of keys that were deleted. */
   readonly count: number
 }
 
@@ -106,7 +109,7 @@ export class Keys {
     this.#tenure = tenure
   }
 
-  /** Sees every write that was acknowledged before, whoever made it. */
+  /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
   async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
     checkOptions('kv.get', options, READ_KINDS)
     const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
@@ -114,7 +117,7 @@ export class Keys {
     return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
   }
 
-  /** Keys in their order, all as they were at one moment: `for await`, or `Array.fromAsync`. */
+  /** Yields entries in key order, all from the same revision. */
   list(options: ListOptions = {}): AsyncGenerator<Entry, void, void> {
     checkOptions('kv.list', options, LIST_KINDS)
     return this.#list(options)
@@ -155,7 +158,7 @@ export class Keys {
     }
   }
 
-  /** Text and bytes as they are, anything else as JSON. */
+  /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
   async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
     checkOptions('kv.put', options, PUT_KINDS)
     const { ttlSeconds, ifRevision } = options
@@ -169,7 +172,7 @@ export class Keys {
     return this.#writeIf(conditionsOf(put.key, ifRevision), [op], options)
   }
 
-  /** One key, or all that begin with a prefix. */
+  /** Deletes one key, or all keys with a prefix. */
   async delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
     checkOptions('kv.delete', options, WRITE_KINDS)
     checkArgument('kv.delete', 'key', key, DELETED)
@@ -191,8 +194,8 @@ export class Keys {
   }
 
   /**
-   * Reads and writes that happen as one: nobody sees only some of them. If anybody has changed meanwhile what was read, none
-   * happens and `work` runs again, so it must have no other effects. Resolves with what `work` returns.
+   * Commits the reads and writes of `work` atomically, and resolves with its result. If a key that
+   * it read changes before the commit, `work` runs again, so it must have no side effects.
    */
   async transaction<T>(
     work: (transaction: Transaction) => Promise<T> | T,

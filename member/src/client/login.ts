@@ -26,9 +26,9 @@ const TOKEN_REFUSED = undone('the member did not take the token of the last logi
 const LOGIN_LATE = undone('no answer to the login came in time')
 
 export interface LoginOptions {
-  /** Who makes the calls once authentication is on. */
+  /** The user to log in as when authentication is enabled. */
   readonly user?: string | undefined
-  /** Of `user`. */
+  /** The password of `user`. */
   readonly password?: string | undefined
 }
 

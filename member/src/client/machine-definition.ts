@@ -4,7 +4,7 @@ import { types } from 'node:util'
 import type { Json } from './entry.ts'
 import { checkArgument, checkOptions, FUNCTION, isWhole, type Kind, type Kinds } from './options.ts'
 
-/** What `apply` may use in place of the clock, `Math.random` and `setTimeout`, while it runs. */
+/** Deterministic replacements for `Date.now`, `Math.random` and `setTimeout` inside `apply`. */
 export interface MachineContext<Command> {
   /** Milliseconds since the Unix epoch. It is the same in every program, and never decreases. */
   readonly now: number
@@ -16,17 +16,17 @@ export interface MachineContext<Command> {
 }
 
 export interface MachineDefinition<State, Command, Result> {
-  /** The same in every program. */
+  /** Programs that use the same name share one machine. */
   readonly name: string
   /**
-   * The newest rules that this program knows, 1 at first. Newer ones than before are in force from `activate` on, which ends the
-   * machine in programs that do not know them.
+   * The newest version of the rules that this program implements, starting at 1. A new version
+   * takes effect with `activate`, which stops the machine in programs that lack it.
    */
   readonly version: number
   readonly initial: () => State
   /**
-   * Changes the state and returns what `propose` resolves with; what it throws, `propose` rejects with. It must be deterministic:
-   * time and randomness come from `context`. `version` is that of the rules in force.
+   * Mutates the state. `propose` resolves with its result or rejects with its error. It must be
+   * deterministic, so take time and randomness from `context`. `version` is the active version.
    */
   readonly apply: (
     state: State,

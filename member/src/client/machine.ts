@@ -133,12 +133,12 @@ export class Machine<State, Command, Result> {
     this.closed.catch(() => undefined)
   }
 
-  /** Resolves after `close`; rejects when this program can follow no longer. */
+  /** Resolves after `close`, and rejects if the machine stops with an error. */
   get closed(): Promise<void> {
     return this.#ended.promise
   }
 
-  /** The version of the rules in force. */
+  /** The active version of the rules. */
   get version(): number {
     return this.#replica.version
   }
@@ -148,7 +148,7 @@ export class Machine<State, Command, Result> {
     return this.#follower.ledger.format
   }
 
-  /** Why this program could not store a snapshot or clean up after one. The next one clears it. */
+  /** The error from storing or cleaning up after a snapshot. The next snapshot clears it. */
   get snapshotError(): unknown {
     return this.#checkpoints.failure
   }
@@ -165,8 +165,8 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Resolves with a copy of what `look` returns. `look` gets a read-only view of a state that has
-   * every command whose result anybody was told.
+   * Calls `look` with a read-only view of the state, which includes every acknowledged command.
+   * Resolves with a copy of its result.
    */
   async read<T>(look: (state: State) => T, options: CallOptions = {}): Promise<T> {
     checkArgument('read', 'look', look, FUNCTION)
@@ -197,8 +197,8 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Puts the newest rules that this program knows in force. In a pod of a RaftCluster it does
-   * nothing, because the operator activates them after the rollout.
+   * Activates the newest rules that this program knows. In a pod of a RaftCluster it does nothing,
+   * because the operator activates them after the rollout.
    */
   async activate(options: CallOptions = {}): Promise<void> {
     checkOptions('activate', options, CALL_KINDS)
@@ -217,8 +217,8 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Moves the machine to format 2, for good. Programs that use raftbase 0.2.0 stop with
-   * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at its start.
+   * Converts the machine to format 2 permanently. Programs that use raftbase 0.2.0 stop with
+   * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at startup.
    */
   async upgrade(options: CallOptions = {}): Promise<void> {
     checkOptions('upgrade', options, CALL_KINDS)

@@ -26,11 +26,11 @@ const YOUNG_MS = 60_000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export interface TenureOptions {
-  /** Gives up waiting; while the work runs, asks it to end. */
+  /** Cancels the wait. If the work is already running, its signal aborts. */
   readonly signal?: AbortSignal | undefined
-  /** How long others wait for somebody who has crashed: at least 2, and 10 unless given. */
+  /** The time after which a crashed holder's lock expires: at least 2, and 10 by default. */
   readonly ttlSeconds?: number | undefined
-  /** Kept with the place, for people who look. */
+  /** A label that identifies this program. It is stored as the value of its lock key. */
   readonly holder?: string | undefined
 }
 
@@ -47,13 +47,13 @@ export interface LockOptions extends TenureOptions {
 
 export const LOCK_KINDS: Kinds<LockOptions> = { ...TENURE_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
 
-/** What work that nobody else does at the same time is given. */
+/** The argument of a callback that runs under a lock or as the elected leader. */
 export interface Held {
-  /** Aborts when somebody else may have taken over, or when the caller's signal does. */
+  /** Aborts when another program may have taken over, or when the caller's signal aborts. */
   readonly signal: AbortSignal
-  /** Greater than that of anybody who held it before: systems that remember the greatest refuse those who come late. */
+  /** A fencing token, which is greater than that of every previous holder. */
   readonly token: number
-  /** Writes that fail with LOCK_LOST once somebody else may have taken over. */
+  /** Writes through this object fail with LOCK_LOST once another program may have taken over. */
   readonly kv: Keys
 }
 

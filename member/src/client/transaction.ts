@@ -28,7 +28,7 @@ export class Transaction {
     this.#read = read
   }
 
-  /** As it was before this transaction: its own writes are not seen. */
+  /** Reads a key. The result does not include this transaction's own writes. */
   async get(key: Key): Promise<Entry | Missing> {
     this.#mustGoOn()
     const bytes = Buffer.from(keyBytes(key))

@@ -2,7 +2,7 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 
-/** The shape of pino's loggers, and of most others. */
+/** A structured logger, such as pino. */
 export interface MemberLogger {
   debug(fields: object, message: string): void
   info(fields: object, message: string): void

@@ -22,13 +22,13 @@ import type { FromMember, MemberState } from './port-messages.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
 import { toldError } from './told-error.ts'
 
-/** What `member.events` emits, with its arguments. */
+/** The events of `member.events`, with their arguments. */
 export interface MemberEvents {
   /** Role, leader, members or readiness may have changed. */
   change: [MemberState]
-  /** The disk or an invariant has failed; the member takes part no more, and `closed` rejects with the same error. */
+  /** The member has stopped with this error. `closed` rejects with it too. */
   failed: [Error]
-  /** The cluster has commands for a machine of this name, which this program has not opened. Once for each. */
+  /** Emitted once for each machine that exists in the cluster but is not open in this program. */
   machineMissing: [string]
 }
 
@@ -51,7 +51,7 @@ const MACHINE_MISSING =
 export class EmbeddedMember extends Cluster {
   readonly name: string
   readonly events = new EventEmitter<MemberEvents>()
-  /** Resolves when the member has stopped because it was told to; rejects when it has failed. */
+  /** Resolves after a requested shutdown, and rejects if the member fails. */
   readonly closed: Promise<void>
   /** @internal */
   readonly started: Promise<void>
@@ -103,7 +103,7 @@ export class EmbeddedMember extends Cluster {
     })
   }
 
-  /** As the member last told it; undefined before it has started. */
+  /** The state that the member last reported, or undefined before it has started. */
   get state(): MemberState | undefined {
     return this.#state
   }
@@ -141,8 +141,8 @@ export class EmbeddedMember extends Cluster {
   }
 
   /**
-   * Releases this program's locks, removes the member from its cluster for good, and closes it.
-   * If the cluster refuses, the member keeps running.
+   * Releases this program's locks, removes the member from its cluster permanently, and closes it.
+   * If the cluster rejects the removal, the member keeps running.
    */
   async leave(options: CallOptions = {}): Promise<void> {
     checkOptions('leave', options, CALL_KINDS)

@@ -21,15 +21,15 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
   readonly join?: string | readonly string[] | JoinOptions | undefined
   /** Without one, nothing is logged, except in a pod of a RaftCluster and under `raftbase dev`. */
   readonly logger?: MemberLogger | undefined
-  /** Gives up a start that is under way. */
+  /** Cancels the startup. */
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * Resolves once the member has its data directory and listens: requests then wait for the others of its cluster. Rejects with
- * CONFIG_INVALID, ADDRESS_IN_USE and whatever else keeps a member from starting.
- * With `join`, it resolves once the member is a voter. In a pod of a RaftCluster and under
- * `raftbase dev`, the settings come from the environment, and it resolves once the member is ready.
+ * Starts a member and resolves once it is listening. Requests then wait for a majority. Rejects
+ * with the startup error, such as CONFIG_INVALID or ADDRESS_IN_USE. With `join`, it resolves once
+ * the member is a voter. In a pod of a RaftCluster and under `raftbase dev`, the settings come from
+ * the environment, and it resolves once the member is ready.
  */
 export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
   mustBeObject(options)

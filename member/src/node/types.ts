@@ -6,19 +6,19 @@ import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
 
 export type MemberPhase =
-  /** Before the data directory is known to be this member's. */
+  /** The member has not yet verified that the data directory is its own. */
   | 'starting'
-  /** Reading the data directory. */
+  /** The member is reading its data directory. */
   | 'recovering'
-  /** Part of the cluster; may or may not know a leader. */
+  /** The member takes part in the cluster, with or without a leader. */
   | 'running'
-  /** Stays up without taking part, because of its data directory or of what the cluster says about it. */
+  /** A parked member stays up but takes no part, because of its data or its membership. */
   | 'parked'
   | 'stopping'
-  /** An invariant or the disk failed; the process is about to end. */
+  /** An invariant or the disk has failed, and the process is about to exit. */
   | 'failed'
 
-/** How far the start is; `complete` and `parked` are its two ends. */
+/** The progress of the startup, which finishes as `complete` or `parked`. */
 export type StartupPhase =
   | 'openingDirectory'
   | 'askingPeers'
@@ -28,33 +28,33 @@ export type StartupPhase =
   | 'parked'
 
 export type DataDirectoryState =
-  /** Not looked at yet. */
+  /** The directory has not been inspected yet. */
   | 'Unknown'
-  /** Empty; this member is about to be made. */
+  /** A fresh directory is empty, and the member is about to be created. */
   | 'Fresh'
   | 'Valid'
-  /** Of a member that was removed from the cluster, or of an earlier incarnation of this one. */
+  /** The data belongs to a removed member, or to an earlier incarnation of this one. */
   | 'Tombstoned'
-  /** Of another cluster, or of another member. */
+  /** Foreign data belongs to another cluster or another member. */
   | 'ForeignCluster'
   | 'Corrupt'
-  /** Empty, although the cluster knows this member already: its disk has forgotten what it promised. */
+  /** The directory is empty although the cluster knows this member, so its data was lost. */
   | 'AwaitingReplacement'
 
 export interface DataDirectoryStatus {
   readonly state: DataDirectoryState
   /** An ErrorCode, when something is wrong. */
   readonly code?: string
-  /** One sentence for people. */
+  /** A human-readable explanation. */
   readonly detail?: string
-  /** The damaged file, and where in it. */
+  /** The damaged file. `offset` is the position of the damage. */
   readonly file?: string
   readonly offset?: number
-  /** Of a member that is parked for a recovery, once it has read its disk. */
+  /** Set once a member that is parked for a recovery has read its log. */
   readonly logEnd?: LogEnd
 }
 
-/** Where a log ends. */
+/** The position of the end of a member's log. */
 export interface LogEnd {
   readonly term: number
   readonly committed: number
@@ -67,7 +67,7 @@ export interface TlsReport {
   readonly peer?: TlsStatus
 }
 
-/** What was read of the membership file; see lib/membership-file.ts. */
+/** The membership file as the member last read it; see lib/membership-file.ts. */
 export interface MembershipFileStatus {
   readonly epoch?: number
   readonly phase?: 'Bootstrapping' | 'Running' | 'Recovering'
@@ -75,12 +75,12 @@ export interface MembershipFileStatus {
   readonly problem?: string
 }
 
-/** What was taken over of the configuration file; see live-config.ts. */
+/** The configuration file as the member last applied it; see live-config.ts. */
 export interface ConfigFileStatus {
   readonly epoch?: number
   /** Names of settings that the file changed and that need a restart. */
   readonly pendingRestart: readonly string[]
-  /** Why the file as it is now is refused; the values before it are in force. */
+  /** The reason that the current file was rejected. The previous values stay in effect. */
   readonly problem?: string
 }
 
@@ -166,7 +166,7 @@ export interface NodeInfo {
   readonly version: string
 }
 
-/** Of the configuration that is applied here. */
+/** One member of the configuration that this member has applied. */
 export interface ConfiguredMember {
   readonly id: MemberId
   readonly name: string
@@ -175,13 +175,13 @@ export interface ConfiguredMember {
   readonly clientUrls: readonly string[]
   readonly apiUrls: readonly string[]
   readonly version: string
-  /** The highest it understands. */
+  /** The highest feature level that the member supports. */
   readonly featureLevel: number
 }
 
 export interface DiskRoom {
   readonly sizeBytes: number
-  /** For this process to use. */
+  /** The space that is available to this process. */
   readonly freeBytes: number
 }
 
@@ -193,25 +193,25 @@ export interface NodeStatus {
   readonly name: string
   readonly version: string
   readonly storageFormatVersion: number
-  /** The highest this program understands. */
+  /** The highest feature level that this member supports. */
   readonly knownFeatureLevel: number
   readonly state: MemberPhase
   readonly startupPhase: StartupPhase
   readonly dataDirectory: DataDirectoryStatus
-  /** Undefined without such a file. */
+  /** It is undefined if the member has no membership file. */
   readonly membershipFile: MembershipFileStatus | undefined
-  /** Undefined without such a file. */
+  /** It is undefined if the member has no configuration file. */
   readonly configFile: ConfigFileStatus | undefined
-  /** The certificates in force; undefined without TLS. */
+  /** The certificates in use, or undefined without TLS. */
   readonly tls: TlsReport | undefined
   readonly alarms: readonly Alarm[]
-  /** Of the disk that the data is on; undefined where it cannot be told. */
+  /** The size and free space of the data disk, if they are known. */
   readonly disk: DiskRoom | undefined
-  /** Only without a leader: since it last knew one, or since its log was last written. */
+  /** Set only without a leader: the time since the member last had one or last wrote its log. */
   readonly ageSeconds?: number | undefined
-  /** False until the log has been read: then everything below is zero, undefined or empty, and means nothing. */
+  /** The fields below are meaningful only once this is true. */
   readonly isLogRead: boolean
-  /** Of the cluster. */
+  /** The cluster's feature level. */
   readonly featureLevel: number
   readonly role: Role | 'learner'
   readonly term: number
@@ -222,15 +222,15 @@ export interface NodeStatus {
   readonly lastIndex: number
   readonly lastLogTerm: number
   readonly persistedIndex: number
-  /** Log index of the newest membership change applied here; 0: as the cluster was made. */
+  /** The log index of the last applied membership change, or 0 for the initial membership. */
   readonly membershipEpoch: number
   readonly revision: number
   readonly compactRevision: number
   readonly keyCount: number
   readonly stateBytes: number
-  /** At which writes are refused; undefined: never. */
+  /** The size at which writes are rejected, or undefined without a quota. */
   readonly quotaBytes: number | undefined
-  /** What counts against it: keys and values that exist, or all that is kept of their history if that is more. */
+  /** The size of the current keys and values, or of the retained history if that is larger. */
   readonly quotaUsedBytes: number
   readonly snapshotIndex: number
   readonly members: readonly ConfiguredMember[]
@@ -280,12 +280,12 @@ export interface PeerInfo {
   readonly id: MemberId
   readonly name: string
   readonly connected: boolean
-  /** Why it cannot be reached, for people to read. */
+  /** A human-readable reason that the peer is unreachable. */
   readonly problem?: string | undefined
-  /** Only on the leader, as the two after it: how far this peer's log is known to match. */
+  /** The highest index known to match the leader's log. Only the leader sets this and the rest. */
   readonly match: number | undefined
   readonly progress: 'probe' | 'replicate' | 'snapshot' | undefined
-  /** Heard of within an election timeout. */
+  /** Whether the peer has responded within an election timeout. */
   readonly active: boolean | undefined
 }
 

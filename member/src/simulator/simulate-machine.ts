@@ -18,13 +18,13 @@ export interface MachineSimulation<Command, State> {
   /** The same seed gives the same run. */
   readonly seed: number
   /**
-   * Returns what a client proposes next. `draw(n)` is a number from 0 to n - 1. `version` is that of
-   * the rules in force; a newer one may be activated before the command is applied.
+   * Returns the next command to propose. `draw(n)` returns an integer from 0 to n - 1. `version` is
+   * the active version; a newer one may be activated before the command is applied.
    */
   readonly command: (draw: (bound: number) => number, version: number) => Command
-  /** Judges the state at the end, and throws if it cannot be. */
+  /** Validates the final state, and throws if it is wrong. */
   readonly check?: (state: State) => void
-  /** 3 unless given. */
+  /** The number of simulated programs. The default is 3. */
   readonly programs?: number
 }
 
@@ -47,8 +47,8 @@ const COMMANDS_PER_VERSION_MIN = 20
 const VERSIONS_MAX = 100
 
 /**
- * Rejects with what is wrong, and the seed. It runs every version of the rules from 1 on; of more
- * than 100, it runs the first and the newest 99.
+ * Runs the machine on a simulated cluster with faults, and rejects with the violation and the seed.
+ * It runs every version of the rules, or the first and the newest 99 if there are over 100.
  */
 export async function simulateMachine<State, Command, Result>(
   definition: MachineDefinition<State, Command, Result>,

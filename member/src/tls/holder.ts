@@ -32,12 +32,12 @@ interface TlsHolderOptions {
   readonly periodMs?: number
 }
 
-/** What a program wants to know: which certificate is in force, and which authorities it trusts. */
+/** The certificate in use and the trusted CAs. */
 export interface TlsStatus {
   readonly certificate?: { readonly sha256: string; readonly notAfter: string }
-  /** SHA-256 of each trusted authority. */
+  /** The SHA-256 fingerprint of each trusted CA. */
   readonly trusts?: readonly string[]
-  /** Why newer files are not in force. */
+  /** The reason that newer certificate files were not loaded. */
   readonly problem?: string
 }
 

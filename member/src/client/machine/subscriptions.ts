@@ -12,15 +12,15 @@ export interface SubscribeOptions {
 
 export interface AppliedCommand<Command, Result> {
   readonly command: Command
-  /** It is undefined if `apply` has thrown. */
+  /** The return value of `apply`, or undefined if it threw. */
   readonly result: Result | undefined
-  /** What `apply` has thrown, if anything. */
+  /** The error that `apply` threw, if any. */
   readonly error: unknown
   /** The machine's time. It is 0 in format 1. */
   readonly now: number
-  /** Counts the commands from 1, alike in every program. It is 0 in format 1. */
+  /** The command's sequence number, from 1 and the same in every program. It is 0 in format 1. */
   readonly number: number
-  /** The version of the rules that were in force. */
+  /** The version of the rules that applied the command. */
   readonly version: number
   /** The name of the timer, if one has fired this command. */
   readonly timer: string | undefined
