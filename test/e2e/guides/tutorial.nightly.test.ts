@@ -8,11 +8,11 @@ import { follow, GUIDE_TIMEOUT_MS, stepsOf } from '../support/guide.ts'
 
 const options = { timeout: GUIDE_TIMEOUT_MS }
 
-test('the tutorial leads from an empty folder to a healthy cluster', options, async () => {
+test('the tutorial leads from an empty directory to a job queue on kind', options, async () => {
   const page = readFileSync(join(ROOT, 'docs/tutorial.md'), 'utf8')
   const output = await follow(stepsOf(page), 'raftbase-tutorial')
-  expect(output.match(/^count: \d+$/gm)).toEqual([...page.match(/(?<=# )count: \d+$/gm)!])
-  expect(output).toMatch(/^counter (?=.* Healthy ).* counter-\d /m)
+  expect(output.match(/^mail-\d: \w+$/gm)).toEqual([...page.match(/(?<=# )mail-\d: \w+$/gm)!])
+  expect(output).toMatch(/^jobs (?=.* Healthy ).* jobs-\d /m)
 })
 
 test('make demo shows the leader of the job queue, and can be repeated', options, async () => {

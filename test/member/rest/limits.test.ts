@@ -23,19 +23,21 @@ test('each limit in the table of the REST API is kept to', () => {
     'Key and value': `${count(LIMITS.requestBytesMax)} bytes`,
     'JSON body': `${count(LIMITS.jsonBytesMax)} bytes`,
     'Request line and headers': `${count(LIMITS.headerBytesMax)} bytes`,
-    'Requests for keys carried out at a time':
-      `${running.runningMin} to ${count(running.runningMax)}, by the speed of the cluster | they wait for up to ` +
-      `${seconds(running.waitMsMax)}, ${seconds(running.waitMsStanding)} once`,
-    'Requests that wait': count(running.waitingMax),
-    'Requests of one connection without an answer': count(LIMITS.pipelinedMax),
-    'Memory of bodies, answers and watches': '[one budget]',
+    'Concurrent key requests':
+      `${running.runningMin} to ${count(running.runningMax)}, adapted to the cluster's speed | Requests queue for up to ` +
+      `${seconds(running.waitMsMax)} (${seconds(running.waitMsStanding)} under`,
+    'Queued requests': count(running.waitingMax),
+    'Pipelined requests per connection': count(LIMITS.pipelinedMax),
+    'Memory for bodies, responses and watches': '[One budget]',
     Watches: count(LIMITS.keyStreamsMax),
     Connections: '[`-max-client-connections`]',
-    'Status streams; snapshots': `${LIMITS.statusStreamsMax}; ${SNAPSHOT_EXPORTS_MAX}`,
-    Snapshot: `${seconds(LIMITS.snapshotStallMs)} without a byte taken, ${LIMITS.snapshotMsMax / 3_600_000} hour in all`,
-    'Headers; whole request have arrived': `within ${seconds(LIMITS.headersTimeoutMs)}; ${seconds(LIMITS.requestTimeoutMs)}`,
-    'Between requests on a connection': seconds(LIMITS.keepAliveTimeoutMs),
-    'No byte in either direction': seconds(LIMITS.idleTimeoutMs),
+    'Status streams': count(LIMITS.statusStreamsMax),
+    'Concurrent snapshot downloads': count(SNAPSHOT_EXPORTS_MAX),
+    'Time to download a snapshot': `${seconds(LIMITS.snapshotStallMs)} without progress, ${LIMITS.snapshotMsMax / 3_600_000} hour in total`,
+    'Time to send the headers': seconds(LIMITS.headersTimeoutMs),
+    'Time to send the whole request': seconds(LIMITS.requestTimeoutMs),
+    'Idle time between requests': seconds(LIMITS.keepAliveTimeoutMs),
+    'Time without any traffic': seconds(LIMITS.idleTimeoutMs),
   }
   const told = Object.entries(expected).map(([what, limit]) => {
     const row = rows.find((line) => line.startsWith(`| ${what} |`)) ?? what
