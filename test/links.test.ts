@@ -37,14 +37,15 @@ test('a link from one document to a section of another, or of its own, leads the
   expect(dead.map(({ link }) => link)).toEqual([])
 })
 
-test('what 0.1.0 prints for its users to read is still there', () => {
-  const printed = readFileSync(new URL('testdata/links-of-0.1.0.txt', import.meta.url), 'utf8')
+test.each(['0.1.0', '0.2.0'])('every link that %s prints still works', (version) => {
+  const printed = readFileSync(new URL(`testdata/links-of-${version}.txt`, import.meta.url), 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'))
   expect(printed.length).toBeGreaterThan(100)
   const dead = printed.filter((link) => {
-    const [page, anchor] = link.split('#') as [string, string]
-    return ANCHORS.get(`docs/${page}`)?.has(anchor) !== true
+    const [page, anchor] = link.split('#')
+    const anchors = ANCHORS.get(`docs/${page}`)
+    return anchors === undefined || (anchor !== undefined && !anchors.has(anchor))
   })
   expect(dead).toEqual([])
 })
