@@ -12,24 +12,24 @@ const MIB = 1024 ** 2
 const WORDS = new Map([
   [2, 'two'],
   [8, 'eight'],
-  [10, 'Ten'],
+  [10, 'ten'],
 ])
 /** As the page writes a small number. */
 const word = (count: number): string => WORDS.get(count) ?? String(count)
 
 test.each([
-  `The header has at most ${HEADER_BYTES_MAX / 1024} KiB`,
-  `the handshake ${LIMITS.handshakeTimeoutMs / 1000} s from the connection on`,
-  `At most ${word(LIMITS.maxGuests)} are let in at a time`,
-  `Of more than ${LIMITS.maxPendingHandshakes} unfinished handshakes the oldest is cut`,
-  `1 byte to ${Math.floor(LIMITS.maxFrameBytes / MIB)} MiB and ${(LIMITS.maxFrameBytes % MIB) / 1024} KiB`,
-  `(${LIMITS.sendQueueCount.toLocaleString('en')} frames or ${LIMITS.sendQueueBytes / MIB} MiB for each peer)`,
+  `Headers are limited to ${HEADER_BYTES_MAX / 1024} KiB`,
+  `the handshake times out after ${LIMITS.handshakeTimeoutMs / 1000} s`,
+  `At most ${word(LIMITS.maxGuests)} unknown peers are admitted at a time`,
+  `With more than ${LIMITS.maxPendingHandshakes} pending handshakes, the oldest is closed`,
+  `1 byte to ${Math.floor(LIMITS.maxFrameBytes / MIB)} MiB plus ${(LIMITS.maxFrameBytes % MIB) / 1024} KiB`,
+  `(${LIMITS.sendQueueCount.toLocaleString('en')} frames or ${LIMITS.sendQueueBytes / MIB} MiB per peer)`,
   `when the connection is not back within ${LIMITS.peerLostMs} ms`,
-  `Further dials follow after ${LIMITS.redialMinMs / 2} to ${LIMITS.redialMaxMs} ms`,
+  `Further dials back off from ${LIMITS.redialMinMs / 2} to ${LIMITS.redialMaxMs} ms`,
   `a ping every half election timeout (${LIMITS.keepAliveMs} ms by default)`,
-  `on which nothing arrived for ${word(LIMITS.keepAliveTimeoutMs / (2 * LIMITS.keepAliveMs))} election timeouts`,
-  `${word(LIMITS.snapshotIdleMs / 1000)} seconds without a byte end the transfer`,
-  `the sender waits ${word(LIMITS.snapshotInstallMs / 60_000)} minutes for the answer`,
+  `closed after ${word(LIMITS.keepAliveTimeoutMs / (2 * LIMITS.keepAliveMs))} election timeouts of silence`,
+  `aborted after ${word(LIMITS.snapshotIdleMs / 1000)} seconds without data`,
+  `the sender waits ${word(LIMITS.snapshotInstallMs / 60_000)} minutes for the response`,
 ])('%s', (sentence) => {
   expect(TEXT).toContain(sentence)
 })
