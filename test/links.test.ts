@@ -66,3 +66,10 @@ test('a document that sources, charts or examples name is there, with the sectio
   )
   expect(dead.map(({ link }) => link)).toEqual([])
 })
+
+test('the index of the manual links every page', () => {
+  const index = PAGES.find(({ path }) => path === 'docs/README.md')!
+  const linked = [...index.text.matchAll(/\]\(([\w./-]+)\)/g)].map(([, to]) => join('docs', to!))
+  const pages = PAGES.map(({ path }) => path).filter((path) => path.startsWith('docs/'))
+  expect(pages.filter((path) => path !== index.path && !linked.includes(path))).toEqual([])
+})

@@ -36,7 +36,10 @@ test('the table of docs/configuration.md is the table of settings', () => {
 })
 
 test('docs/configuration.md names the settings that change at once', () => {
-  const sentence = /^\* These settings take effect immediately: (.*?)\.\s/ms.exec(readFileSync(PATH, 'utf8'))?.[1] ?? ''
+  const sentence =
+    /^\* These settings take effect immediately: (.*?)\.\s/ms.exec(
+      readFileSync(PATH, 'utf8'),
+    )?.[1] ?? ''
   const documented = [...sentence.matchAll(/`-([a-z-]+)`/g)].map(([, name]) => name)
   const dynamic = SETTINGS.filter(({ isDynamic }) => isDynamic === true)
   expect(documented).toEqual(dynamic.map(({ name }) => name))
