@@ -4,7 +4,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { printError } from '../../../lib/terminal.ts'
 import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
-import { systemMemoryLimitBytes } from '../config/memory-limit.ts'
+import { systemMemoryLimitBytes } from '../config/memory-config.ts'
 import { COMMAND_TABLE } from './commands.ts'
 import { commandsOf, findCommand } from './find-command.ts'
 
