@@ -59,7 +59,12 @@ async function takeMeasure(measure: Measure, bench: Bench): Promise<Result> {
   }
   const startMs = performance.now()
   const otherBeforeUs = otherCpuUs()
-  const samples = await measure.run(bench).finally(() => bench.removeClusters())
+  let samples: Result['samples']
+  try {
+    samples = await measure.run(bench)
+  } finally {
+    await bench.removeClusters()
+  }
   const elapsedMs = performance.now() - startMs
   const otherLoadCores = Math.max(0, otherCpuUs() - otherBeforeUs) / 1000 / elapsedMs
   console.log(

@@ -100,10 +100,14 @@ async function sample(cluster: Cluster, api: ApiServer, count: number): Promise<
   const statuses = await currentStatuses(cluster.members)
   const counters = () => cluster.members.map((member) => processCounters(cluster.pid(member)))
   const before = counters()
-  const times = await timeTasks(api, count).finally(async () => {
+  let times: Sample['values']
+  try {
+    times = await timeTasks(api, count)
+  } finally {
+    // If an election made a request fail, the run is spoiled and can be repeated.
     await cluster.serving()
     checkNoElection(statuses, await currentStatuses(cluster.members))
-  })
+  }
   await cluster.quiet()
   const cpuMs = sum(counters().map((after, i) => cpuUsBetween(before[i]!, after))) / 1000
   return { values: { cpuMs, ...times } }

@@ -30,8 +30,8 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   20 KiB objects, 24.8% reads, and 0.2% list pages of 500 objects. Each write must reach two of 500 watchers.
 * **kube-apiserver** runs without its watch cache for pods, so that lists and watches reach the store.
 * **With 4 GiB of state** the systems run one after the other, so that they do not compete for memory. Each takes one
-  load as long as all its runs together, extended to span two snapshots, and then up to three restarts. Memory is the mean
-  per member right after the writes. A restart ends with the member's first linearizable read.
+  load as long as all its runs together, extended up to fourfold to span two snapshots, and then up to three restarts.
+  Memory is the mean per member right after the writes. A restart ends with the member's first linearizable read.
 * **Failover** is measured after a process crash, which closes the leader's connections. If the leader's machine goes
   silent instead, both systems wait for the election timeout.`
 
