@@ -99,7 +99,7 @@ describe('docs/operator.md', () => {
   })
 
   test('has each status', () => {
-    const documented = rowsOf('Looking at it')
+    const documented = rowsOf('Phases')
       .slice(1)
       .map(([status]) => status!)
     expect(documented).toEqual([...PHASES])

@@ -1,11 +1,12 @@
-// Commands of docs/operator.md and blocks of docs/drills.md, run as they stand there: a scenario that carries one out is the proof that it works, and a
-// command that is no longer in the document fails its scenario.
+// Runs commands and shell blocks exactly as the manual gives them. A scenario fails if its command
+// does not work or is no longer documented.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type CommandResult, runCommand } from '../../support/command.ts'
 
 const DOCUMENTS = join(import.meta.dirname, '..', '..', '..', 'docs')
+const COMMAND_PAGES = ['managing-clusters.md', 'drills.md']
 const TIMEOUT_MS = 60_000
 /** Of a whole block, with its waits. */
 const DRILL_TIMEOUT_MS = 400_000
@@ -31,7 +32,9 @@ function withOthers(text: string, others: Readonly<Record<string, string>>): str
 
 /** The commands of the shell blocks, without the remarks behind them. */
 function documented(): readonly string[] {
-  const blocks = shellBlocks(readFileSync(join(DOCUMENTS, 'operator.md'), 'utf8'))
+  const blocks = COMMAND_PAGES.flatMap((page) =>
+    shellBlocks(readFileSync(join(DOCUMENTS, page), 'utf8')),
+  )
   return blocks.flatMap((block) =>
     block.split('\n').map((line) => line.replace(/ +# .*$/, '').trim()),
   )
@@ -46,7 +49,8 @@ export function tryDocumented(
   command: string,
   others: Readonly<Record<string, string>> = {},
 ): Promise<CommandResult> {
-  if (!documented().includes(command)) throw new Error(`docs/operator.md does not say: ${command}`)
+  if (!documented().includes(command))
+    throw new Error(`${COMMAND_PAGES.join(' and ')} do not contain: ${command}`)
   const script = `${inNamespace(namespace)}\n${withOthers(command, others)}`
   return runCommand('bash', ['-c', script], { timeoutMs: TIMEOUT_MS })
 }

@@ -194,6 +194,13 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     await server.mustKubectl(['apply', '--dry-run=server', '-f', `${ROOT}examples/backups.yaml`])
   })
 
+  test('the manifest of the production checklist is accepted', async () => {
+    const page = readFileSync(`${ROOT}docs/production.md`, 'utf8')
+    const manifest = /^```yaml\n(apiVersion:.*?)^```/ms.exec(page)?.[1]
+    const output = await server.mustKubectl(['apply', '--dry-run=server', '-f', '-'], manifest)
+    expect(output).toMatch(/\/store created.*\/store-nightly created/s)
+  })
+
   test('a backup is taken, fails and expires with the rights of the chart', async () => {
     // Without this right the operator leaves the status alone that the test plays.
     await keepRights(([first]) => first !== 'raftclusters/status')
