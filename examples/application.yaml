@@ -1,6 +1,6 @@
-# An application beside the RaftCluster "demo": it writes a value and reads it back through the client Service, and ends.
-# Any image with an HTTP client does; this one is on the nodes already, and has Node.js. The certificate that it shows, and
-# whom it trusts, come from the Secret demo-client-tls.
+# This pod writes a key to the RaftCluster "demo", reads it back and exits. It takes its client
+# certificate and the CA from the Secret demo-client-tls. Any image with an HTTP client would work.
+# The member image is convenient because it has Node.js and is already on the nodes.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -27,23 +27,23 @@ spec:
           const file = (name) => readFileSync(`/etc/raftbase/tls/${name}`)
           const tls = { ca: file('ca.crt'), cert: file('tls.crt'), key: file('tls.key') }
           const url = 'https://demo-client:8080/v1/kv/greeting'
-          const ask = (method, body, tries = 20) =>
+          const request = (method, body, tries = 20) =>
             new Promise((resolve, reject) => {
-              const sent = https.request(url, { method, ...tls }, (answer) => {
+              const sent = https.request(url, { method, ...tls }, (response) => {
                 let text = ''
-                answer.on('data', (chunk) => (text += chunk))
-                answer.on('end', () => resolve({ ok: answer.statusCode === 200, text }))
+                response.on('data', (chunk) => (text += chunk))
+                response.on('end', () => resolve({ ok: response.statusCode === 200, text }))
               })
-              // The Service of a new cluster leads to its members a few seconds after they serve.
+              // A new cluster's Service gets its endpoints a few seconds after the cluster is ready.
               sent.once('error', (error) => {
                 if (error.code !== 'ECONNREFUSED' || tries === 1) reject(error)
-                else setTimeout(() => resolve(ask(method, body, tries - 1)), 1000)
+                else setTimeout(() => resolve(request(method, body, tries - 1)), 1000)
               })
               sent.end(body)
             })
-          const written = await ask('PUT', 'hello from a pod')
+          const written = await request('PUT', 'hello from a pod')
           console.log('written:', written.text)
-          const read = await ask('GET')
+          const read = await request('GET')
           console.log('read:   ', read.text)
           process.exitCode = written.ok && read.ok ? 0 : 1
       resources:

@@ -1,4 +1,5 @@
-# Backups of the RaftCluster demo of raftcluster.yaml: one now, and one every night. docs/backups.md has every field, and buckets.
+# These objects back up the cluster in raftcluster.yaml to a volume, once now and then every night.
+# docs/backups.md describes all fields, and backups to S3.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

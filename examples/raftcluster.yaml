@@ -8,13 +8,15 @@ spec:
   # Requests keep a busy node from starving a member. Raise the memory as the data grows.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+    # This limit gives a quota of 216Mi. See docs/production.md#sizing before you change it.
+    limits: {memory: 1Gi}
   storage:
-    size: 1Gi
-  # History that is older goes; without this, all of it is kept until it fills the quota.
+    size: 2Gi
+  # Without compaction, history accumulates until it fills the quota.
   server:
     autoCompaction: {mode: Periodic, retention: 1h}
-  # Everything is encrypted, and everybody shows a certificate. The operator makes them and keeps them new; applications
-  # find theirs in the Secret demo-client-tls.
+  # Members and clients use mutual TLS. The operator issues and renews the certificates, and stores
+  # the one for applications in the Secret demo-client-tls.
   tls:
     peer:
       source: SelfManaged

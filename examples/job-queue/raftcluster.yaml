@@ -11,5 +11,7 @@ spec:
       - { name: http, port: 3000 }
   resources:
     requests: { cpu: 100m, memory: 256Mi }
+    # The member uses half of this limit, which gives it a quota of 88Mi.
+    limits: { memory: 1Gi }
   storage:
     size: 1Gi
