@@ -31,7 +31,9 @@ spec:
         - name: Verdict
           type: string
           jsonPath: .status.verdict
-          description: Verified or Unverified when it is complete; else what it does, waits for or has failed with.
+          description: >-
+            Verified or Unverified for a completed backup. Otherwise, its current activity or the reason why it is
+            waiting or failed.
         - { name: Age, type: date, jsonPath: .metadata.creationTimestamp }
         - { name: Phase, type: string, priority: 1, jsonPath: .status.phase }
         - { name: Encryption, type: string, priority: 1, jsonPath: .status.encryption }
@@ -40,7 +42,7 @@ spec:
         openAPIV3Schema:
           type: object
           required: [spec]
-          description: One backup of a RaftCluster. Deleting it leaves its file.
+          description: One backup of a RaftCluster. Deleting this resource does not delete the backup file.
           x-kubernetes-validations:
             - rule: "size(self.metadata.name) <= 55 && !self.metadata.name.contains('.')"
               message: metadata.name has at most 55 characters and no dot, because Jobs are named after it
@@ -53,7 +55,7 @@ spec:
               required: [clusterRef]
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: the spec of a RaftBackup cannot change; make another one
+                  message: the spec of a RaftBackup cannot change; create another one
               properties:
                 clusterRef:
                   type: object
@@ -61,46 +63,49 @@ spec:
                   required: [name]
                   x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: spec.clusterRef cannot change; make another object for another cluster
+                      message: spec.clusterRef cannot change; create another object for another cluster
                   properties:
                     name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$' }
                 location:
                   type: object
-                  description: Where the file is stored. Without it, spec.backup of the RaftCluster.
+                  description: Where to store the file. Defaults to spec.backup of the RaftCluster.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3:
                       type: object
-                      description: A bucket of Amazon S3, or of a server that speaks its API.
+                      description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != (has(self.workloadIdentity) && self.workloadIdentity)
                           message: give either credentialsSecretRef, or set workloadIdentity to true
                         - rule: "!has(self.kmsKeyId) || (has(self.encryption) && self.encryption == 'KMS')"
-                          message: kmsKeyId goes with encryption KMS; set that, or remove the key
+                          message: kmsKeyId requires encryption KMS; set that, or remove the key
                         - rule: "!has(self.caSecretRef) || !has(self.endpoint) || self.endpoint.startsWith('https://')"
-                          message: caSecretRef goes with an https endpoint; change the endpoint, or remove it
+                          message: caSecretRef requires an https endpoint; change the endpoint, or remove it
                       properties:
                         bucket:
                           type: string
                           maxLength: 255
-                          description: It must exist.
+                          description: The name of an existing bucket.
                           x-kubernetes-validations:
                             - rule: self.matches('^[A-Za-z0-9][-A-Za-z0-9._]*$')
-                              message: bucket is the name alone, without s3:// and without a slash; put folders into prefix
+                              message: >-
+                                bucket is the name alone, without s3:// and without a slash; put the path into prefix
                         prefix:
                           type: string
                           maxLength: 512
-                          description: Folders before the name of every object.
+                          description: A path prefix for every object name.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: prefix is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                prefix must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                         endpoint:
                           type: string
                           maxLength: 512
-                          description: The URL of the server. Without it, Amazon S3.
+                          description: The URL of the S3 service. Defaults to Amazon S3.
                           x-kubernetes-validations:
                             - rule: "self.matches('^https?://[^/@?#$ ]+(/[^@?#$ ]*)?$') && isURL(self)"
                               message: endpoint is a URL like https://s3.example.org:9000, without user, password or query
@@ -108,10 +113,12 @@ spec:
                           type: string
                           maxLength: 64
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9_]*$'
-                          description: Without it, us-east-1.
+                          description: The region of the bucket. Defaults to us-east-1.
                         forcePathStyle:
                           type: boolean
-                          description: Whether the bucket is in the path, not in the host name. Without it, true where an endpoint is given.
+                          description: >-
+                            Whether to put the bucket name in the path instead of the host name. Defaults to true if
+                            endpoint is set.
                         credentialsSecretRef:
                           type: object
                           description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
@@ -123,7 +130,7 @@ spec:
                           description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
                         caSecretRef:
                           type: object
-                          description: A Secret with the authorities that sign the endpoint's certificate, under key or else ca.crt.
+                          description: A Secret with the CA certificates for verifying the endpoint.
                           required: [name]
                           properties:
                             name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
@@ -131,12 +138,14 @@ spec:
                         encryption:
                           type: string
                           enum: [Auto, AES256, KMS, None]
-                          description: On the server. Without it, Auto; that is the bucket's default, else AES256 where the server offers it.
+                          description: >-
+                            Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
+                            the server supports it.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
-                          description: The key of encryption KMS. Without it, the bucket's.
+                          description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc:
                       type: object
                       description: A PersistentVolumeClaim of this namespace that no member uses.
@@ -146,14 +155,18 @@ spec:
                         subPath:
                           type: string
                           maxLength: 512
-                          description: A folder of the volume.
+                          description: A directory within the volume.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                subPath must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                 verify:
                   type: boolean
                   default: true
-                  description: Whether the Job reads the stored file back and restores it. That takes as much memory as a member.
+                  description: >-
+                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a
+                    member.
                 timeoutSeconds:
                   type: integer
                   format: int32
@@ -163,7 +176,7 @@ spec:
                   description: How long a backup waits for its cluster, and how long its Job may then take.
                 resources:
                   type: object
-                  description: Of the Job's container. Without it, those of a member.
+                  description: The resources of the Job's container. Defaults to those of a member.
                   properties:
                     requests:
                       type: object
@@ -191,17 +204,19 @@ spec:
                 url: { type: string }
                 runner:
                   type: object
-                  description: What its Jobs run with, so that the file can be deleted when the cluster is gone.
+                  description: >-
+                    The settings for the backup's Jobs, recorded so that the file can be deleted after the cluster is
+                    gone.
                   x-kubernetes-preserve-unknown-fields: true
                 clusterId: { type: string }
-                member: { type: string, description: From which it was read. }
+                member: { type: string, description: The member from which the backup was taken. }
                 sizeBytes: { type: integer, format: int64 }
                 size: { type: string }
-                sha256: { type: string, description: Of the whole file. }
+                sha256: { type: string, description: The SHA-256 checksum of the whole file. }
                 revision: { type: integer, format: int64 }
                 raftIndex: { type: integer, format: int64 }
                 serverVersion: { type: string }
-                encryption: { type: string, description: As the storage reports it. }
+                encryption: { type: string, description: The server-side encryption that the storage reports. }
                 verified: { type: boolean }
                 startTime: { type: string, format: date-time }
                 completionTime: { type: string, format: date-time }

@@ -27,8 +27,8 @@ spec:
         - { name: Cluster, type: string, jsonPath: .spec.clusterRef.name }
         - { name: Schedule, type: string, jsonPath: .spec.schedule }
         - { name: Zone, type: string, jsonPath: .spec.timeZone }
-        - { name: Backups, type: integer, jsonPath: .status.backups, description: The good ones that it keeps. }
-        - { name: Last, type: date, jsonPath: .status.lastSuccessfulTime, description: Since the last good backup. }
+        - { name: Backups, type: integer, jsonPath: .status.backups, description: The number of successful backups retained. }
+        - { name: Last, type: date, jsonPath: .status.lastSuccessfulTime, description: Time since the last successful backup. }
         - { name: Next, type: string, jsonPath: .status.nextScheduleTime }
         - { name: Verdict, type: string, jsonPath: .status.verdict }
         - { name: Age, type: date, jsonPath: .metadata.creationTimestamp }
@@ -36,7 +36,9 @@ spec:
         openAPIV3Schema:
           type: object
           required: [spec]
-          description: Makes RaftBackups at set times, and deletes old ones. Deleting it leaves them and their files.
+          description: >-
+            Creates RaftBackups on a schedule and deletes expired ones. Deleting the schedule keeps its RaftBackups and
+            their files.
           x-kubernetes-validations:
             - rule: "size(self.metadata.name) <= 41 && !self.metadata.name.contains('.')"
               message: metadata.name has at most 41 characters and no dot, because Jobs are named after it
@@ -61,22 +63,22 @@ spec:
                   type: string
                   maxLength: 64
                   default: UTC
-                  description: In which the schedule is read.
+                  description: The IANA time zone of the schedule, such as Europe/Berlin.
                   x-kubernetes-validations:
                     - rule: self.matches('^[A-Za-z][-+A-Za-z0-9_/]*$')
                       message: spec.timeZone is a name of the IANA database, such as Europe/Berlin
                 paused:
                   type: boolean
                   default: false
-                  description: No backup is begun and none is deleted.
+                  description: While true, no backups are started or deleted.
                 startingDeadlineSeconds:
                   type: integer
                   format: int32
                   minimum: 30
-                  description: How late a run may still begin. Without it, the newest missed run is always made up for.
+                  description: How late a run may still start. If unset, the most recent missed run is always started.
                 retention:
                   type: object
-                  description: A good backup is deleted when no rule keeps it. Without it, all are kept.
+                  description: A successful backup is deleted when no rule retains it. If unset, all are kept.
                   x-kubernetes-validations:
                     - rule: has(self.keepLast) || has(self.keepDays)
                       message: spec.retention needs keepLast or keepDays; remove it to keep every backup
@@ -85,58 +87,61 @@ spec:
                       type: integer
                       format: int32
                       minimum: 1
-                      description: Keeps so many of the newest good backups.
+                      description: The number of most recent successful backups to keep.
                     keepDays:
                       type: integer
                       format: int32
                       minimum: 1
-                      description: Keeps the good backups of so many days before the newest good one.
+                      description: Keeps the successful backups taken within this many days before the newest successful one.
                 clusterRef:
                   type: object
                   description: The RaftCluster, in this namespace.
                   required: [name]
                   x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: spec.clusterRef cannot change; make another object for another cluster
+                      message: spec.clusterRef cannot change; create another object for another cluster
                   properties:
                     name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$' }
                 location:
                   type: object
-                  description: Where the file is stored. Without it, spec.backup of the RaftCluster.
+                  description: Where to store the file. Defaults to spec.backup of the RaftCluster.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3:
                       type: object
-                      description: A bucket of Amazon S3, or of a server that speaks its API.
+                      description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != (has(self.workloadIdentity) && self.workloadIdentity)
                           message: give either credentialsSecretRef, or set workloadIdentity to true
                         - rule: "!has(self.kmsKeyId) || (has(self.encryption) && self.encryption == 'KMS')"
-                          message: kmsKeyId goes with encryption KMS; set that, or remove the key
+                          message: kmsKeyId requires encryption KMS; set that, or remove the key
                         - rule: "!has(self.caSecretRef) || !has(self.endpoint) || self.endpoint.startsWith('https://')"
-                          message: caSecretRef goes with an https endpoint; change the endpoint, or remove it
+                          message: caSecretRef requires an https endpoint; change the endpoint, or remove it
                       properties:
                         bucket:
                           type: string
                           maxLength: 255
-                          description: It must exist.
+                          description: The name of an existing bucket.
                           x-kubernetes-validations:
                             - rule: self.matches('^[A-Za-z0-9][-A-Za-z0-9._]*$')
-                              message: bucket is the name alone, without s3:// and without a slash; put folders into prefix
+                              message: >-
+                                bucket is the name alone, without s3:// and without a slash; put the path into prefix
                         prefix:
                           type: string
                           maxLength: 512
-                          description: Folders before the name of every object.
+                          description: A path prefix for every object name.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: prefix is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                prefix must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                         endpoint:
                           type: string
                           maxLength: 512
-                          description: The URL of the server. Without it, Amazon S3.
+                          description: The URL of the S3 service. Defaults to Amazon S3.
                           x-kubernetes-validations:
                             - rule: "self.matches('^https?://[^/@?#$ ]+(/[^@?#$ ]*)?$') && isURL(self)"
                               message: endpoint is a URL like https://s3.example.org:9000, without user, password or query
@@ -144,10 +149,12 @@ spec:
                           type: string
                           maxLength: 64
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9_]*$'
-                          description: Without it, us-east-1.
+                          description: The region of the bucket. Defaults to us-east-1.
                         forcePathStyle:
                           type: boolean
-                          description: Whether the bucket is in the path, not in the host name. Without it, true where an endpoint is given.
+                          description: >-
+                            Whether to put the bucket name in the path instead of the host name. Defaults to true if
+                            endpoint is set.
                         credentialsSecretRef:
                           type: object
                           description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
@@ -159,7 +166,7 @@ spec:
                           description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
                         caSecretRef:
                           type: object
-                          description: A Secret with the authorities that sign the endpoint's certificate, under key or else ca.crt.
+                          description: A Secret with the CA certificates for verifying the endpoint.
                           required: [name]
                           properties:
                             name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
@@ -167,12 +174,14 @@ spec:
                         encryption:
                           type: string
                           enum: [Auto, AES256, KMS, None]
-                          description: On the server. Without it, Auto; that is the bucket's default, else AES256 where the server offers it.
+                          description: >-
+                            Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
+                            the server supports it.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
-                          description: The key of encryption KMS. Without it, the bucket's.
+                          description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc:
                       type: object
                       description: A PersistentVolumeClaim of this namespace that no member uses.
@@ -182,14 +191,18 @@ spec:
                         subPath:
                           type: string
                           maxLength: 512
-                          description: A folder of the volume.
+                          description: A directory within the volume.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                subPath must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                 verify:
                   type: boolean
                   default: true
-                  description: Whether the Job reads the stored file back and restores it. That takes as much memory as a member.
+                  description: >-
+                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a
+                    member.
                 timeoutSeconds:
                   type: integer
                   format: int32
@@ -199,7 +212,7 @@ spec:
                   description: How long a backup waits for its cluster, and how long its Job may then take.
                 resources:
                   type: object
-                  description: Of the Job's container. Without it, those of a member.
+                  description: The resources of the Job's container. Defaults to those of a member.
                   properties:
                     requests:
                       type: object
@@ -218,10 +231,10 @@ spec:
               properties:
                 observedGeneration: { type: integer, format: int64 }
                 verdict: { type: string }
-                lastScheduleTime: { type: string, format: date-time, description: The newest run that was begun or missed. }
+                lastScheduleTime: { type: string, format: date-time, description: "The scheduled time of the most recent run, whether it started or was missed." }
                 nextScheduleTime: { type: string, format: date-time }
-                owedSince: { type: string, format: date-time, description: Since when a good backup is due. }
-                activeSince: { type: string, format: date-time, description: When it was last changed or resumed. }
+                owedSince: { type: string, format: date-time, description: The time since which a successful backup has been due. }
+                activeSince: { type: string, format: date-time, description: When the schedule was last changed or resumed. }
                 lastSuccessfulTime: { type: string, format: date-time }
                 lastSuccessfulBackup: { type: string }
                 backups: { type: integer, format: int32 }

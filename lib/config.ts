@@ -271,7 +271,7 @@ function putOnce(
   const { setting, given } = entry
   const earlier = values.get(setting.name)
   if (earlier !== undefined && earlier.text !== given.text) {
-    const reason = `says something else than ${earlier.field}, which is the same setting`
+    const reason = `conflicts with ${earlier.field}, which is the same setting`
     problems.push({ kind: 'refused', field: given.field, given: given.text, reason })
     return
   }

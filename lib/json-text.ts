@@ -43,7 +43,7 @@ class JsonReader {
       if (this.#next === '') throw new JsonMistake('it is empty')
       const value = this.#value()
       this.#skipSpace()
-      if (this.#next !== '') this.#fail(`has ${this.#shown()} behind the end`)
+      if (this.#next !== '') this.#fail(`has ${this.#shown()} after the end`)
       return { ok: true, value }
     } catch (error) {
       if (!(error instanceof JsonMistake)) throw error
@@ -64,19 +64,19 @@ class JsonReader {
     if (literal !== undefined) return literal.value
     if (/^-?(0|[1-9][0-9]*)(\.[0-9]+)?(e[-+]?[0-9]+)?$/i.test(word)) return Number(word)
     this.#position -= word.length
-    return this.#fail(`has ${this.#shown()} where a value belongs: a text stands in "quotes"`)
+    return this.#fail(`has ${this.#shown()} where a value is expected: put strings in "quotes"`)
   }
 
   #object(): unknown {
     const entries = new Map<string, unknown>()
     this.#items('}', () => {
       if (!isQuote(this.#next)) {
-        this.#fail(`has ${this.#shown()} where a name in "quotes" belongs`)
+        this.#fail(`has ${this.#shown()} where a name in "quotes" is expected`)
       }
       const key = this.#string()
       this.#skipSpace()
       if (entries.has(key)) this.#fail(`has "${key.slice(0, 64)}" again`)
-      if (this.#next !== ':') this.#fail(`has no : behind "${key.slice(0, 64)}"`)
+      if (this.#next !== ':') this.#fail(`has no : after "${key.slice(0, 64)}"`)
       this.#position++
       this.#skipSpace()
       entries.set(key, this.#value())
@@ -115,12 +115,12 @@ class JsonReader {
   #string(): string {
     const body = this.#next === '"' ? /"(?:[^"\\\n]|\\.)*"/y : /[“”„](?:[^“”„\\\n]|\\.)*[“”„]/y
     const found = this.#take(body)
-    if (found === '') this.#fail('has a text whose closing quote is missing')
+    if (found === '') this.#fail('has a string without a closing quote')
     const inner = found.slice(1, -1)
     try {
       return String(JSON.parse(`"${inner.replaceAll(/(?<!\\)["\t]/g, escapeOne)}"`))
     } catch {
-      return this.#fail(`has a \\ in ${found.slice(0, 64)}: write \\\\ for one that is meant`)
+      return this.#fail(`has a \\ in ${found.slice(0, 64)}: write \\\\ for a literal backslash`)
     }
   }
 
@@ -134,7 +134,7 @@ class JsonReader {
   #skipSpace(): void {
     this.#take(/[\s\u200B-\u200F\u2060]+/y)
     if (/^(\/\/|\/\*|#)/.test(this.#text.slice(this.#position, this.#position + 2))) {
-      this.#fail('has a comment, which JSON does not know: remove it')
+      this.#fail('has a comment, which JSON does not allow: remove it')
     }
   }
 

@@ -53,8 +53,8 @@ export function socketError(
   const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown'
   const isTaken = reason === 'EADDRINUSE'
   const why = isTaken
-    ? `address already in use: a process listens there, or the file is no socket; give -${field} another path`
-    : `the socket cannot be made: give -${field} a path in a directory that exists and can be written`
+    ? `address already in use: a process listens there, or the file is not a socket; give -${field} another path`
+    : `the socket cannot be created: give -${field} a path in a directory that exists and can be written`
   return new RaftbaseError(
     isTaken ? 'ADDRESS_IN_USE' : 'CONFIG_INVALID',
     `listen unix ${path}: bind: ${why}`,

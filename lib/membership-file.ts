@@ -164,7 +164,7 @@ const FIELDS: Readonly<Record<string, { readonly is: (value: unknown) => boolean
     token: { is: isMatch(/^[\x21-\x7e]{1,128}$/), says: 'is not a cluster token' },
     phase: { is: isOneOf(MEMBERSHIP_PHASES), says: `is none of ${MEMBERSHIP_PHASES.join(', ')}` },
     epoch: { is: isCount, says: 'is not a count' },
-    initialCluster: { is: isText(64 * 1024), says: 'is not a text NAME=URL,…' },
+    initialCluster: { is: isText(64 * 1024), says: 'is not a string NAME=URL,…' },
     members: { is: Array.isArray, says: 'is not a list' },
   }
 
@@ -177,7 +177,7 @@ const ENTRY_FIELDS: typeof FIELDS = {
 }
 
 const RECOVERY_FIELDS: typeof FIELDS = {
-  requestId: { is: isText(256), says: 'is not a text of 1 to 256 characters' },
+  requestId: { is: isText(256), says: 'is not a string of 1 to 256 characters' },
   survivor: ENTRY_FIELDS['name']!,
   lastLogTerm: { is: isCount, says: 'is not a term' },
   lastIndex: { is: isCount, says: 'is not an index' },
@@ -235,7 +235,7 @@ function contradictionsOf(document: MembershipDocument): string[] {
   const names = new Set<string>()
   for (const [position, { name, incarnation, raftId }] of members.entries()) {
     const at = `members[${position}]`
-    if (names.has(name)) problems.push(`${at}.name: ${name} is there twice`)
+    if (names.has(name)) problems.push(`${at}.name: ${name} appears twice`)
     names.add(name)
     const id = memberIdOf(token, name, incarnation)
     if (raftId !== undefined && raftId !== id) {

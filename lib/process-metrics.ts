@@ -34,11 +34,17 @@ export function registerProcessMetrics(
     },
   )
   registry.gaugeFrom(
-    { name: 'process_open_fds', help: 'Open file descriptors, where the system tells.' },
+    {
+      name: 'process_open_fds',
+      help: 'Open file descriptors, if the operating system reports them.',
+    },
     countDescriptors,
   )
   registry.gaugeFrom(
-    { name: 'process_start_time_seconds', help: 'Start of the process since the Unix epoch.' },
+    {
+      name: 'process_start_time_seconds',
+      help: 'Start time of the process, in seconds since the Unix epoch.',
+    },
     () => options.startedAtMs / 1000,
   )
   registry.gaugeFrom(
@@ -67,7 +73,7 @@ function registerEventLoopDelay(registry: Registry): () => void {
   registry.gaugeFrom(
     {
       name: 'raftbase_process_event_loop_delay_seconds',
-      help: 'How late the event loop was since the previous scrape.',
+      help: 'Event loop delay since the previous scrape.',
       labelNames: ['quantile'],
     },
     () => {

@@ -28,10 +28,10 @@ export function decodeText(bytes: Uint8Array): DecodedText {
     // It takes a byte-order mark away by itself.
     text = new TextDecoder(label, { fatal: true }).decode(bytes)
   } catch {
-    const where = label === 'utf-8' ? `: line ${lineOfDamage(bytes)} has other bytes` : ''
-    return refused(`is no text in ${name}${where}; save it as UTF-8`)
+    const where = label === 'utf-8' ? `: line ${lineOfDamage(bytes)} has invalid bytes` : ''
+    return refused(`is not valid ${name}${where}; save it as UTF-8`)
   }
-  if (text.includes('\0')) return refused('is no text: it has zero bytes in it')
+  if (text.includes('\0')) return refused('is not a text file: it contains NUL bytes')
   return { ok: true, text }
 }
 
@@ -78,7 +78,7 @@ export function whyUnreadable(code: string | undefined): string {
     case 'EISDIR':
       return 'is a directory, not a file'
     case 'EFBIG':
-      return 'is too large to be what it should be'
+      return 'is too large for this kind of file'
     case NOT_A_FILE:
       return 'is a pipe or a device, not a file'
     case 'ELOOP':
@@ -99,7 +99,7 @@ export function whyUnwritable(code: string | undefined): string {
     case 'EPERM':
       return `cannot be written by this user${userId()}: change its owner or its mode (${code})`
     case 'EROFS':
-      return 'cannot be written: its file system is mounted for reading only'
+      return 'cannot be written: its file system is mounted read-only'
     case 'ENOSPC':
     case 'EDQUOT':
       return 'cannot be written: no space left on the disk'

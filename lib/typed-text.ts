@@ -75,9 +75,9 @@ export function whyNoPath(text: string): string | undefined {
 }
 
 function leftoverIn(text: string): string | undefined {
-  if (text.startsWith('~')) return '~, which only a shell replaces'
+  if (text.startsWith('~')) return '~, which only a shell expands'
   const [variable] = /\$(\w+|\{[^}]*\}|\([^)]*\))|%\w+%/.exec(text) ?? []
-  if (variable !== undefined) return `${variable}, which nothing has replaced`
+  if (variable !== undefined) return `${variable}, which was not expanded`
   if (/^file:/i.test(text)) return 'file:, with which a URL begins'
   if (/\s#/.test(text)) return 'a comment in it'
   return /^["'“]/.test(text) ? 'a quote at one end only' : undefined

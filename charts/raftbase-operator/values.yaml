@@ -1,109 +1,109 @@
-# What can be set, with its default. values.schema.json refuses everything else; docs/operator-install.md explains the choices.
+# Default values. values.schema.json rejects unknown keys; docs/operator-install.md explains the options.
 
-# Operators that run; one acts, the others wait with warm caches and take over within 15 s.
+# The number of operator replicas. One is the leader; the others keep warm caches and take over within 15 s.
 replicaCount: 2
 
 image:
   repository: raftbase/operator
-  # The chart's appVersion when empty.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # Wins over the tag: sha256:…
+  # A digest (sha256:…), which overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
 
-# What members run when their RaftCluster names no image of its own. The tag is the cluster's spec.version.
+# The default image for members. Its tag is the RaftCluster's spec.version.
 memberImage:
   repository: raftbase/member
 
-# Secrets of the operator's namespace with credentials for its image: [{name: …}]
+# Pull Secrets for the operator's image, in the operator's namespace: [{name: …}]
 imagePullSecrets: []
 
 crds:
-  # Installs and upgrades the CustomResourceDefinitions. They outlive an uninstall, and with them every RaftCluster and backup.
+  # Installs and upgrades the CRDs. An uninstall keeps them, and with them every RaftCluster and backup.
   # Set to false for a second operator in the cluster, or when the CRDs come from somewhere else.
   enabled: true
 
 rbac:
-  # Cluster: RaftClusters in every namespace. Namespaces: only in those listed below, without rights outside of them but
-  # one: to let RaftClusters go when their namespace is deleted, which takes the operator's rights in it away first.
+  # Cluster manages RaftClusters in every namespace. Namespaces manages only those listed below, and keeps one cluster-wide
+  # permission: to remove the finalizers of RaftClusters, because deleting a namespace also deletes the operator's Role in it.
   scope: Cluster
   namespaces: []
-  # With scope Cluster: reads the nodes and volumes of members that are unwell, to tell a dead node from a dead member and
-  # to replace one whose local disk is gone with its node.
+  # With scope Cluster, lets the operator read the nodes and volumes of unhealthy members. It can then tell a failed node from
+  # a failed member, and replace a member whose local disk was lost with its node.
   nodes: true
-  # Certificates of spec.tls and passwords of spec.auth lie in Secrets, which are read and written by name and never listed.
-  # Without the right, such RaftClusters say so and are not served.
+  # Lets the operator read and write the Secrets for spec.tls and spec.auth. It accesses them by name and never lists them.
+  # Without this permission, RaftClusters that use those fields report the problem in a condition.
   secrets:
     enabled: true
-    # Only in these, when there are any; else wherever RaftClusters are served.
+    # Restricts the permission to these namespaces. If empty, it applies to every managed namespace.
     namespaces: []
-  # Lets the operator ask cert-manager for authorities: RaftClusters with the source CertManager.
+  # Lets the operator request CA certificates from cert-manager, for RaftClusters with the source CertManager.
   certManager: false
-  # Lets the operator make a PodMonitor and a PrometheusRule for each RaftCluster with spec.monitoring.
+  # Lets the operator create a PodMonitor and a PrometheusRule for each RaftCluster with spec.monitoring.
   monitoring: false
-  # Adds RaftClusters, their backups and schedules to the cluster's own view, edit and admin roles.
+  # Adds RaftClusters, their backups and schedules to the built-in view, edit and admin roles.
   aggregateRoles: true
 
 serviceAccount:
   create: true
-  # Derived from the release when empty.
+  # Defaults to a name derived from the release.
   name: ""
   annotations: {}
 
 admissionPolicies:
-  # Five ValidatingAdmissionPolicies: a RaftCluster with spec.deletionProtection cannot be deleted, the specs of members'
-  # StatefulSets are the operator's, and so are volumes and configuration of a cluster that exists. Only users who may run
-  # pods may set spec.pod and spec.serviceAccount.
+  # Installs five ValidatingAdmissionPolicies. They enforce spec.deletionProtection, reject manual changes to the members'
+  # StatefulSets, and protect the volumes and configuration of existing clusters. They also restrict spec.pod and
+  # spec.serviceAccount to users who may create pods.
   enabled: true
 
 # Where the documents are published, such as https://git.example.org/raftbase/docs: messages of conditions and events, and the
 # runbook_url of alerts, point into it. The folder docs of the sources when empty.
 docsUrl: ""
 
-# Least severe lines to log: debug, info, warn, error or fatal
+# The minimum level of log messages: debug, info, warn, error or fatal.
 logLevel: info
 
 metrics:
   service:
-    # A Service in front of /metrics, for a Prometheus that discovers Services.
+    # Creates a Service for /metrics, for a Prometheus that discovers Services.
     enabled: true
     port: 8080
     labels: {}
 
-# For clusters with the Prometheus operator and Grafana: their kinds must exist before they are switched on.
+# Resources for the Prometheus operator and Grafana. Install the Prometheus operator's CRDs before you enable them.
 monitoring:
-  # On all of them but the dashboards: what a Prometheus selects by, such as release: prometheus.
+  # Labels by which Prometheus selects the PodMonitors and the PrometheusRule, such as release: prometheus.
   labels: {}
   podMonitors:
-    # The operator, and the members of every cluster it serves.
+    # Scrapes the operator and the members of every cluster that it manages.
     enabled: false
     interval: 30s
   alerts:
-    # A PrometheusRule; docs/alerts.md says what each alert means and what to do.
+    # Creates a PrometheusRule. docs/alerts.md has a runbook for each alert.
     enabled: false
   dashboards:
-    # Two ConfigMaps with a dashboard each: one cluster, and all of them.
+    # Creates two dashboard ConfigMaps: one for a single cluster and one for all clusters.
     enabled: false
     labels:
       grafana_dashboard: "1"
     annotations: {}
 
 networkPolicy:
-  # Who may reach the operator and the members, and whom the operator reaches; works where the network enforces it.
+  # Restricts traffic to the members, and to and from the operator. Requires a network plugin that enforces NetworkPolicies.
   enabled: false
-  # From where metrics may be read; nobody when empty.
+  # The sources that may scrape metrics. If empty, none may.
   metricsFrom:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Ports of the API server, as pods reach it and behind that.
+  # The API server's ports: that of its Service and that of its endpoints.
   apiServerPorts: [443, 6443]
-  # Namespaces whose members are fenced: peers only from members, clients only from pods with the label
-  # raftbase.io/client=true. With rbac.scope Namespaces it is those.
+  # In these namespaces, members accept peer traffic only from members, and client traffic only from pods with the label
+  # raftbase.io/client=true. With rbac.scope Namespaces, rbac.namespaces is used.
   memberNamespaces: []
 
 podDisruptionBudget:
-  # With two replicas or more: a drain takes one at a time.
+  # With two or more replicas, lets a drain evict only one at a time.
   enabled: true
 
 resources:
@@ -113,7 +113,7 @@ resources:
   limits:
     memory: 512Mi
 
-# These are added to the operator's pods, and are written as in a pod.
+# These are added to the operator's pods, in the same format as in a pod spec.
 env: []
 envFrom: []
 volumes: []
@@ -127,21 +127,21 @@ containerSecurityContext: {}
 podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
-# Beside the default, by which an operator leaves a node that does not answer after 30 s.
+# These are added to the default tolerations, which evict an operator from an unreachable node after 30 s.
 tolerations: []
-# Each replaces its default, which prefers a node for each replica.
+# Each of these replaces its default, which prefers a separate node for each replica.
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 
-# `helm test` makes a cluster of one member, writes, reads, and deletes it with its volume.
+# `helm test` creates a single-member cluster, writes and reads a key, and deletes the cluster with its volume.
 test:
-  # Where; empty is the release's namespace, or the first of rbac.namespaces.
+  # Defaults to the release's namespace, or to the first of rbac.namespaces.
   namespace: ""
-  # The cluster's default class when empty.
+  # If empty, the default StorageClass is used.
   storageClassName: ""
-  # Of each step.
+  # The timeout of each step.
   timeoutSeconds: 180
-  # Use these to keep a mesh's sidecar out of the test's pod, which must end.
+  # Use these to disable service mesh injection, because a sidecar would keep the test pod from completing.
   podLabels: {}
   podAnnotations: {}

@@ -182,7 +182,7 @@ function issue(options: {
 /** Throws a TypeError for a key that we do not sign with. */
 function algorithmOf({ asymmetricKeyType }: KeyObject): Buffer {
   const algorithm = SIGNATURE_ALGORITHMS[asymmetricKeyType ?? '']
-  if (algorithm === undefined) throw new TypeError('key of the authority is neither EC nor RSA')
+  if (algorithm === undefined) throw new TypeError('the CA key is neither EC nor RSA')
   return algorithm
 }
 

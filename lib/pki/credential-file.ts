@@ -73,7 +73,7 @@ function readInto(found: Found, source: Source): void {
 const JAVA_KEY_STORE = [0xfe, 0xed, 0xfe, 0xed]
 /** Of more than 255 bytes, as everything here is that is no short key. */
 const LONG_DER = [0x30, 0x82]
-const CUT_SHORT = 'is damaged or cut short: copy it again from where it was made'
+const CUT_SHORT = 'is damaged or truncated: copy it again from its source'
 
 function hasHeader(bytes: Buffer, header: readonly number[]): boolean {
   return header.every((byte, i) => bytes[i] === byte)
@@ -88,7 +88,7 @@ function readPem(found: Found, text: string, file: string): boolean {
   const marks = [...text.matchAll(MARK)]
   let open: { readonly label: string; readonly start: number; readonly where: string } | undefined
   const unpaired = (mark: string, label: string, where: string): void => {
-    const reason = `is cut short: ${mark} ${label}${where} stands alone; copy it again`
+    const reason = `is truncated: ${mark} ${label}${where} is unmatched; copy it again`
     add(found, { part: partOf(label), isDamage: true, reason })
   }
   for (const { 0: whole, 1: mark, 2: label = '', index } of marks) {
@@ -141,7 +141,7 @@ function partOf(label: string): Part | undefined {
 }
 
 function damageOf(label: string, where: string): string {
-  return `has a damaged part (${label}${where}): copy it again from where it was made`
+  return `has a damaged part (${label}${where}): copy it again from its source`
 }
 
 /** Undefined when it has other characters. People paste it with its line ends written out (`\n`), from JSON and from variables. */
@@ -203,7 +203,7 @@ const OTHERS: Readonly<
   publicKey: () => ({ part: 'key', reason: 'has a public key: use the private one' }),
   request: () => ({
     part: 'certificate',
-    reason: 'has a certificate request: use the certificate that the authority has made from it',
+    reason: 'has a certificate request: use the certificate that the CA issued for it',
   }),
 }
 
@@ -225,7 +225,7 @@ function javaKeyStore(file: string): string {
   const [container, made] = ['.p12', '.pem'].map((end) => quoted(stemOf(file) + end))
   const first = `keytool -importkeystore -srckeystore ${quoted(file)} -destkeystore ${container} -deststoretype pkcs12`
   const then = `openssl pkcs12 -in ${container} -nodes -out ${made}`
-  return `is a key store of Java: convert it (${first}; ${then}) and use the last`
+  return `is a Java keystore: convert it (${first}; ${then}) and use the result`
 }
 
 function stemOf(file: string): string {

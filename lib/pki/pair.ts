@@ -30,7 +30,7 @@ export function readPair(
   if (isOnly('key', file) && isOnly('certificate', key)) {
     return refused(
       'certificate',
-      'has the key, and the other one the certificate: exchange the two',
+      'has the key, and the other file has the certificate: swap the two',
     )
   }
   const parts = [
@@ -48,7 +48,7 @@ export function readPair(
   }
   if (found.kind === 'authority') {
     const authority = nameOf(found.authority)
-    const reason = `is the key of the authority ${authority}, not of the certificate that it has signed: use the key of that`
+    const reason = `is the key of the CA ${authority}, not of the certificate that it signed: use that certificate's key`
     return refused('key', reason)
   }
   const keyPem = found.key.export({ type: 'pkcs8', format: 'pem' }) as string

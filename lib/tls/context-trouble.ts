@@ -6,7 +6,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_EE_KEY_TOO_SMALL:
     'has a key that is too short to be safe: make one of 2048 bits (RSA) or 256 (elliptic curve) and have it signed',
   ERR_SSL_CA_KEY_TOO_SMALL:
-    'has an authority whose key is too short to be safe: have the certificate signed by another one',
+    'has a CA whose key is too short to be safe: have the certificate signed by another CA',
   ERR_SSL_EE_MD_TOO_WEAK:
     'is signed with SHA-1 or MD5, which is not safe: have it signed with SHA-256',
   ERR_SSL_CA_MD_TOO_WEAK:
@@ -22,6 +22,6 @@ export function troubleOfContext(options: SecureContextOptions): string | undefi
     const { code, message } = error as NodeJS.ErrnoException
     // Its last part says it.
     const words = message.split(':').at(-1)!.trim()
-    return REASONS[code ?? ''] ?? `is not accepted by OpenSSL (${words}): have it made anew`
+    return REASONS[code ?? ''] ?? `is not accepted by OpenSSL (${words}): have it reissued`
   }
 }

@@ -18,13 +18,13 @@ export function whyNotBelieved(
   const clock = `by the clock of this machine (${new Date(nowMs).toISOString()})`
   switch (reason) {
     case 'expired':
-      return `its certificate, or one above it, has expired ${clock}: give the member a new one, or set the clock`
+      return `its certificate, or one in its chain, has expired ${clock}: renew it, or correct the clock`
     case 'notYetValid':
-      return `its certificate, or one above it, is not valid yet ${clock}: set the clock, or that of the machine that made it`
+      return `its certificate, or one in its chain, is not valid yet ${clock}: correct this clock or the issuer's`
     case 'hostName':
       return `its certificate is for ${got}, not for ${expected}: use an address that it is for, or give the member one with this address`
     case 'authority':
-      return `its certificate is not signed by an authority ${trusted}: ${cure}`
+      return `its certificate is not signed by a CA ${trusted}: ${cure}`
     default:
       return detail
   }

@@ -12,18 +12,18 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /UNSUPPORTED_PROTOCOL|PROTOCOL_VERSION|VERSION_TOO/,
-    'there is no version of TLS that both speak',
+    'the two sides have no TLS version in common',
   ],
-  [/CIPHER|HANDSHAKE_FAILURE|SIGNATURE_ALG/, 'there is no cipher suite that both take'],
+  [/CIPHER|HANDSHAKE_FAILURE|SIGNATURE_ALG/, 'the two sides have no cipher suite in common'],
   [
     /UNKNOWN_CA|CERTIFICATE_UNKNOWN|BAD_CERTIFICATE/,
-    'it does not trust the certificate shown here: it needs its authority',
+    'it does not trust the certificate presented to it: add the issuing CA to its trusted CAs',
   ],
   [
     /CERTIFICATE_EXPIRED/,
-    'it says that the certificate shown here has expired: one of the two, or a clock, is wrong',
+    'it reports that the certificate presented to it has expired: check the certificate and both clocks',
   ],
-  [/CERTIFICATE_REQUIRED/, 'it demands a certificate, and none was shown'],
+  [/CERTIFICATE_REQUIRED/, 'it requires a client certificate, and none was presented'],
   [/ECONNRESET|EPIPE/, 'it closed the connection before the end of the handshake'],
 ]
 

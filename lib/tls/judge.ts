@@ -88,15 +88,16 @@ function judgeVerification(code: string, shownBy: 'client' | 'server'): Certific
     case 'CERT_HAS_EXPIRED':
       return {
         reason: 'expired',
-        detail: 'the certificate, or one above it, has expired by the clock here',
+        detail: 'the certificate, or one in its chain, has expired according to the local clock',
       }
     case 'CERT_NOT_YET_VALID':
       return {
         reason: 'notYetValid',
-        detail: 'the certificate, or one above it, is not valid yet by the clock here',
+        detail:
+          'the certificate, or one in its chain, is not valid yet according to the local clock',
       }
     case 'INVALID_PURPOSE': {
-      const detail = `the certificate is not made for ${shownBy}s (extended key usage ${shownBy}Auth)`
+      const detail = `the certificate is not valid for ${shownBy}s (extended key usage ${shownBy}Auth)`
       return { reason: 'usage', detail }
     }
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
@@ -108,19 +109,18 @@ function judgeVerification(code: string, shownBy: 'client' | 'server'): Certific
   }
 }
 
-const DISTRUSTED = 'the certificate is not signed by an authority that is trusted here'
-const UNKNOWN_ISSUER =
-  'the one who signed it is not known, or an intermediate was not shown with it'
+const DISTRUSTED = 'the certificate is not signed by a trusted CA'
+const UNKNOWN_ISSUER = 'its issuer is unknown, or an intermediate certificate is missing'
 
 const WHY_DISTRUSTED: Readonly<Record<string, string>> = {
-  DEPTH_ZERO_SELF_SIGNED_CERT: 'it has signed itself',
-  SELF_SIGNED_CERT_IN_CHAIN: 'it leads to another one',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'it is self-signed',
+  SELF_SIGNED_CERT_IN_CHAIN: 'its chain ends at a different CA',
   UNABLE_TO_GET_ISSUER_CERT: UNKNOWN_ISSUER,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNKNOWN_ISSUER,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNKNOWN_ISSUER,
-  CERT_SIGNATURE_FAILURE: 'the one that is trusted has the same name, and another key',
-  INVALID_CA: 'the one who signed it may not sign certificates',
-  PATH_LENGTH_EXCEEDED: 'an authority above it may not make further authorities',
+  CERT_SIGNATURE_FAILURE: 'the trusted CA has the same name but a different key',
+  INVALID_CA: 'its issuer may not sign certificates',
+  PATH_LENGTH_EXCEEDED: 'a CA in its chain may not issue intermediate CAs',
 }
 
 function namesIn(name: string): string {
@@ -172,5 +172,5 @@ function commonNameOf(certificate: X509Certificate): string | undefined {
 
 const MISSING: CertificateRefusal = {
   reason: 'missing',
-  detail: 'a client certificate is required and none was shown',
+  detail: 'a client certificate is required and none was presented',
 }

@@ -115,7 +115,7 @@ class MaterialReader {
     try {
       return new RevocationList(file.revocationLists)
     } catch {
-      const reason = 'has a damaged revocation list: fetch it again from the authority'
+      const reason = 'has a damaged revocation list: fetch it again from the CA'
       return this.#refuse('revocations', reason)
     }
   }
@@ -141,5 +141,4 @@ class MaterialReader {
   }
 }
 
-const PIPE =
-  'is not a file that stays (a pipe, for example): it is read again while the member runs'
+const PIPE = 'is not a regular file (a pipe, for example): the member must be able to reload it'

@@ -15,7 +15,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   reachFarHosts()
   if (!hasDirectory()) {
     const cure = 'change to one that exists'
-    printError(`raftbase: the directory in which it is started was removed: ${cure}\n`)
+    printError(`raftbase: the working directory was removed: ${cure}\n`)
     return EXIT_FAILED
   }
   const [word] = plainArguments(argv)

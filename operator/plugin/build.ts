@@ -93,10 +93,10 @@ function manifestOf(archive: { readonly uri: string; readonly sha256: string }):
     metadata: { name: 'raftbase' },
     spec: {
       version: `v${VERSION}`,
-      shortDescription: 'Look after raftbase clusters',
+      shortDescription: 'Manage raftbase clusters',
       description:
-        'Shows whether a RaftCluster is well, merges the logs of its members, reads and changes keys,\n' +
-        'takes and restores backups, and collects bug reports.\n',
+        'Shows whether a RaftCluster is healthy, merges the logs of its members, reads and changes ' +
+        'keys,\ntakes and restores backups, and collects bug reports.\n',
       caveats: 'This plugin needs Node.js 24 or later in PATH.',
       platforms: [{ selector, ...archive, bin: PROGRAM }],
     },

@@ -19,7 +19,7 @@ export const OUTPUT_FLAG: Flag = {
   short: 'o',
   value: 'FORMAT',
   choices: ['json', 'yaml'],
-  help: 'json or yaml, for programs',
+  help: 'output format: json or yaml',
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 }

@@ -9,7 +9,7 @@ const WIDTH = 100
 export function overviewOf(commands: readonly Command[], shared: readonly Flag[]): string[] {
   const rows = commands.map(({ name, summary }) => [name, summary])
   return [
-    'Looks after the RaftClusters of a Kubernetes cluster, through its API server alone.',
+    'Manages RaftClusters. It needs access only to the Kubernetes API server.',
     '',
     'Usage:',
     '  kubectl raftbase COMMAND [NAME] [flags]',
@@ -17,10 +17,10 @@ export function overviewOf(commands: readonly Command[], shared: readonly Flag[]
     'Commands:',
     ...indented(tableOf([...rows, ['version', 'Print the version of this plugin']])),
     '',
-    "Flags of every command, which are kubectl's:",
+    'Global flags, as in kubectl:',
     ...flagLines(shared),
     '',
-    'NAME may be left out where the namespace has one RaftCluster.',
+    'NAME is optional if the namespace has only one RaftCluster.',
     'Use "kubectl raftbase COMMAND --help" for more about a command.',
   ]
 }
@@ -38,7 +38,7 @@ export function helpOf(command: Command): string[] {
     'Flags:',
     ...flagLines(command.flags),
     '',
-    'Rights:',
+    'Required permissions:',
     ...wrap(rightsOf(command), WIDTH, '  '),
     '',
     'Use "kubectl raftbase --help" for -n, --context, --kubeconfig and the other flags of kubectl.',

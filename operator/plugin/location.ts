@@ -11,9 +11,13 @@ export const S3_FLAGS: readonly Flag[] = [
     value: 'NAME',
     help: 'Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
   },
-  { name: 's3-endpoint', value: 'URL', help: 'of another server than Amazon S3' },
-  { name: 's3-region', value: 'REGION', help: 'of the bucket' },
-  { name: 's3-ca-secret', value: 'NAME', help: "Secret with the endpoint's authority in ca.crt" },
+  {
+    name: 's3-endpoint',
+    value: 'URL',
+    help: 'URL of an S3-compatible server (default: Amazon S3)',
+  },
+  { name: 's3-region', value: 'REGION', help: 'region of the bucket' },
+  { name: 's3-ca-secret', value: 'NAME', help: "Secret with the endpoint's CA in ca.crt" },
 ]
 
 /** The location without its path, and the path. Undefined when the text is neither kind. */

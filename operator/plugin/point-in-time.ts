@@ -24,7 +24,7 @@ export const POINT_FLAGS: readonly Flag[] = [
     value: 'POINT',
     help: 'a time, "10m ago", a revision or latest, in --archive or --from',
   },
-  { name: 'timeline', value: 'NAME', help: 'of the archive, where it has several' },
+  { name: 'timeline', value: 'NAME', help: 'timeline to restore, if the archive has several' },
   { name: 'key-secret', value: 'NAME', help: "Secret with the archive's encryption key in key" },
 ]
 

@@ -8,8 +8,12 @@ import type { Flag, Flags } from './flags.ts'
 import { spanOf } from './output.ts'
 
 export const WAIT_FLAGS: readonly Flag[] = [
-  { name: 'wait', help: '--wait=false ends once it is asked for' },
-  { name: 'timeout', value: 'TIME', help: 'how long to wait (2h); the work goes on after that' },
+  { name: 'wait', help: '--wait=false exits once the request is submitted' },
+  {
+    name: 'timeout',
+    value: 'TIME',
+    help: 'how long to wait (2h); the operation continues afterwards',
+  },
 ]
 
 const TIMEOUT_MS = 2 * 3_600_000
@@ -50,7 +54,7 @@ export async function waitFor<T>({ api, output }: Invocation, awaited: Awaited<T
       const look = `kubectl get ${type.resource} ${name} ${api.where}`
       throw new Failure(
         'refused',
-        `it has not ended within ${spanOf(timeoutMs)}, and goes on: see "${look}"`,
+        `it has not finished within ${spanOf(timeoutMs)} and is still running: see "${look}"`,
       )
     }
     await delay(POLL_MS)

@@ -25,7 +25,7 @@ export class ClusterCounts implements PassObserver {
     registry.counterFrom(
       {
         name: 'raftbase_operator_cluster_leader_changes_total',
-        help: 'How often a majority confirmed another leader than before.',
+        help: 'Leader changes confirmed by a majority.',
         labelNames: ['namespace', 'name'],
         seriesMax: SERIES_MAX,
       },
@@ -34,7 +34,7 @@ export class ClusterCounts implements PassObserver {
     registry.counterFrom(
       {
         name: 'raftbase_operator_cluster_replacements_total',
-        help: 'Replacements of members that were begun, by what had become of the member.',
+        help: 'Member replacements started, by reason.',
         labelNames: ['namespace', 'name', 'reason'],
         seriesMax: SERIES_MAX,
       },
@@ -45,7 +45,7 @@ export class ClusterCounts implements PassObserver {
     )
     this.#blockers = registry.counterFamily({
       name: 'raftbase_operator_gate_denied_total',
-      help: 'Passes in which something that was to be done was kept waiting, by what kept it.',
+      help: 'Reconciles in which an action was blocked, by the gate that blocked it.',
       labelNames: ['gate'],
     })
     for (const gate of GATES) this.#blockers.labelled(gate)

@@ -28,7 +28,7 @@ export class HealthServer {
   private constructor(options: HealthServerOptions) {
     this.#server = answeringServer({
       answer: (question) => answerTo(question, options),
-      failure: text(500, 'the answer could not be made; the log of the operator says why\n'),
+      failure: text(500, "internal error; see the operator's log\n"),
       log: options.log,
       connectionsMax: CONNECTIONS_MAX,
       headerBytesMax: HEADER_BYTES_MAX,

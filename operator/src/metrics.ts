@@ -55,22 +55,22 @@ export class OperatorMetrics implements ControllerObserver {
     )
     this.#requests = registry.counterFamily({
       name: 'raftbase_operator_api_requests_total',
-      help: 'Requests to the API server by verb and HTTP status, or our error code without one.',
+      help: 'Requests to the API server by verb and HTTP status, or by error code if there was no response.',
       labelNames: ['verb', 'code'],
     })
     this.#requestSeconds = registry.histogram({
       name: 'raftbase_operator_api_request_duration_seconds',
-      help: 'From sending a request to the API server to the head of its answer.',
+      help: 'Time from sending a request to the API server to receiving the response headers.',
       bounds: SECONDS,
     })
     this.#restarts = registry.counterFamily({
       name: 'raftbase_operator_watch_restarts_total',
-      help: 'Watches that ended and were started again, by kind and reason.',
+      help: 'Watch restarts by kind and reason.',
       labelNames: ['kind', 'reason'],
     })
     this.#missed = registry.counterFamily({
       name: 'raftbase_operator_relist_missed_objects_total',
-      help: 'Differences a periodic list found although the watch had come past them.',
+      help: 'Changes that a watch missed and a periodic list found.',
       labelNames: ['kind'],
     })
     this.#informerFigures(registry)
@@ -134,7 +134,7 @@ export class OperatorMetrics implements ControllerObserver {
     registry.gaugeFrom(
       {
         name: 'raftbase_operator_informer_last_event_age_seconds',
-        help: 'Since the API server was last heard of about a kind; above fifteen minutes something is wrong.',
+        help: 'Time since the last API server update for a kind; over fifteen minutes indicates a problem.',
         labelNames: ['kind'],
       },
       samples(({ heardAtMs }) => (nowMs() - heardAtMs) / 1000),
@@ -146,22 +146,22 @@ export class OperatorMetrics implements ControllerObserver {
 function registerWork(registry: Registry) {
   const reconciles = registry.counterFamily({
     name: 'raftbase_operator_reconcile_total',
-    help: 'Passes over a RaftCluster by how they ended.',
+    help: 'Reconciles by result.',
     labelNames: ['result'],
   })
   const reconcileSeconds = registry.histogram({
     name: 'raftbase_operator_reconcile_duration_seconds',
-    help: 'How long a pass took.',
+    help: 'Duration of a reconcile.',
     bounds: SECONDS,
   })
   const latency = registry.histogram({
     name: 'raftbase_operator_workqueue_latency_seconds',
-    help: 'How long a RaftCluster that was due waited for a worker.',
+    help: 'Time that a RaftCluster waited in the work queue.',
     bounds: SECONDS,
   })
   const retries = registry.counter({
     name: 'raftbase_operator_workqueue_retries_total',
-    help: 'Passes that failed and were put off.',
+    help: 'Failed reconciles that were requeued.',
   })
   const events = registry.counterFamily({
     name: 'raftbase_operator_events_total',
@@ -176,11 +176,11 @@ function registerWork(registry: Registry) {
 /** Registers what is asked when it is scraped. */
 export function registerOperatorFigures(registry: Registry, figures: OperatorFigures): void {
   registry.gaugeFrom(
-    { name: 'raftbase_operator_leader', help: 'Whether this process is the one that acts.' },
+    { name: 'raftbase_operator_leader', help: 'Whether this operator is the leader.' },
     () => (figures.isLeader() ? 1 : 0),
   )
   registry.gaugeFrom(
-    { name: 'raftbase_operator_workqueue_depth', help: 'RaftClusters that wait for a worker.' },
+    { name: 'raftbase_operator_workqueue_depth', help: 'RaftClusters waiting in the work queue.' },
     figures.queueDepth,
   )
   registry.gaugeFrom(
@@ -208,7 +208,7 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
         }),
     )
   }
-  perCluster('cluster_phase', 'Always 1; the label says how the cluster is.', {
+  perCluster('cluster_phase', 'Always 1; the label gives the phase of the cluster.', {
     labels: ['phase'],
     read: ({ phase }) => (phase === undefined ? [] : [[[phase], 1]]),
   })
@@ -217,28 +217,38 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
     read: ({ members }) =>
       [...countBy(members.map(({ role }) => role))].map(([role, count]) => [[role], count]),
   })
-  perCluster('cluster_quorum_margin', 'Healthy voters beyond the majority; below 0 it is lost.', {
-    read: ({ members, voterCount }) => {
-      if (voterCount === undefined || voterCount === 0) return []
-      const healthy = members.filter(({ role, isHealthy }) => isHealthy && VOTERS.has(role)).length
-      return [[[], faultToleranceOf({ voters: voterCount, healthy })]]
+  perCluster(
+    'cluster_quorum_margin',
+    'Healthy voters in excess of a quorum; negative if the quorum is lost.',
+    {
+      read: ({ members, voterCount }) => {
+        if (voterCount === undefined || voterCount === 0) return []
+        const healthy = members.filter(
+          ({ role, isHealthy }) => isHealthy && VOTERS.has(role),
+        ).length
+        return [[[], faultToleranceOf({ voters: voterCount, healthy })]]
+      },
     },
-  })
-  perCluster('cluster_condition', 'Always 1; the labels say what a condition says, and why.', {
+  )
+  perCluster('cluster_condition', 'Always 1; the labels describe a condition and its reason.', {
     labels: ['type', 'status', 'reason'],
     read: ({ conditions }) =>
       conditions.flatMap(({ type, status, reason }) =>
         SHOWN_CONDITIONS.has(type) ? [[[type, status, reason], 1] as const] : [],
       ),
   })
-  perCluster('cluster_operation_seconds', 'How long the step that is under way has taken so far.', {
-    labels: ['type', 'step'],
-    read: ({ operation }) => {
-      if (operation === undefined) return []
-      const { type, step, sinceMs } = operation
-      return [[[type, step], Math.max(0, (figures.wallMs() - sinceMs) / 1000)]]
+  perCluster(
+    'cluster_operation_seconds',
+    'Time spent so far in the current step of an operation.',
+    {
+      labels: ['type', 'step'],
+      read: ({ operation }) => {
+        if (operation === undefined) return []
+        const { type, step, sinceMs } = operation
+        return [[[type, step], Math.max(0, (figures.wallMs() - sinceMs) / 1000)]]
+      },
     },
-  })
+  )
   certificateFigures(perCluster)
   archiveFigures(perCluster)
   perCluster('cluster_out_of_date_pods', 'Pods that do not run the current template yet.', {
@@ -248,11 +258,15 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
 }
 
 function certificateFigures(perCluster: PerCluster): void {
-  perCluster('cluster_certificate_start_timestamp_seconds', 'From when on a certificate is good.', {
-    labels: ['role'],
-    read: ({ certificates }) => certificates.map(({ role, notBefore }) => [[role], notBefore]),
-  })
-  perCluster('cluster_certificate_expiry_timestamp_seconds', 'Until when a certificate is good.', {
+  perCluster(
+    'cluster_certificate_start_timestamp_seconds',
+    'Start of the validity period of a certificate.',
+    {
+      labels: ['role'],
+      read: ({ certificates }) => certificates.map(({ role, notBefore }) => [[role], notBefore]),
+    },
+  )
+  perCluster('cluster_certificate_expiry_timestamp_seconds', 'Expiry time of a certificate.', {
     labels: ['role'],
     read: ({ certificates }) => certificates.map(({ role, notAfter }) => [[role], notAfter]),
   })
@@ -285,11 +299,15 @@ function archiveFigures(perCluster: PerCluster): void {
       return end === undefined ? undefined : Math.max(end, secondsOf(gapFoundAt) ?? end)
     },
   )
-  gauge('cluster_archive_window_start_timestamp_seconds', 'When the window begins.', ({ window }) =>
-    edgeOf(window, 'from'),
+  gauge(
+    'cluster_archive_window_start_timestamp_seconds',
+    'Start of the newest restorable window.',
+    ({ window }) => edgeOf(window, 'from'),
   )
-  gauge('cluster_archive_window_end_timestamp_seconds', 'When the window ends.', ({ window }) =>
-    edgeOf(window, 'to'),
+  gauge(
+    'cluster_archive_window_end_timestamp_seconds',
+    'End of the newest restorable window.',
+    ({ window }) => edgeOf(window, 'to'),
   )
 }
 

@@ -252,8 +252,10 @@ function startHealthServer(
   return HealthServer.start({
     ...config.metricsListen,
     unhealthy: () => [
-      ...(election.roundAgeMs > ELECTION_ROUND_MS_MAX ? ['the election does not come round'] : []),
-      ...(controller.oldestPassMs > PASS_MS_MAX ? ['a reconcile does not end'] : []),
+      ...(election.roundAgeMs > ELECTION_ROUND_MS_MAX
+        ? ['the leader election loop is stalled']
+        : []),
+      ...(controller.oldestPassMs > PASS_MS_MAX ? ['a reconcile is stuck'] : []),
     ],
     unready: () => controller.obstacles,
     renderMetrics: () => registry.render(),

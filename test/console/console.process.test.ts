@@ -377,7 +377,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await expectText(card(page, 'Leadership'), /No leader\s+None for/)
     await screenshot(page, 'no-majority')
     await page.getByRole('link', { name: 'Keys' }).click()
-    await page.getByText('they may be old').waitFor()
+    await page.getByText('may be stale').waitFor()
     await expectText(listed(page), 'missed')
 
     await cluster.kill(serving)

@@ -92,7 +92,7 @@ describe('the verdict', () => {
     member('n3', { figures: { ...FIGURES, ...figures } })
 
   test.each<[string, Partial<ConsoleState>]>([
-    ['good Healthy: n2 leads. Writes go on if 1 voter fails.', { members: [n1, n2, n3] }],
+    ['good Healthy: n2 leads. Writes continue if 1 voter fails.', { members: [n1, n2, n3] }],
     ['warn n3 is unreachable: n2 leads. Writes stop if', { members: [n1, n2, lost('n3')] }],
     ['warn n3, n4 and n5 are unreachable', { members: [n1, n2, ...['n3', 'n4', 'n5'].map(lost)] }],
     [

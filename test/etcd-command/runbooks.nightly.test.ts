@@ -45,7 +45,7 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
       await Promise.all([a.serve(list, a.apiFlag), b.serve(list)])
       await a.put('kept')
       const status = await raftbase(machine, `status --endpoints ${a.urls.metrics}`)
-      expect(status.stderr).toMatch(/^warning: the founder c has never joined.*\n$/)
+      expect(status.stderr).toMatch(/^warning: the initial member c has never joined.*\n$/)
       let run = await c.serve(list)
       for (const mistake of [
         'wipe new',

@@ -286,7 +286,7 @@ test('everything that tells the version of etcd tells the one that is asked for'
   const version = machine.start(['--version'], asked)
   const refused = machine.start(urlFlags(urls), { RAFTBASE_ETCD_VERSION: 'latest' })
   expect(await refused.ended).toBe(1)
-  expect(refused.stderr).toContain('RAFTBASE_ETCD_VERSION: is no version of etcd')
+  expect(refused.stderr).toContain('RAFTBASE_ETCD_VERSION: is not an etcd version')
   await machine.start(urlFlags(urls), asked).prints(READY)
   await version.ended
   expect(version.stdout).toMatch(/^etcd Version: 3\.6\.8\n/)

@@ -129,7 +129,7 @@ describe('flags', () => {
     ['--advertise-api-url=http://a:1', '--advertise-api-url: needs --api-addr'],
     [
       '--listen-peer-urls=http://127.0.0.1:2379',
-      '--listen-peer-urls: takes port 2379, which --listen-client-urls takes too',
+      '--listen-peer-urls: takes port 2379, which --listen-client-urls also uses',
     ],
   ])('%s is refused', async (flags, text) => {
     expect(await read(flags)).toMatchObject({
@@ -152,7 +152,7 @@ describe('flags', () => {
 
   test('one that is ignored gets one line with the reason', async () => {
     const { notices } = await read('--data-dir=a --unsafe-no-fsync')
-    expect(notices).toEqual(['flag is ignored | --unsafe-no-fsync | every write is flushed'])
+    expect(notices).toEqual(['flag is ignored | --unsafe-no-fsync | every write is fsynced'])
   })
 
   test('a value that is replaced gets one line with the value in force', async () => {

@@ -168,7 +168,7 @@ describe('the environment', () => {
   test('two spellings of one setting must agree', () => {
     expect(valueOf({ environment: { PAINT_COLOR: 'a', PAINT_COLOUR: 'a' } })).toBe('a')
     expect(problemsOf({ environment: { PAINT_COLOR: 'a', PAINT_COLOUR: 'b' } })).toEqual([
-      'refused PAINT_COLOUR: says something else than PAINT_COLOR, which is the same setting (given "b")',
+      'refused PAINT_COLOUR: conflicts with PAINT_COLOR, which is the same setting (given "b")',
     ])
   })
 
@@ -233,7 +233,7 @@ describe('the file', () => {
       return problems.map(({ reason }) => reason)
     })
     expect(away).toEqual(['does not exist'])
-    expect(home).toEqual(['has ~, which only a shell replaces: write the path itself'])
+    expect(home).toEqual(['has ~, which only a shell expands: write the path itself'])
   })
 })
 

@@ -88,7 +88,7 @@ describe('membership.json', () => {
       '',
       'recovery.survivor: gone is none of the members',
       'recovery.lastIndex: is not an index (missing)',
-      'recovery.requestId: is not a text of 1 to 256 characters ("")',
+      'recovery.requestId: is not a string of 1 to 256 characters ("")',
       'clusterId: is required with recovery',
       'recovery: is not an object',
     ])
@@ -134,7 +134,7 @@ describe('membership.json', () => {
     [
       'a name twice',
       document({ members: [entry(0), entry(0), entry(2)] }),
-      'members[1].name: demo-0 is there twice',
+      'members[1].name: demo-0 appears twice',
     ],
     [
       'the Raft id of another incarnation',

@@ -36,7 +36,7 @@ test('an empty file is an empty text', () => {
 test('a code page is not guessed: the line is named, and how to save the file', () => {
   expect(decodeText(Buffer.from(TEXT, 'latin1'))).toEqual({
     ok: false,
-    reason: 'is no text in UTF-8: line 2 has other bytes; save it as UTF-8',
+    reason: 'is not valid UTF-8: line 2 has invalid bytes; save it as UTF-8',
   })
 })
 
@@ -44,7 +44,7 @@ test('bytes that are no text are refused', () => {
   for (const bytes of [Buffer.from('PK\u0003\u0004\0\0'), Buffer.from([0xff, 0xfe, 0, 0xd8])]) {
     expect(decodeText(bytes)).toMatchObject({
       ok: false,
-      reason: expect.stringContaining('no text'),
+      reason: expect.stringContaining('not a text file'),
     })
   }
 })
@@ -58,7 +58,7 @@ describe('a file that cannot be read says why in plain words', () => {
   test.each([
     ['there is none', join(folder, 'other.json'), 'does not exist'],
     ['it is a directory', folder, 'is a directory, not a file'],
-    ['it never ends', '/dev/zero', 'is too large to be what it should be'],
+    ['it never ends', '/dev/zero', 'is too large for this kind of file'],
   ])('%s', (_, file, reason) => {
     expect(() => readTextFile(file, 1000)).toThrow(new UnreadableFile(reason))
   })

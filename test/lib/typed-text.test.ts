@@ -40,8 +40,8 @@ test('a comment behind a value is told apart from a value that is wrong', () => 
 })
 
 test.each([
-  ['~/data', 'has ~, which only a shell replaces: write the path itself'],
-  ['/data/$(POD_NAME)', 'has $(POD_NAME), which nothing has replaced: write the path itself'],
+  ['~/data', 'has ~, which only a shell expands: write the path itself'],
+  ['/data/$(POD_NAME)', 'has $(POD_NAME), which was not expanded: write the path itself'],
   ['file:///data', 'has file:, with which a URL begins: write the path itself'],
   ['/data # the big disk', 'has a comment in it: write the path itself'],
   ['"/data', 'has a quote at one end only: write the path itself'],

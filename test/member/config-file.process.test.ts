@@ -159,7 +159,7 @@ describe('a file that is refused changes nothing', () => {
     await rm(file)
     await reaches({ pendingRestart: [], problem: 'does not exist' })
     await write(' '.repeat(1024 * 1024 + 1))
-    await reaches({ pendingRestart: [], problem: 'is too large to be what it should be' })
+    await reaches({ pendingRestart: [], problem: 'is too large for this kind of file' })
     expect(live.current.logLevel).toBe('warn')
     live.stop()
   })

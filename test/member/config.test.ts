@@ -120,7 +120,7 @@ test('the probes have listeners of their own when they are asked for, on ports o
     'http://[::1]:9090',
   ])
   expect(refuse(['-listen-metrics-urls', 'http://127.0.0.1:8080']).join('\n')).toContain(
-    'takes port 8080, which -api-addr takes too',
+    'takes port 8080, which -api-addr also uses',
   )
 })
 
@@ -264,9 +264,9 @@ describe('values are read as people write them', () => {
   })
 
   test.each([
-    ['-data-dir=~/data', 'has ~, which only a shell replaces'],
-    ['-data-dir=$HOME/data', 'has $HOME, which nothing has replaced'],
-    ['-data-dir=/data/$(POD_NAME)', 'has $(POD_NAME), which nothing has replaced'],
+    ['-data-dir=~/data', 'has ~, which only a shell expands'],
+    ['-data-dir=$HOME/data', 'has $HOME, which was not expanded'],
+    ['-data-dir=/data/$(POD_NAME)', 'has $(POD_NAME), which was not expanded'],
     ['-data-dir=/data # the big disk', 'has a comment in it'],
     ['-name=n1 # the first', 'has a comment in it, which counts as a part of the value'],
     ['-data-dir="/data', 'has a quote at one end only'],
@@ -401,7 +401,7 @@ describe('an initial cluster that cannot be meant is refused with what differs',
 
   test('a name twice', () => {
     expect(problem(['-initial-cluster=n1=http://127.0.0.1:2380,n1=http://127.0.0.1:2382'])).toEqual(
-      ['-initial-cluster: error setting up initial cluster: the name n1 is there twice'],
+      ['-initial-cluster: error setting up initial cluster: the name n1 appears twice'],
     )
   })
 
@@ -439,7 +439,7 @@ describe('two listeners on one port', () => {
     [['-peer-url=http://[::1]:7', '-api-addr=:7'], '-api-addr'],
     [['-peer-url=http://127.0.0.2:7', '-api-addr=0.0.0.0:7'], '-api-addr'],
   ])('%j are refused', (argv, field) => {
-    expect(refuse(argv)[0]).toMatch(new RegExp(`^${field}: takes port \\d+, which -.* takes too`))
+    expect(refuse(argv)[0]).toMatch(new RegExp(`^${field}: takes port \\d+, which -.* also uses`))
   })
 
   test.each([

@@ -70,7 +70,11 @@ test.skipIf(!hasCompiler)('without IPv6, :PORT and [::] mean every IPv4 address'
 })
 
 test.skipIf(!hasCompiler).each([
-  ['a file system without locks is not taken for another process', NO_LOCKS, 'gives no locks'],
+  [
+    'a file system without locks is not taken for another process',
+    NO_LOCKS,
+    'does not support locks',
+  ],
   ['a new member on a full disk says so', NO_ROOM, 'no space left on the disk'],
 ])('%s', async (_name, library, reason) => {
   const cluster = await ProcessCluster.create(1)

@@ -132,7 +132,7 @@ describe('what does not fit together is refused', () => {
     [['-cipher-suites=RC4'], '-cipher-suites: unexpected TLS cipher suite RC4'],
     [
       [...PEER, PEER_URL, '-advertise-peer-url=http://127.0.0.1:2380'],
-      '-advertise-peer-url: tells others http://127.0.0.1:2380 while -peer-url listens on https://127.0.0.1:2380',
+      '-advertise-peer-url: advertises http://127.0.0.1:2380 while -peer-url listens on https://127.0.0.1:2380',
     ],
     [
       ['-initial-cluster=n1=http://127.0.0.1:2380,n2=https://127.0.0.1:2382'],
@@ -165,12 +165,12 @@ describe('files that cannot be used are refused with everything else', () => {
     ],
     [
       ['-cert-file=a.key', '-key-file=a.crt'],
-      ['-cert-file: has the key, and the other one the certificate: exchange the two'],
+      ['-cert-file: has the key, and the other file has the certificate: swap the two'],
     ],
     [
       ['-cert-file=both.crt', '-key-file=ca.key'],
       [
-        '-key-file: is the key of the authority CN=test authority, not of the certificate that it has signed: use the key of that',
+        "-key-file: is the key of the CA CN=test authority, not of the certificate that it signed: use that certificate's key",
       ],
     ],
     [

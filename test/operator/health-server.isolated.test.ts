@@ -32,8 +32,8 @@ test('tells health, readiness and metrics', async () => {
   expect(await ask('/metrics')).toEqual([200, 'up 1\n'])
   expect(await ask('/')).toEqual([404, 'there is /healthz, /readyz and /metrics\n'])
   expect(await ask('/healthz', 'POST')).toEqual([405, 'only GET\n'])
-  problems.push('a reconcile does not end')
-  expect(await ask('/healthz')).toEqual([503, 'a reconcile does not end\n'])
+  problems.push('a reconcile is stuck')
+  expect(await ask('/healthz')).toEqual([503, 'a reconcile is stuck\n'])
 })
 
 test('metrics that cannot be rendered are a 500 and a line, and the operator lives on', async () => {

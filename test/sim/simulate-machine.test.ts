@@ -44,8 +44,8 @@ test('a machine that depends on more than its state and commands is found out', 
 })
 
 test.each([
-  ['is async', async () => 1, /apply of machine takes a function that returns its result/],
-  ['returns a promise', () => Promise.resolve(1), /apply has returned a promise/],
+  ['is async', async () => 1, /apply of machine takes a synchronous function/],
+  ['returns a promise', () => Promise.resolve(1), /apply returned a promise/],
 ])('an apply that %s is refused', async (_, apply, message) => {
   const definition = { ...ACCOUNT, apply: apply as never }
   await expect(simulateMachine(definition, { seed: 1, command })).rejects.toThrow(message)
@@ -90,7 +90,7 @@ test.each<[string, Partial<typeof ACCOUNT>, RegExp]>([
         return 0
       },
     },
-    /other states after command \d+ \(-?\d+, version 2\)/,
+    /diverged after command \d+ \(-?\d+, version 2\)/,
   ],
   [
     'a restore that loses data',

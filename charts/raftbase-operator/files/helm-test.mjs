@@ -53,7 +53,9 @@ async function until(what, probe) {
     if (now !== seen) say(`  waiting for ${what}: ${now}`)
     seen = now
     if (performance.now() > deadlineMs) {
-      throw new Error(`waited ${stepTimeoutMs / 1000} s in vain for ${what}; last seen: ${seen}`)
+      throw new Error(
+        `timed out after ${stepTimeoutMs / 1000} s waiting for ${what}; last seen: ${seen}`,
+      )
     }
     await delay(POLL_MS)
   }
@@ -83,7 +85,7 @@ async function ready() {
   if (cluster === undefined) throw new Error(`RaftCluster ${name} is gone`)
   const condition = cluster.status?.conditions?.find(({ type }) => type === 'Ready')
   if (condition?.status === 'True') return 'done'
-  if (condition === undefined) return 'the operator has not said anything about it yet'
+  if (condition === undefined) return 'the operator has not written a status yet'
   return `${condition.reason}: ${condition.message}`
 }
 
@@ -102,11 +104,12 @@ async function value(method, body, expected) {
 }
 
 async function gone() {
-  if ((await kube('GET', `${collection}/${name}`)) !== undefined) return 'the RaftCluster is there'
+  if ((await kube('GET', `${collection}/${name}`)) !== undefined)
+    return 'the RaftCluster still exists'
   const selector = encodeURIComponent(`raftbase.io/cluster=${name}`)
   const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims?labelSelector=${selector}`
   const volumes = (await kube('GET', path)).items.map(({ metadata }) => metadata.name)
-  return volumes.length === 0 ? 'done' : `${volumes.join(', ')} is there`
+  return volumes.length === 0 ? 'done' : `${volumes.join(', ')} still exists`
 }
 
 async function tellWhatHappened() {
@@ -131,7 +134,7 @@ try {
 } catch (error) {
   failure = error
   say(`FAILED: ${error.message}`)
-  await tellWhatHappened().catch((cause) => say(`nothing more can be said: ${cause}`))
+  await tellWhatHappened().catch((cause) => say(`cannot collect diagnostics: ${cause}`))
 }
 try {
   await kube('DELETE', `${collection}/${name}`)

@@ -32,11 +32,11 @@ spec:
         - name: Ready
           type: string
           jsonPath: .status.ready
-          description: Voters that are ready, of those that are wanted.
+          description: Ready voters out of the desired number.
         - name: Leader
           type: string
           jsonPath: .status.leader.name
-          description: The pod that leads, as a majority of the voters confirms it.
+          description: The leader's pod, as confirmed by a majority of the voters.
         - name: Status
           type: string
           jsonPath: .status.phase
@@ -44,7 +44,7 @@ spec:
         - name: Problem
           type: string
           jsonPath: .status.problem
-          description: The reason of what needs attention; empty when nothing does.
+          description: The reason why the cluster needs attention, or empty if it does not.
         - name: Version
           type: string
           jsonPath: .status.version
@@ -56,8 +56,8 @@ spec:
           type: date
           jsonPath: .status.checkedAt
           description: >-
-            How long ago the operator confirmed this line. It does so every minute: after more than two, no operator acts,
-            and the line may be out of date.
+            Time since the operator last confirmed this status, which it does every minute. After more than two minutes,
+            no operator is active and the status may be stale.
         - name: Quorum
           type: string
           priority: 1
@@ -72,32 +72,32 @@ spec:
           type: integer
           priority: 1
           jsonPath: .status.updatedReplicas
-          description: Pods that run the current template.
+          description: The number of pods that run the current template.
         - name: Operation
           type: string
           priority: 1
           jsonPath: .status.operation.type
-          description: What the operator is carrying out.
+          description: The operation in progress.
         - name: Last-Backup
           type: date
           priority: 1
           jsonPath: .status.lastBackup.completionTime
-          description: How old the newest good backup is.
+          description: The age of the newest successful backup.
         - name: Message
           type: string
           priority: 1
           jsonPath: .status.conditions[?(@.type=="Ready")].message
-          description: Why the cluster is not ready, or that it is.
+          description: The message of the Ready condition.
       schema:
         openAPIV3Schema:
           type: object
-          description: A cluster of raftbase members that replicate one key space by Raft.
+          description: A cluster of raftbase members that replicate a key-value store with Raft.
           required: [spec]
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 45 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                metadata.name must be at most 45 characters: lower-case letters, digits and dashes, first a letter,
-                last no dash
+                metadata.name must be at most 45 characters: lower-case letters, digits and dashes, starting with a
+                letter and not ending with a dash
             - rule: >-
                 !has(self.spec.pod) || !has(self.spec.pod.volumes) || self.spec.pod.volumes.all(v, !has(v.persistentVolumeClaim)
                 || !v.persistentVolumeClaim.claimName.matches('^data-.+-[0-9]$')
@@ -155,8 +155,8 @@ spec:
                 || (has(oldSelf.status.operation.fromReplicas)
                 && self.spec.replicas == oldSelf.status.operation.fromReplicas)
               message: >-
-                the cluster is growing: until that has ended, only more members or, to cancel it, the number it started
-                from can be asked for
+                the cluster is growing: until that has finished, spec.replicas can only be raised, or set to its
+                previous value to cancel
             - rule: >-
                 self.spec.replicas == oldSelf.spec.replicas
                 || !has(oldSelf.status) || !has(oldSelf.status.operation) || oldSelf.status.operation.type != 'ScaleDown'
@@ -165,8 +165,8 @@ spec:
                 || (has(oldSelf.status.operation.fromReplicas)
                 && self.spec.replicas == oldSelf.status.operation.fromReplicas)
               message: >-
-                the cluster is shrinking: until that has ended, only fewer members or, to cancel it, the number it
-                started from can be asked for
+                the cluster is shrinking: until that has finished, spec.replicas can only be lowered, or set to its
+                previous value to cancel
             - rule: >-
                 !isQuantity(string(self.spec.storage.size))
                 || !quantity(string(self.spec.storage.size)).isLessThan(quantity(string(oldSelf.spec.storage.size)))
@@ -184,7 +184,8 @@ spec:
                 || (has(self.spec.bootstrap) && has(self.spec.bootstrap.adopt)
                 && (has(oldSelf.status.clusterId) || (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.adopt))))
               message: >-
-                spec.bootstrap is read once, and this cluster has begun: to begin with other data, make a new RaftCluster
+                spec.bootstrap is read once, and this cluster has already started: to start from other data, create a
+                new RaftCluster
           properties:
             apiVersion:
               type: string
@@ -194,7 +195,7 @@ spec:
               type: object
             spec:
               type: object
-              description: What the cluster shall be.
+              description: The desired state of the cluster.
               required: [version]
               x-kubernetes-validations:
                 - rule: >-
@@ -214,7 +215,7 @@ spec:
                     || !isQuantity(string(self.resources.limits['memory']))
                     || quantity(string(self.server.quotaBackendBytes)).isLessThan(quantity(string(self.resources.limits['memory'])))
                   message: >-
-                    spec.server.quotaBackendBytes must be less than the memory limit: what members keep is in memory
+                    spec.server.quotaBackendBytes must be less than the memory limit: members keep all data in memory
                 - rule: '!has(self.image) || !has(self.image.digests) || self.version in self.image.digests'
                   fieldPath: .image.digests
                   message: there is no digest for spec.version; add one, with the version as its key
@@ -233,16 +234,17 @@ spec:
                   enum: [0, 1, 3, 5, 7, 9]
                   default: 3
                   description: >-
-                    Voting members. Three survive the loss of one, five the loss of two, a single one survives
-                    nothing; more than five make writes slower and are seldom worth it. A change adds or removes
-                    members while the cluster serves; setting it back cancels the change. 0 stops every member and
-                    keeps the data, until it is more again.
+                    The number of voting members. Three tolerate one failure, five tolerate two, and one tolerates none.
+                    More than five slow down writes and are rarely useful. The cluster keeps serving while it scales,
+                    and restoring the previous value cancels the change. 0 hibernates the cluster: all members stop and
+                    their data is kept.
                 version:
                   type: string
                   maxLength: 32
                   description: >-
-                    Version of raftbase the members run, and the tag of their image. A change is rolled out one member
-                    at a time, by at most one minor version; status.rollbackVersion is the way back.
+                    The raftbase version that the members run, which is also their image tag. Changing it starts a
+                    rolling upgrade, by at most one minor version. You can roll back to status.rollbackVersion while
+                    that field is set.
                   x-kubernetes-validations:
                     - rule: self.matches('^[0-9]{1,18}[.][0-9]{1,18}[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                       message: spec.version must be a version such as 0.2.1 or 0.3.0-rc.1, without a v before it
@@ -270,14 +272,14 @@ spec:
                       items:
                         type: string
                         maxLength: 1024
-                      description: It replaces the image's ENTRYPOINT.
+                      description: Overrides the image's ENTRYPOINT.
                     args:
                       type: array
                       maxItems: 48
                       items:
                         type: string
                         maxLength: 1024
-                      description: They replace the image's CMD.
+                      description: Overrides the image's CMD.
                     ports:
                       type: array
                       maxItems: 16
@@ -334,21 +336,21 @@ spec:
                   type: boolean
                   default: false
                   description: >-
-                    Stops the operator from changing anything of this cluster; its status is still observed, and it can
-                    still be deleted. The members go on by themselves.
+                    Stops the operator from changing this cluster. The members keep running, the status is still
+                    updated, and the cluster can still be deleted.
                 deletionProtection:
                   type: boolean
                   default: false
                   description: >-
-                    Refuses to delete this cluster until it is set to false. Where the chart's admission policy is not
-                    installed, a deletion is accepted and then held: members and volumes stay until it is set to false.
+                    Rejects deletion of this cluster while true. Without the chart's admission policy, a deletion is
+                    accepted but blocked: members and volumes remain until this field is set to false.
                 clusterDomain:
                   type: string
                   minLength: 1
                   maxLength: 63
                   description: >-
-                    DNS domain of the Kubernetes cluster, part of every peer URL. cluster.local unless set; cannot be
-                    changed.
+                    The DNS domain of the Kubernetes cluster. Defaults to cluster.local. It is part of every peer URL
+                    and cannot be changed.
                   x-kubernetes-validations:
                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       message: >-
@@ -363,8 +365,8 @@ spec:
                       minLength: 1
                       maxLength: 255
                       description: >-
-                        Image name without a tag; the tag is spec.version. Unless set, the one the operator was
-                        installed with.
+                        The image name without a tag; the tag is spec.version. Defaults to the member image configured
+                        in the operator.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._:/-]*$') && !self.contains('://')
                           message: >-
@@ -383,13 +385,13 @@ spec:
                     pullPolicy:
                       type: string
                       enum: [Always, IfNotPresent, Never]
-                      description: When the kubelet pulls the image. Kubernetes' default unless set.
+                      description: The image pull policy. If unset, the Kubernetes default applies.
                     pullSecrets:
                       type: array
                       maxItems: 8
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys: [name]
-                      description: Secrets of this namespace with the credentials of a private registry.
+                      description: Secrets in this namespace with credentials for a private registry.
                       items:
                         type: object
                         required: [name]
@@ -405,15 +407,17 @@ spec:
                   description: The volume of each member.
                   x-kubernetes-validations:
                     - rule: has(self.storageClassName) || !has(oldSelf.storageClassName)
-                      message: spec.storage.storageClassName cannot be removed; name the class that the volumes shall have
+                      message: >-
+                        spec.storage.storageClassName cannot be removed; name the class that the volumes should use
                   properties:
                     size:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
                       default: 8Gi
                       description: >-
-                        Requested size, at least 256Mi. Plan for three times the state plus 1Gi. With more, volumes
-                        grow one by one; where their class cannot, one member after the other moves to a new one.
+                        The size of each volume, at least 256Mi. Plan for three times the quota plus 512Mi. Raising it
+                        expands the volumes one at a time. If the StorageClass does not support expansion, the members
+                        move to new volumes one at a time.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('256Mi')) >= 0
                           message: spec.storage.size must be a quantity of at least 256Mi
@@ -422,8 +426,8 @@ spec:
                       minLength: 1
                       maxLength: 253
                       description: >-
-                        StorageClass of the volumes; the default one unless set. With another, one member after the other
-                        moves to a new volume.
+                        The StorageClass of the volumes. If unset, the default class is used. Changing it moves the
+                        members to new volumes one at a time.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: >-
@@ -439,14 +443,14 @@ spec:
                       enum: [Retain, Delete]
                       default: Delete
                       description: >-
-                        What happens to the volume of a member that is removed because the cluster shrinks. One that is
-                        retained is deleted when a new member needs its name.
+                        What happens to a member's volume on scale-down. A retained volume is deleted when a new member
+                        needs its name.
                 resources:
                   type: object
                   description: >-
-                    Resources of each member's container. A memory limit also bounds the state: it decides the default
-                    of server.quotaBackendBytes. Without a request or limit for them, a member requests 100m of CPU and
-                    128Mi of memory.
+                    The resources of each member's container. The memory limit also determines the default of
+                    server.quotaBackendBytes. Where neither a request nor a limit is set, a member requests 100m of CPU
+                    and 128Mi of memory.
                   x-kubernetes-validations:
                     - &requests-within-limits
                       rule: >-
@@ -462,7 +466,7 @@ spec:
                     requests:
                       type: object
                       maxProperties: 8
-                      description: What the scheduler reserves.
+                      description: The resources that the scheduler reserves.
                       additionalProperties: &quantity
                         x-kubernetes-int-or-string: true
                         maxLength: 32
@@ -472,7 +476,7 @@ spec:
                     limits:
                       type: object
                       maxProperties: 8
-                      description: What a member may use at most.
+                      description: The maximum resources that the container may use.
                       additionalProperties: *quantity
                 scheduling:
                   type: object
@@ -484,12 +488,14 @@ spec:
                       enum: [Required, Preferred, None]
                       default: Preferred
                       description: >-
-                        Whether members of this cluster must, should or may share a node. With Required a member stays
-                        pending while there are fewer nodes than members.
+                        How strictly members are kept on separate nodes. With Required, a member stays pending while
+                        there are fewer nodes than members.
                     topologySpreadConstraints:
                       type: array
                       maxItems: 8
-                      description: As in a pod, without labelSelector, which is set to the members of this cluster.
+                      description: >-
+                        Topology spread constraints as in a pod. The operator sets labelSelector to match the members of
+                        this cluster.
                       items:
                         type: object
                         required: [maxSkew, topologyKey, whenUnsatisfiable]
@@ -512,15 +518,15 @@ spec:
                             type: integer
                             format: int32
                             minimum: 1
-                            description: Fewest domains there must be; only with DoNotSchedule.
+                            description: The minimum number of eligible domains. Requires DoNotSchedule.
                           nodeAffinityPolicy:
                             type: string
                             enum: [Honor, Ignore]
-                            description: Whether nodes that node affinity excludes count.
+                            description: Whether node affinity is honored when the skew is calculated.
                           nodeTaintsPolicy:
                             type: string
                             enum: [Honor, Ignore]
-                            description: Whether nodes with taints that are not tolerated count.
+                            description: Whether node taints are honored when the skew is calculated.
                     affinity:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -536,14 +542,14 @@ spec:
                     tolerations:
                       type: array
                       maxItems: 16
-                      description: As in a pod.
+                      description: Tolerations as in a pod.
                       items:
                         type: object
                         properties:
                           key:
                             type: string
                             maxLength: 316
-                            description: Key of the taint; empty for every one.
+                            description: The taint key to match. An empty key matches all keys.
                           operator:
                             type: string
                             enum: [Exists, Equal]
@@ -555,7 +561,7 @@ spec:
                           effect:
                             type: string
                             enum: [NoSchedule, PreferNoSchedule, NoExecute]
-                            description: Effect of the taint; empty for every one.
+                            description: The taint effect to match. An empty value matches all effects.
                           tolerationSeconds:
                             type: integer
                             format: int64
@@ -567,7 +573,8 @@ spec:
                 podMetadata:
                   type: object
                   description: >-
-                    Labels and annotations for the pods of members and Jobs beside the operator's own, which cannot be set here.
+                    Additional labels and annotations for the pods of members and Jobs. Those that the operator sets
+                    cannot be overridden.
                   x-kubernetes-validations:
                     - rule: >-
                         !has(self.labels) || self.labels.all(k, !k.startsWith('raftbase.io/')
@@ -583,12 +590,12 @@ spec:
                         !has(self.labels) || self.labels.all(k,
                         k.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
                         && self.labels[k].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))
-                      message: podMetadata.labels has a key or a value that is no label
+                      message: podMetadata.labels has an invalid key or value
                     - rule: >-
                         !has(self.annotations) || self.annotations.all(k, !k.startsWith('raftbase.io/') &&
                         k.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                       message: >-
-                        podMetadata.annotations has a key that is none, or one of raftbase.io/, which the operator sets
+                        podMetadata.annotations has an invalid key, or a key under raftbase.io/, which the operator sets
                   properties:
                     labels:
                       type: object
@@ -632,8 +639,8 @@ spec:
                 pod:
                   type: object
                   description: >-
-                    Additions to the members' pods. Jobs take the variables, mounts and security contexts too. A change is
-                    rolled out one member at a time.
+                    Additions to the members' pods. Environment variables, mounts and security contexts also apply to
+                    Jobs. A change is rolled out one member at a time.
                   x-kubernetes-validations:
                     - rule: '!has(self.volumeMounts) || self.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v, v.name == m.name))'
                       fieldPath: .volumeMounts
@@ -659,7 +666,8 @@ spec:
                       maxItems: 128
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys: [name]
-                      description: Variables of the member's container. NODE_OPTIONS is appended to the operator's.
+                      description: >-
+                        Environment variables of the member's container. NODE_OPTIONS is appended to the operator's.
                       items:
                         type: object
                         required: [name]
@@ -686,7 +694,7 @@ spec:
                             message: NODE_OPTIONS is appended to the operator's, so it needs a value; that may be $(ANOTHER_VARIABLE)
                         properties: &variable
                           name: { type: string, minLength: 1, maxLength: 253, description: The name of the variable. }
-                          value: { type: string, description: Its value. }
+                          value: { type: string, description: The value of the variable. }
                           valueFrom:
                             type: object
                             minProperties: 1
@@ -763,7 +771,7 @@ spec:
                             description: A directory that lasts as long as the pod.
                             properties:
                               medium: { type: string, description: Memory makes it a tmpfs. }
-                              sizeLimit: { x-kubernetes-int-or-string: true, description: The most that it may hold. }
+                              sizeLimit: { x-kubernetes-int-or-string: true, description: The maximum size of the directory. }
                           configMap:
                             type: object
                             required: [name]
@@ -843,7 +851,7 @@ spec:
                             description: An inline volume of a CSI driver.
                             properties:
                               driver: { type: string, description: The name of the driver. }
-                              readOnly: { type: boolean, description: Whether writes are refused. }
+                              readOnly: { type: boolean, description: Whether the volume is read-only. }
                               fsType: { type: string, description: The type of the file system. }
                               volumeAttributes: { type: object, additionalProperties: { type: string }, description: The driver's settings. }
                               nodePublishSecretRef:
@@ -857,7 +865,7 @@ spec:
                             description: A claim that all members share. Jobs do not mount it.
                             properties:
                               claimName: { type: string, maxLength: 253, description: The name of the claim. }
-                              readOnly: { type: boolean, description: Whether writes are refused. }
+                              readOnly: { type: boolean, description: Whether the volume is read-only. }
                     volumeMounts:
                       type: array
                       maxItems: 32
@@ -880,17 +888,17 @@ spec:
                           name: { type: string, maxLength: 63, description: A volume of spec.pod.volumes. }
                           mountPath: { type: string, maxLength: 512, description: The path in the container. }
                           subPath: { type: string, description: The part of the volume to mount. }
-                          subPathExpr: { type: string, description: The same with $(VARIABLES) expanded. }
-                          readOnly: { type: boolean, description: Whether writes are refused. }
+                          subPathExpr: { type: string, description: "Like subPath, with $(VARIABLES) expanded." }
+                          readOnly: { type: boolean, description: Whether the volume is read-only. }
                     securityContext:
                       type: object
                       description: Fields that override those of the pod's security context.
                       properties:
                         runAsUser: &user { type: integer, minimum: 1, maximum: 2147483647, description: The user id. It cannot be root. }
                         runAsGroup: &group { type: integer, minimum: 0, maximum: 2147483647, description: A group id. }
-                        runAsNonRoot: &non-root { type: boolean, enum: [true], description: It is always true. }
+                        runAsNonRoot: &non-root { type: boolean, enum: [true], description: Must be true if set. }
                         fsGroup: *group
-                        fsGroupChangePolicy: { type: string, enum: [OnRootMismatch, Always], description: When volumes are given to fsGroup. }
+                        fsGroupChangePolicy: { type: string, enum: [OnRootMismatch, Always], description: When the ownership of volumes is changed to fsGroup. }
                         supplementalGroups: { type: array, items: *group, description: Additional groups. }
                         seccompProfile: &profile
                           type: object
@@ -912,16 +920,16 @@ spec:
                         runAsUser: *user
                         runAsGroup: *group
                         runAsNonRoot: *non-root
-                        readOnlyRootFilesystem: { type: boolean, description: The default is true. }
-                        allowPrivilegeEscalation: { type: boolean, enum: [false], description: It is always false. }
-                        privileged: { type: boolean, enum: [false], description: It is always false. }
+                        readOnlyRootFilesystem: { type: boolean, description: Whether the root file system is read-only. Defaults to true. }
+                        allowPrivilegeEscalation: { type: boolean, enum: [false], description: Must be false if set. }
+                        privileged: { type: boolean, enum: [false], description: Must be false if set. }
                         seccompProfile: *profile
                         capabilities:
                           type: object
                           description: Linux capabilities.
                           properties:
-                            add: { type: array, items: { type: string, enum: [NET_BIND_SERVICE] }, description: Those to add. }
-                            drop: { type: array, items: { type: string, enum: [ALL] }, description: All are always dropped. }
+                            add: { type: array, items: { type: string, enum: [NET_BIND_SERVICE] }, description: The capabilities to add. }
+                            drop: { type: array, items: { type: string, enum: [ALL] }, description: The capabilities to drop. ALL is always dropped. }
                     initContainers:
                       type: array
                       maxItems: 8
@@ -947,13 +955,13 @@ spec:
                           command: { type: array, items: { type: string }, description: The entry point. }
                           args: { type: array, items: { type: string }, description: The arguments. }
                           workingDir: { type: string, description: The working directory. }
-                          restartPolicy: { type: string, enum: [Always], description: It makes an init container a native sidecar. }
+                          restartPolicy: { type: string, enum: [Always], description: Always turns an init container into a native sidecar. }
                           env:
                             type: array
                             maxItems: 128
                             x-kubernetes-list-type: map
                             x-kubernetes-list-map-keys: [name]
-                            description: The variables.
+                            description: The environment variables.
                             items: { type: object, required: [name], x-kubernetes-validations: [*one-value], properties: *variable }
                           envFrom: *env-from
                           volumeMounts:
@@ -985,8 +993,8 @@ spec:
                             type: object
                             description: The resources.
                             properties:
-                              requests: { type: object, maxProperties: 8, additionalProperties: *quantity, description: What the scheduler reserves. }
-                              limits: { type: object, maxProperties: 8, additionalProperties: *quantity, description: What it may use at most. }
+                              requests: { type: object, maxProperties: 8, additionalProperties: *quantity, description: The resources that the scheduler reserves. }
+                              limits: { type: object, maxProperties: 8, additionalProperties: *quantity, description: The maximum resources that the container may use. }
                           securityContext: *container-security
                           startupProbe: &probe
                             type: object
@@ -1061,7 +1069,7 @@ spec:
                 raft:
                   type: object
                   default: { heartbeatInterval: 100ms, electionTimeout: 1s, snapshotLogSize: 64Mi }
-                  description: Timing and log of the consensus. The defaults suit one data center.
+                  description: Raft timing and log settings. The defaults suit a single data center.
                   x-kubernetes-validations:
                     - rule: >-
                         !self.heartbeatInterval.matches('^0*[0-9]{1,9}(ms|s)$')
@@ -1102,17 +1110,15 @@ spec:
                           message: spec.raft.snapshotLogSize must be a quantity from 64Ki to 64Gi
                 server:
                   type: object
-                  description: >-
-                    How much the members keep. A change reaches them in a file, within two minutes, and restarts none of
-                    them.
+                  description: Quota and compaction settings. Members load a change within two minutes, without a restart.
                   properties:
                     quotaBackendBytes:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
                       description: >-
-                        Amount of keys, values and their history beyond which writes are refused, 1Mi to 64Gi and less
-                        than the memory limit. The default is a quarter of what the limit leaves after 160Mi, at most
-                        2Gi. A cluster that had a larger quota keeps it, up to half of the limit.
+                        The total size of keys, values and history above which writes are rejected. It must be 1Mi to
+                        64Gi and less than the memory limit. Defaults to (memory limit - 160Mi) / 4, at most 2Gi. A
+                        cluster that had a larger quota keeps it, up to half of the limit.
                       x-kubernetes-validations:
                         - rule: >-
                             isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0
@@ -1122,9 +1128,9 @@ spec:
                       type: object
                       required: [mode, retention]
                       description: >-
-                        Removes history by itself: what is older than retention cannot be read or watched from any more.
-                        Absent, everything is kept, and a cluster that rewrites its keys refuses writes once its history
-                        has filled the quota; kube-apiserver compacts what it keeps by itself.
+                        Compacts history automatically, so that revisions older than retention can no longer be read or
+                        watched. If unset, all history is kept, and writes are rejected once it fills the quota.
+                        kube-apiserver runs its own compactions.
                       x-kubernetes-validations:
                         - rule: >-
                             self.mode == 'Periodic' ? self.retention.matches('^([0-9]{1,6}[hms])+$')
@@ -1153,30 +1159,30 @@ spec:
                         && has(self.peer.issuerRef) == has(self.client.issuerRef)
                         && (!has(self.peer.issuerRef) || (self.peer.issuerRef.name == self.client.issuerRef.name
                         && self.peer.issuerRef.kind == self.client.issuerRef.kind)))
-                      message: peer and client have one authority, and so the same source
+                      message: peer and client share one CA, so they must have the same source
                   description: >-
-                    Encryption with certificates on both sides. Absent: nothing is encrypted, and whoever reaches a port owns
-                    the cluster.
+                    TLS for clients and between members. If unset, traffic is unencrypted, and anyone who can reach a
+                    port has full control of the cluster.
                   properties:
                     client:
                       type: object
                       required: [source]
                       x-kubernetes-validations:
                         - rule: (self.source == 'Secret') == has(self.secretRef)
-                          message: secretRef goes with source Secret, and only with it
+                          message: secretRef is required with source Secret, and not allowed otherwise
                         - rule: (self.source == 'CertManager') == has(self.issuerRef)
-                          message: issuerRef goes with source CertManager, and only with it
+                          message: issuerRef is required with source CertManager, and not allowed otherwise
                       description: >-
-                        Clients and the REST API, by https. Applications find a certificate, its key and whom to trust in the
-                        Secret NAME-client-tls. Probes and metrics stay plain.
+                        TLS for etcd clients and the REST API. The Secret NAME-client-tls holds a client certificate,
+                        its key and the CA bundle for applications. Probes and metrics stay on plain HTTP.
                       properties:
                         mode:
                           type: string
                           enum: [Server, Mutual]
                           default: Mutual
                           description: >-
-                            Mutual: clients have to show a certificate of the cluster's authority, or of one in ca.crt of
-                            secretRef. Server: members do, clients need none.
+                            With Mutual, clients must present a certificate signed by the cluster's CA or by a CA in
+                            ca.crt of secretRef. With Server, only the members present certificates.
                         dnsNames:
                           type: array
                           maxItems: 32
@@ -1200,22 +1206,23 @@ spec:
                           type: string
                           enum: [SelfManaged, CertManager, Secret]
                           description: >-
-                            Where certificates come from. SelfManaged: the operator makes an authority for this cluster, which
-                            signs them. CertManager: cert-manager makes that authority, signed by issuerRef. Secret: it is taken
-                            from secretRef, or the certificates themselves are. What changes there is taken anew. What the
-                            operator signs is renewed at two thirds of its life. Nothing of it restarts a member.
+                            The source of the certificates. With SelfManaged, the operator creates a CA for this
+                            cluster. With CertManager, cert-manager issues that CA from issuerRef. With Secret,
+                            secretRef provides the CA or the certificates themselves, and changes to it are picked up.
+                            Certificates that the operator signs are renewed after two thirds of their lifetime.
+                            Rotation does not restart members.
                         issuerRef:
                           type: object
                           required: [name]
                           description: >-
-                            With source CertManager, who signs the authority of this cluster. It has to be one that signs
-                            authorities (isCA).
+                            With source CertManager, the issuer of this cluster's CA. It must be able to issue CA
+                            certificates (isCA).
                           properties:
                             name:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Its name.
+                              description: The name of the referenced object.
                             kind:
                               type: string
                               enum: [Issuer, ClusterIssuer]
@@ -1224,17 +1231,17 @@ spec:
                         secretRef:
                           type: object
                           required: [name]
-                          description: With source Secret, the authority, or the certificate itself.
+                          description: With source Secret, the Secret that holds the CA or the certificate itself.
                           properties:
                             name:
                               type: string
                               minLength: 1
                               maxLength: 253
                               description: >-
-                                A Secret in this namespace. With an authority in tls.crt and its key in tls.key, as cert-manager
-                                makes one of a Certificate with isCA: the operator signs with it, and tls.peer names the same
-                                Secret. With a certificate that servers show in tls.crt, its key in tls.key and who signs clients
-                                in ca.crt: it is used as it is.
+                                A Secret in this namespace. If tls.crt and tls.key hold a CA (such as a cert-manager
+                                Certificate with isCA), the operator signs with it, and tls.peer must name the same
+                                Secret. If they hold a server certificate, it is used unchanged, and ca.crt must hold
+                                the CA that signs client certificates.
                         duration:
                           type: string
                           maxLength: 32
@@ -1242,39 +1249,40 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]{0,5}h$')
                               message: duration must be a number of hours, such as 2160h
-                          description: How long each certificate that the operator signs is good for, in hours.
+                          description: The lifetime of each certificate that the operator signs, in hours, such as 2160h.
                     peer:
                       type: object
                       required: [source]
                       x-kubernetes-validations:
                         - rule: (self.source == 'Secret') == has(self.secretRef)
-                          message: secretRef goes with source Secret, and only with it
+                          message: secretRef is required with source Secret, and not allowed otherwise
                         - rule: (self.source == 'CertManager') == has(self.issuerRef)
-                          message: issuerRef goes with source CertManager, and only with it
+                          message: issuerRef is required with source CertManager, and not allowed otherwise
                       description: >-
-                        The members among each other, who all show a certificate. Decided when the cluster is made: it is part
-                        of every peer URL.
+                        Mutual TLS between members. It determines the peer URLs, so it cannot be added or removed after
+                        the cluster is created.
                       properties:
                         source:
                           type: string
                           enum: [SelfManaged, CertManager, Secret]
                           description: >-
-                            Where certificates come from. SelfManaged: the operator makes an authority for this cluster, which
-                            signs them. CertManager: cert-manager makes that authority, signed by issuerRef. Secret: it is taken
-                            from secretRef, or the certificates themselves are. What changes there is taken anew. What the
-                            operator signs is renewed at two thirds of its life. Nothing of it restarts a member.
+                            The source of the certificates. With SelfManaged, the operator creates a CA for this
+                            cluster. With CertManager, cert-manager issues that CA from issuerRef. With Secret,
+                            secretRef provides the CA or the certificates themselves, and changes to it are picked up.
+                            Certificates that the operator signs are renewed after two thirds of their lifetime.
+                            Rotation does not restart members.
                         issuerRef:
                           type: object
                           required: [name]
                           description: >-
-                            With source CertManager, who signs the authority of this cluster. It has to be one that signs
-                            authorities (isCA).
+                            With source CertManager, the issuer of this cluster's CA. It must be able to issue CA
+                            certificates (isCA).
                           properties:
                             name:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Its name.
+                              description: The name of the referenced object.
                             kind:
                               type: string
                               enum: [Issuer, ClusterIssuer]
@@ -1283,17 +1291,17 @@ spec:
                         secretRef:
                           type: object
                           required: [name]
-                          description: With source Secret, the authority, or the certificate itself.
+                          description: With source Secret, the Secret that holds the CA or the certificate itself.
                           properties:
                             name:
                               type: string
                               minLength: 1
                               maxLength: 253
                               description: >-
-                                A Secret in this namespace. With an authority in tls.crt and its key in tls.key, as cert-manager
-                                makes one of a Certificate with isCA: the operator signs with it, and tls.client names the same
-                                Secret. With a certificate that all members show in tls.crt, its key in tls.key and who signs them
-                                in ca.crt: it is used as it is.
+                                A Secret in this namespace. If tls.crt and tls.key hold a CA (such as a cert-manager
+                                Certificate with isCA), the operator signs with it, and tls.client must name the same
+                                Secret. If they hold a peer certificate, all members present it, and ca.crt must hold
+                                its CA.
                         duration:
                           type: string
                           maxLength: 32
@@ -1301,26 +1309,27 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]{0,5}h$')
                               message: duration must be a number of hours, such as 2160h
-                          description: How long each certificate that the operator signs is good for, in hours.
+                          description: The lifetime of each certificate that the operator signs, in hours, such as 2160h.
                 auth:
                   type: object
                   x-kubernetes-validations:
                     - rule: '!self.enabled || has(self.rootCredentialsSecretRef)'
                       message: spec.auth.enabled needs rootCredentialsSecretRef, the Secret with the password of root
                   description: >-
-                    Users, roles and permissions, as in etcd. Needs tls.client, and members of 0.2.0 or later. Nothing of it
-                    restarts a member.
+                    Users, roles and permissions, as in etcd. Requires tls.client and version 0.2.0 or later. Changes do
+                    not restart members.
                   properties:
                     enabled:
                       type: boolean
                       default: false
                       description: >-
-                        Whether every client needs a user. The operator makes the user root and one for itself, and turns auth
-                        on. Set to false, or with auth removed, it turns auth off again; users and roles stay.
+                        Whether clients must authenticate. The operator creates the user root and a user for itself,
+                        then enables authentication. Setting this to false or removing spec.auth disables authentication
+                        and keeps the users and roles.
                     rootCredentialsSecretRef:
                       type: object
                       required: [name]
-                      description: The password of the user root. When it changes there, the operator sets the new one.
+                      description: The Secret with the password of the user root. Update the Secret to rotate the password.
                       properties:
                         name:
                           type: string
@@ -1330,15 +1339,15 @@ spec:
                               message: >-
                                 name must be that of a Secret in this namespace: lower-case letters, digits, dashes and dots
                           description: >-
-                            A Secret in this namespace, with the password under the key password: one line of at most 72 bytes,
-                            without a line end.
+                            A Secret in this namespace, with the password under the key password: one line of at most 72
+                            bytes, without a trailing newline.
                 services:
                   type: object
                   description: The Services clients use.
                   properties:
                     client:
                       type: object
-                      description: The Service NAME-client, in front of every member that is ready.
+                      description: The Service NAME-client, which routes to all ready members.
                       properties:
                         type:
                           type: string
@@ -1373,18 +1382,18 @@ spec:
                               message: annotations of raftbase.io/ are set by the operator
                     leader:
                       type: object
-                      description: The Service NAME-leader, in front of the leader alone.
+                      description: The Service NAME-leader, which routes only to the leader.
                       properties:
                         enabled:
                           type: boolean
                           default: false
                           description: >-
-                            Whether there is one. It follows a failover within seconds; any member takes any request, so
-                            that most clients do not need it.
+                            Whether to create the Service. It follows a failover within seconds. Most clients do not
+                            need it, because any member accepts their requests.
                         labels: *service-labels
                     application:
                       type: object
-                      description: The Service NAME-app, in front of spec.application.
+                      description: The Service NAME-app, which routes to spec.application.
                       properties:
                         labels: *service-labels
                     peer:
@@ -1395,22 +1404,22 @@ spec:
                 disruption:
                   type: object
                   default: { pdb: Managed, unhealthyPodEviction: IfHealthyBudget }
-                  description: What drains of nodes may do to the members.
+                  description: How node drains may disrupt the members.
                   properties:
                     pdb:
                       type: string
                       enum: [Managed, None]
                       default: Managed
                       description: >-
-                        Whether a PodDisruptionBudget keeps a quorum. A single member never has one: it would block
-                        every drain and protect nothing.
+                        Whether a PodDisruptionBudget protects the quorum. A single-member cluster never has one,
+                        because it would block every drain.
                     unhealthyPodEviction:
                       type: string
                       enum: [IfHealthyBudget, AlwaysAllow]
                       default: IfHealthyBudget
                       description: >-
-                        Whether members that are not ready may be evicted while the budget is broken. With AlwaysAllow a
-                        drain during a loss of quorum may evict all of them.
+                        Whether unready members may be evicted while the budget is not met. With AlwaysAllow, a drain
+                        during a loss of quorum may evict all of them.
                 update:
                   type: object
                   default:
@@ -1419,38 +1428,37 @@ spec:
                     progressDeadlineSeconds: 600
                     onFailure: Pause
                     backupBefore: IfConfigured
-                  description: How members are disturbed on purpose.
+                  description: Settings for rolling upgrades and other planned restarts.
                   properties:
                     strategy:
                       type: string
                       enum: [Rolling, OnDelete]
                       default: Rolling
                       description: >-
-                        Whether the operator makes pods anew when their template has changed, one at a time and the
-                        leader last, or each pod takes it when somebody deletes it.
+                        How pods get a changed template. With Rolling, the operator recreates them one at a time, the
+                        leader last. With OnDelete, a pod is updated only when you delete it.
                     onFailure:
                       type: string
                       enum: [Pause, Rollback]
                       default: Pause
                       description: >-
-                        What happens when a member does not become ready with another version within
-                        progressDeadlineSeconds. Pause leaves it for a look, and no other member is touched; Rollback
-                        takes the version back. Other changes of the template always pause.
+                        What happens if a member does not become ready with a new version within
+                        progressDeadlineSeconds. Pause stops the rollout so that you can investigate. Rollback returns
+                        to the previous version. Other template changes always pause.
                     backupBefore:
                       type: string
                       enum: [Never, IfConfigured, Required]
                       default: IfConfigured
                       description: >-
-                        Whether another version waits until a backup to spec.backup has completed. IfConfigured does where
-                        spec.backup is set; Required also refuses a spec without it.
+                        Whether an upgrade waits for a backup to spec.backup. IfConfigured waits if spec.backup is set.
+                        Required also rejects a spec without it.
                     minHealthySeconds:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 3600
                       default: 10
-                      description: >-
-                        How long all other members have to have been healthy before the next one is disturbed.
+                      description: How long all other members must have been healthy before the next member is disrupted.
                     progressDeadlineSeconds:
                       type: integer
                       format: int32
@@ -1458,24 +1466,26 @@ spec:
                       maximum: 86400
                       default: 600
                       description: >-
-                        How long one step of an operation may take before it is said to be stalled; a new member that
-                        has not caught up by then is removed and added anew. All members have to have been healthy
-                        with another version for as long before there is no way back from it.
+                        How long one step of an operation may take before it is reported as stalled. A new member that
+                        has not caught up by then is removed and added again. This is also the rollback window: an
+                        upgrade becomes final once all members have been healthy for this long.
                 monitoring:
                   type: object
                   description: >-
-                    Objects for the Prometheus operator, made for this cluster where its kinds exist and the operator may
-                    use them (the chart's rbac.monitoring); the condition MonitoringReady says how far that is. The chart
-                    can do the same for all clusters at once.
+                    Prometheus operator resources for this cluster. They require that operator's CRDs and the chart
+                    value rbac.monitoring. The condition MonitoringReady reports their state. Alternatively, the chart
+                    can monitor all clusters at once.
                   properties:
                     podMonitor:
                       type: object
-                      description: A PodMonitor of the cluster's name, for the metrics of its members.
+                      description: A PodMonitor, named after the cluster, that scrapes the members.
                       properties: &monitor
                         enabled:
                           type: boolean
                           default: false
-                          description: Whether there shall be one. One of somebody else is left alone.
+                          description: >-
+                            Whether to create the resource. An existing one that the cluster does not own is left
+                            unchanged.
                         labels:
                           type: object
                           maxProperties: 32
@@ -1492,12 +1502,11 @@ spec:
                                 self.all(k,
                                 k.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
                                 && self[k].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))
-                              message: spec.monitoring labels have a key or a value that is no label
-                          description: What a Prometheus selects by.
+                              message: spec.monitoring labels have an invalid key or value
+                          description: Labels by which Prometheus selects the resource.
                     prometheusRule:
                       type: object
-                      description: >-
-                        A PrometheusRule of the cluster's name with the alerts of docs/alerts.md that are about a cluster.
+                      description: A PrometheusRule, named after the cluster, with the per-cluster alerts of docs/alerts.md.
                       properties: *monitor
                 selfHeal:
                   type: object
@@ -1509,8 +1518,9 @@ spec:
                       enum: [Automatic, Manual]
                       default: Automatic
                       description: >-
-                        Whether such a member is replaced without being asked. With Manual each replacement is approved
-                        by the annotation raftbase.io/replace; the event ReplacementDeferred says its value.
+                        Whether a member that has lost its data is replaced automatically. With Manual, approve each
+                        replacement with the annotation raftbase.io/replace; the event ReplacementDeferred gives the
+                        value.
                     unreachableSeconds:
                       type: integer
                       format: int32
@@ -1518,9 +1528,9 @@ spec:
                       maximum: 86400
                       default: 600
                       description: >-
-                        How long a node has to have been not ready before it is called dead, and how long a node has to
-                        have been gone before a volume that can be used nowhere else counts as lost. Only where the
-                        operator may read nodes (the chart's rbac.nodes).
+                        How long a node must be not ready before it is considered dead, and how long it must be deleted
+                        before its local volumes are considered lost. Requires permission to read nodes (the chart's
+                        rbac.nodes).
                     maxReplacementsPerHour:
                       type: integer
                       format: int32
@@ -1528,45 +1538,50 @@ spec:
                       maximum: 100
                       default: 1
                       description: >-
-                        Replacements the operator may begin within an hour; beyond it each one is approved, as with
+                        The maximum number of automatic replacements per hour. Further ones need approval, as with
                         Manual.
                 backup:
                   type: object
-                  description: Where backups of this cluster go that name no location, the one before an upgrade, and its archive.
+                  description: >-
+                    The default location for this cluster's backups. Pre-upgrade backups and the archive are stored here
+                    too.
                   x-kubernetes-validations: &one-location
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3: &s3
                       type: object
-                      description: A bucket of Amazon S3, or of a server that speaks its API.
+                      description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != (has(self.workloadIdentity) && self.workloadIdentity)
                           message: give either credentialsSecretRef, or set workloadIdentity to true
                         - rule: "!has(self.kmsKeyId) || (has(self.encryption) && self.encryption == 'KMS')"
-                          message: kmsKeyId goes with encryption KMS; set that, or remove the key
+                          message: kmsKeyId requires encryption KMS; set that, or remove the key
                         - rule: "!has(self.caSecretRef) || !has(self.endpoint) || self.endpoint.startsWith('https://')"
-                          message: caSecretRef goes with an https endpoint; change the endpoint, or remove it
+                          message: caSecretRef requires an https endpoint; change the endpoint, or remove it
                       properties:
                         bucket:
                           type: string
                           maxLength: 255
-                          description: It must exist.
+                          description: The name of an existing bucket.
                           x-kubernetes-validations:
                             - rule: self.matches('^[A-Za-z0-9][-A-Za-z0-9._]*$')
-                              message: bucket is the name alone, without s3:// and without a slash; put folders into prefix
+                              message: >-
+                                bucket is the name alone, without s3:// and without a slash; put the path into prefix
                         prefix:
                           type: string
                           maxLength: 512
-                          description: Folders before the name of every object.
+                          description: A path prefix for every object name.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: prefix is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                prefix must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                         endpoint:
                           type: string
                           maxLength: 512
-                          description: The URL of the server. Without it, Amazon S3.
+                          description: The URL of the S3 service. Defaults to Amazon S3.
                           x-kubernetes-validations:
                             - rule: "self.matches('^https?://[^/@?#$ ]+(/[^@?#$ ]*)?$') && isURL(self)"
                               message: endpoint is a URL like https://s3.example.org:9000, without user, password or query
@@ -1574,10 +1589,12 @@ spec:
                           type: string
                           maxLength: 64
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9_]*$'
-                          description: Without it, us-east-1.
+                          description: The region of the bucket. Defaults to us-east-1.
                         forcePathStyle:
                           type: boolean
-                          description: Whether the bucket is in the path, not in the host name. Without it, true where an endpoint is given.
+                          description: >-
+                            Whether to put the bucket name in the path instead of the host name. Defaults to true if
+                            endpoint is set.
                         credentialsSecretRef:
                           type: object
                           description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
@@ -1593,7 +1610,7 @@ spec:
                           description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
                         caSecretRef:
                           type: object
-                          description: A Secret with the authorities that sign the endpoint's certificate, under key or else ca.crt.
+                          description: A Secret with the CA certificates for verifying the endpoint.
                           required: [name]
                           properties:
                             name:
@@ -1605,16 +1622,18 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: '^[-._a-zA-Z0-9]+$'
-                              description: Of the authorities in the Secret.
+                              description: The key in the Secret that holds the CA certificates. Defaults to ca.crt.
                         encryption:
                           type: string
                           enum: [Auto, AES256, KMS, None]
-                          description: On the server. Without it, Auto; that is the bucket's default, else AES256 where the server offers it.
+                          description: >-
+                            Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
+                            the server supports it.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
-                          description: The key of encryption KMS. Without it, the bucket's.
+                          description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc: &pvc
                       type: object
                       description: A PersistentVolumeClaim of this namespace that no member uses.
@@ -1628,26 +1647,29 @@ spec:
                         subPath:
                           type: string
                           maxLength: 512
-                          description: A folder of the volume.
+                          description: A directory within the volume.
                           x-kubernetes-validations:
                             - rule: "self.matches('^[-A-Za-z0-9._=/]*$') && !self.matches('(^|/)[.][.]?(/|$)')"
-                              message: subPath is folders of letters, digits and -._= with slashes between them, none of them . or ..
+                              message: >-
+                                subPath must be slash-separated segments of letters, digits and -._=, none of them . or
+                                ..
                     archive:
                       type: object
                       description: >-
-                        Archives every change to this location, so that any second can be restored. An empty object turns it on.
-                        It needs feature level 2, and restarts no member.
+                        Continuously archives every change to this location for point-in-time recovery. An empty object
+                        enables it. It requires feature level 2 and does not restart members.
                       properties:
                         retention:
                           type: string
                           maxLength: 16
-                          description: How far back the archive reaches. Without it, 7d.
+                          description: How far back the archive can restore. Defaults to 7d.
                           x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]{0,3}[mhd]$')
                               message: retention is a whole number from 1 to 9999 followed by m, h or d, such as 36h or 7d
                         encryptionKeySecretRef: &archive-key
                           type: object
-                          description: A Secret with the keys of the archive. The first encrypts, and all decrypt.
+                          description: >-
+                            A Secret with the archive's encryption keys. The first key encrypts, and all keys decrypt.
                           required: [name]
                           properties:
                             name:
@@ -1659,30 +1681,30 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: '^[-._a-zA-Z0-9]+$'
-                              description: The entry of the Secret. Without it, key.
+                              description: The entry in the Secret that holds the keys. Defaults to "key".
                         resources:
                           type: object
                           description: >-
-                            Resources of the archiver's container. Without them, it requests 50m of CPU and 128Mi, and may use a
-                            member's memory and 256Mi more, which an undo from the archive needs.
+                            The resources of the archiver's container. By default it requests 50m of CPU and 128Mi of
+                            memory, and may use 256Mi more memory than a member, which an undo from the archive needs.
                           x-kubernetes-validations:
                             - *requests-within-limits
                           properties:
                             requests:
                               type: object
                               maxProperties: 8
-                              description: What the scheduler reserves.
+                              description: The resources that the scheduler reserves.
                               additionalProperties: *quantity
                             limits:
                               type: object
                               maxProperties: 8
-                              description: What the archiver may use at most.
+                              description: The maximum resources that the archiver may use.
                               additionalProperties: *quantity
                 bootstrap:
                   type: object
                   description: >-
-                    What the cluster begins with, instead of nothing. It is read once: it can be corrected until the first start is
-                    decided, and removed when the cluster has formed.
+                    The initial data of the cluster. If unset, the cluster starts empty. You can correct this field
+                    until bootstrapping begins, and remove it once the cluster has formed.
                   x-kubernetes-validations:
                     - rule: has(self.restore) != has(self.adopt)
                       message: spec.bootstrap has exactly one of restore and adopt
@@ -1690,15 +1712,17 @@ spec:
                     restore:
                       type: object
                       description: >-
-                        A backup, or a snapshot of a raftbase cluster, that this one begins with under a new identity. The file is
-                        checked before anything is made. Needs version 0.2.0 or later.
+                        Restores a backup or snapshot into this cluster, which gets a new identity. The file is verified
+                        before any member is created. Requires version 0.2.0 or later.
                       x-kubernetes-validations:
                         - rule: '[has(self.backupRef), has(self.location), has(self.url)].exists_one(given, given)'
                           message: spec.bootstrap.restore has exactly one of backupRef, location and url
                         - rule: has(self.location) == has(self.object)
                           message: spec.bootstrap.restore.object names the file in location; give both or neither
                         - rule: '!has(self.pointInTime) || (has(self.location) && !has(self.sha256))'
-                          message: spec.bootstrap.restore.pointInTime needs location and the archive's folder as object, and takes no sha256
+                          message: >-
+                            spec.bootstrap.restore.pointInTime needs location and the archive's directory as object, and
+                            takes no sha256
                       properties:
                         backupRef:
                           type: object
@@ -1709,7 +1733,7 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
-                              description: Its name.
+                              description: The name of the referenced object.
                         location:
                           type: object
                           description: The bucket or the volume that has the file.
@@ -1720,7 +1744,8 @@ spec:
                         object:
                           type: string
                           maxLength: 1024
-                          description: The file, or the folder of an archive, below the prefix or the subPath of location.
+                          description: >-
+                            The path of the file or archive directory, relative to the prefix or subPath of location.
                           x-kubernetes-validations:
                             - rule: self.matches('^[^/$][^$]*$') && !self.matches('(^|/)[.][.]?(/|$)') && !self.contains('://')
                               message: >-
@@ -1729,7 +1754,9 @@ spec:
                         pointInTime:
                           type: object
                           required: [to]
-                          description: Restores from the archive in the folder that object names, such as NAMESPACE/CLUSTER/archive.
+                          description: >-
+                            Restores from the archive in the directory that object names, such as
+                            NAMESPACE/CLUSTER/archive.
                           properties:
                             to:
                               x-kubernetes-int-or-string: true
@@ -1742,7 +1769,7 @@ spec:
                             timeline:
                               type: string
                               maxLength: 64
-                              description: It is needed where several timelines have the point.
+                              description: The timeline to restore. Required if several timelines contain the point.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{16}-[1-9][0-9]*$')
                                   message: must be a timeline as status.archive.timeline shows it, such as 0123456789abcdef-1
@@ -1750,7 +1777,8 @@ spec:
                         url:
                           type: string
                           maxLength: 4096
-                          description: Where the file can be fetched. Whoever may read this RaftCluster can read the URL.
+                          description: >-
+                            The URL to download the file from. Anyone who can read this RaftCluster can see the URL.
                           x-kubernetes-validations:
                             - rule: self.matches('^https?://[^ ]+$') && isURL(self)
                               message: spec.bootstrap.restore.url must begin with https:// or http://; for a bucket, use location
@@ -1763,12 +1791,16 @@ spec:
                               message: spec.bootstrap.restore.sha256 must be the 64 hex digits that sha256sum prints, without the file name
                     adopt:
                       type: object
-                      description: Goes on with the volumes that a deleted RaftCluster of this name has kept. It never begins empty.
+                      description: >-
+                        Reuses the volumes retained from a deleted RaftCluster of the same name. It never falls back to
+                        an empty cluster.
                       properties:
                         clusterId:
                           type: string
                           maxLength: 64
-                          description: The status.clusterId of the deleted one. With it, volumes of any other cluster are not started.
+                          description: >-
+                            The status.clusterId of the deleted RaftCluster. If set, members do not start on volumes of
+                            any other cluster.
                           x-kubernetes-validations:
                             - rule: self.matches('^[0-9a-f]{16}$')
                               message: spec.bootstrap.adopt.clusterId must be 16 lower-case hex digits, as status.clusterId had them
@@ -1776,8 +1808,9 @@ spec:
                   type: object
                   required: [requestId, acceptDataLoss]
                   description: >-
-                    Makes a new cluster of one survivor when the majority is lost for good. The volumes of all other members are
-                    deleted. A request is judged once, when the operator first sees it; status.recovery says what came of it.
+                    Rebuilds the cluster from one surviving member after a permanent loss of quorum. The volumes of all
+                    other members are deleted. Each request is evaluated once, when the operator first sees it, and
+                    status.recovery reports the result.
                   x-kubernetes-validations:
                     - rule: self == oldSelf || self.requestId != oldSelf.requestId
                       message: a changed spec.recovery needs a new requestId
@@ -1786,10 +1819,11 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 64
-                      description: Any text that no earlier request had.
+                      description: A unique id for this request. Any string that was not used before is valid.
                     acceptDataLoss:
                       type: boolean
-                      description: Must be true. What the survivor does not have is lost, also where it was acknowledged.
+                      description: >-
+                        Must be true. Writes that the survivor does not have are lost, even if they were acknowledged.
                       x-kubernetes-validations:
                         - rule: self
                           message: >-
@@ -1799,17 +1833,18 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: The name of a member. Without it, or with auto, the first of status.survivors.
+                      description: The member to recover from. If unset or auto, the first of status.survivors is used.
             status:
               type: object
               description: >-
-                What the operator observed. Never an input of what it does, but for bootstrap, clusterId, operation,
-                replacements, hibernatedReplicas, restore, recovery, assignedIds and the renderer revisions.
+                The observed state of the cluster. The operator bases its decisions only on these status fields:
+                bootstrap, clusterId, operation, replacements, hibernatedReplicas, restore, recovery, assignedIds and
+                the renderer revisions.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: Generation of the spec this status speaks of.
+                  description: The generation of the spec that this status describes.
                 phase:
                   type: string
                   enum:
@@ -1831,34 +1866,32 @@ spec:
                 problem:
                   type: string
                   maxLength: 64
-                  description: >-
-                    The reason of what needs attention, which the conditions explain; absent when nothing does.
+                  description: The reason why the cluster needs attention, if it does. The conditions give details.
                 checkedAt:
                   type: string
                   format: date-time
                   description: >-
-                    When the operator last confirmed all of this. It does so every minute, whether or not anything has
-                    changed.
+                    When the operator last confirmed this status. It does so every minute, even if nothing has changed.
                 ready:
                   type: string
                   maxLength: 16
-                  description: Voters that are ready and voters that are wanted, as in 3/3.
+                  description: Ready voters out of the desired number, such as 3/3.
                 replicas:
                   type: integer
                   format: int32
-                  description: Pods there are.
+                  description: The number of member pods.
                 readyReplicas:
                   type: integer
                   format: int32
-                  description: Voters that are ready.
+                  description: The number of ready voters.
                 updatedReplicas:
                   type: integer
                   format: int32
-                  description: Pods that run the current template.
+                  description: The number of pods that run the current template.
                 votingMembers:
                   type: integer
                   format: int32
-                  description: Voters of the committed configuration.
+                  description: The number of voters in the committed membership.
                 selector:
                   type: string
                   maxLength: 512
@@ -1866,17 +1899,17 @@ spec:
                 version:
                   type: string
                   maxLength: 64
-                  description: The version every member that answers runs; all of them, if they differ.
+                  description: The version that the reachable members run. If they differ, all versions are listed.
                 rollbackVersion:
                   type: string
                   maxLength: 64
                   description: >-
-                    The version that ran before the last change of it, which spec.version may go back to; gone once the
-                    new one has proved itself.
+                    The previous version, to which spec.version can be rolled back. It is removed when the upgrade
+                    becomes final.
                 failedVersion:
                   type: string
                   maxLength: 64
-                  description: spec.version, when its rollout failed and was taken back.
+                  description: The spec.version whose rollout failed and was rolled back.
                 assignedIds:
                   type: string
                   maxLength: 32
@@ -1889,7 +1922,9 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-map-type: atomic
-                      description: The spec.version and spec.application that last proved themselves. A rollback returns to them.
+                      description: >-
+                        The last spec.version and spec.application whose rollout became final. A rollback returns to
+                        them.
                     failed:
                       type: object
                       description: The rollout that the operator has rolled back.
@@ -1908,7 +1943,8 @@ spec:
                           description: What the rollout waited for when its deadline passed.
                     divergence:
                       type: object
-                      description: A machine has diverged during the rollout, which therefore cannot go on or be proven.
+                      description: >-
+                        Set if a state machine diverged during the rollout, which then cannot continue or become final.
                       properties:
                         revision:
                           type: string
@@ -1932,21 +1968,23 @@ spec:
                           activeVersion:
                             type: integer
                             format: int64
-                            description: The rules that are in force.
+                            description: The active version of the machine's rules.
                           knownVersion:
                             type: integer
                             format: int64
-                            description: The newest rules that all instances know. They are activated once the rollout is proven.
+                            description: >-
+                              The newest version of the rules that all instances support. It is activated when the
+                              rollout becomes final.
                 rendererRevision:
                   type: integer
                   format: int32
                   description: >-
-                    By which revision of the operator's rules the pods are made. A newer one comes with a change that makes
-                    them anew, or is approved (annotation raftbase.io/restamp).
+                    The revision of the operator's pod template that the pods use. A newer revision is applied with the
+                    next change that recreates the pods, or when approved with the annotation raftbase.io/restamp.
                 rollbackRendererRevision:
                   type: integer
                   format: int32
-                  description: By which revision the pods of rollbackVersion were made, where it is another one.
+                  description: The pod template revision of rollbackVersion, if it differs from rendererRevision.
                 clusterId:
                   type: string
                   maxLength: 64
@@ -1957,78 +1995,78 @@ spec:
                   description: Membership changes the cluster has applied.
                 bootstrap:
                   type: object
-                  description: What the first start was decided to be, before anything of it existed.
+                  description: The bootstrap parameters, recorded before the members were created.
                   properties:
                     replicas:
                       type: integer
                       format: int32
-                      description: Members of the first configuration.
+                      description: The number of initial members.
                     token:
                       type: string
                       maxLength: 128
-                      description: Tells this cluster's volumes from those of any other.
+                      description: The token that distinguishes this cluster's volumes from those of other clusters.
                     startedAt:
                       type: string
                       format: date-time
-                      description: When it was decided.
+                      description: When bootstrapping started.
                     completedAt:
                       type: string
                       format: date-time
-                      description: When the cluster had formed.
+                      description: When the cluster formed.
                 leader:
                   type: object
-                  description: The leader, as a majority of the voters confirms it; absent while there is none.
+                  description: The leader, as confirmed by a majority of the voters. Absent if there is none.
                   properties:
                     name:
                       type: string
                       maxLength: 63
-                      description: Its pod.
+                      description: The name of the leader's pod.
                     raftId:
                       type: string
                       maxLength: 16
-                      description: Its identity in Raft.
+                      description: The leader's Raft id.
                     term:
                       type: integer
                       format: int64
-                      description: Its term.
+                      description: The leader's Raft term.
                     since:
                       type: string
                       format: date-time
                       description: When the operator first saw it lead in this term.
                 operation:
                   type: object
-                  description: What the operator is carrying out; absent when nothing is.
+                  description: The operation in progress, if any.
                   required: [type]
                   properties:
                     type:
                       type: string
                       enum:
                         [Bootstrap, Restore, Delete, ScaleUp, ScaleDown, Replace, Rollout, ResizeStorage, Hibernate, Wake, Recover]
-                      description: Which.
+                      description: The type of the operation.
                     step:
                       type: string
                       maxLength: 64
-                      description: Where it is.
+                      description: The current step.
                     member:
                       type: string
                       maxLength: 63
-                      description: The member that the step is about.
+                      description: The member that the step applies to.
                     fromReplicas:
                       type: integer
                       format: int32
-                      description: Members there were at its beginning.
+                      description: The number of members when the operation started.
                     toReplicas:
                       type: integer
                       format: int32
-                      description: Members there shall be at its end.
+                      description: The target number of members.
                     startedAt:
                       type: string
                       format: date-time
-                      description: When it began.
+                      description: The start time.
                     stepStartedAt:
                       type: string
                       format: date-time
-                      description: When its step began.
+                      description: When the current step started.
                     volume:
                       type: string
                       maxLength: 64
@@ -2036,35 +2074,35 @@ spec:
                     version:
                       type: string
                       maxLength: 64
-                      description: The version that the StatefulSet names, while that is made anew.
+                      description: The version of the StatefulSet, recorded while it is being recreated.
                     message:
                       type: string
                       maxLength: 1024
-                      description: What it waits for.
+                      description: What the operation is waiting for.
                 hibernatedReplicas:
                   type: integer
                   format: int32
-                  description: The members that come back, from the beginning of a hibernation until the cluster has woken.
+                  description: The number of members before hibernation. It is set until the cluster has resumed.
                 volumeSize:
                   type: string
                   maxLength: 32
                   description: Size of the smallest volume that a member has.
                 restore:
                   type: object
-                  description: How far spec.bootstrap.restore is.
+                  description: The progress of spec.bootstrap.restore.
                   properties:
                     phase:
                       type: string
                       enum: [Checking, Restoring, Starting, Growing, Completed, Failed]
-                      description: Failed is tried again by itself.
+                      description: The phase of the restore. A failed restore is retried automatically.
                     message:
                       type: string
                       maxLength: 1024
-                      description: The same in a sentence.
+                      description: A human-readable explanation.
                     startedAt:
                       type: string
                       format: date-time
-                      description: When it began.
+                      description: The start time.
                     completedAt:
                       type: string
                       format: date-time
@@ -2072,27 +2110,27 @@ spec:
                     source:
                       type: string
                       maxLength: 1024
-                      description: The file, once it has passed its check.
+                      description: The source file, set once it has been verified.
                     timeline:
                       type: string
-                      description: The timeline in which the check found the point of an archive.
+                      description: The archive timeline that contains the requested point.
                     sha256:
                       type: string
                       maxLength: 64
-                      description: Its checksum.
+                      description: The checksum of the file.
                     sizeBytes:
                       type: integer
                       format: int64
-                      description: Its size.
+                      description: The size of the file.
                     revision:
                       type: integer
                       format: int64
-                      description: The revision that it holds.
+                      description: The revision of the data in the file.
                 survivors:
                   type: array
                   maxItems: 16
                   x-kubernetes-list-type: atomic
-                  description: While no majority answers, the members that have data; the one with most of the log first.
+                  description: During a loss of quorum, the members that have data, the most up-to-date first.
                   items:
                     type: object
                     required: [name, term, index]
@@ -2100,15 +2138,15 @@ spec:
                       name:
                         type: string
                         maxLength: 63
-                        description: The member.
+                        description: The name of the member.
                       term:
                         type: integer
                         format: int64
-                        description: Term of the last entry of its log.
+                        description: The term of the member's last log entry.
                       index:
                         type: integer
                         format: int64
-                        description: Index of that entry.
+                        description: The index of the member's last log entry.
                       applied:
                         type: integer
                         format: int64
@@ -2116,56 +2154,56 @@ spec:
                       lastServedAt:
                         type: string
                         format: date-time
-                        description: When it last knew a leader. It has nothing that was written later.
+                        description: When the member last knew a leader. It has no later writes.
                 recovery:
                   type: object
-                  description: What became of the newest spec.recovery.
+                  description: The result of the most recent spec.recovery.
                   properties:
                     requestId:
                       type: string
                       maxLength: 64
-                      description: Which request.
+                      description: The id of the request.
                     phase:
                       type: string
                       enum: [Refused, Cancelled, Fencing, Rewriting, Growing, Completed]
-                      description: From Rewriting on it cannot be taken back.
+                      description: The phase of the recovery. It cannot be cancelled once it reaches Rewriting.
                     message:
                       type: string
                       maxLength: 1024
-                      description: The same in a sentence.
+                      description: A human-readable explanation.
                     startedAt:
                       type: string
                       format: date-time
-                      description: When the request was judged.
+                      description: When the request was evaluated.
                     completedAt:
                       type: string
                       format: date-time
-                      description: When it had ended.
+                      description: When the recovery finished.
                     survivor:
                       type: string
                       maxLength: 63
-                      description: The member that the new cluster is made of.
+                      description: The member from which the cluster is rebuilt.
                     incarnation:
                       type: integer
                       format: int64
-                      description: Of the survivor.
+                      description: The incarnation of the survivor.
                     term:
                       type: integer
                       format: int64
-                      description: Term of the last entry of its log.
+                      description: The term of the member's last log entry.
                     index:
                       type: integer
                       format: int64
-                      description: Index of that entry.
+                      description: The index of the member's last log entry.
                     previousClusterId:
                       type: string
                       maxLength: 64
-                      description: Of the cluster that lost its majority.
+                      description: The id of the cluster that lost its quorum.
                     earlierRequestIds:
                       type: array
                       maxItems: 32
                       x-kubernetes-list-type: atomic
-                      description: Other requests that were judged, and are not again.
+                      description: The ids of earlier requests, which are not evaluated again.
                       items:
                         type: string
                         maxLength: 64
@@ -2182,7 +2220,7 @@ spec:
                     observedAt:
                       type: string
                       format: date-time
-                      description: When the archiver's report was taken over.
+                      description: When the operator last recorded the archiver's report.
                     timeline:
                       type: string
                       description: The timeline that this cluster writes.
@@ -2203,11 +2241,11 @@ spec:
                       properties: &archive-span
                         from:
                           type: object
-                          description: Where it begins.
+                          description: The start of the span.
                           properties: *archive-point
                         to:
                           type: object
-                          description: Where it ends.
+                          description: The end of the span.
                           properties: *archive-point
                     lastGap:
                       type: object
@@ -2235,34 +2273,34 @@ spec:
                       description: The size of the timeline.
                 lastBackup:
                   type: object
-                  description: The newest good backup of this cluster.
+                  description: The newest successful backup of this cluster.
                   properties:
                     name:
                       type: string
-                      description: Its RaftBackup.
+                      description: The name of the RaftBackup.
                     completionTime:
                       type: string
                       format: date-time
-                      description: When it completed.
+                      description: When the backup completed.
                     revision:
                       type: integer
                       format: int64
-                      description: The revision that it holds.
+                      description: The revision of the data in the file.
                     sizeBytes:
                       type: integer
                       format: int64
-                      description: Its size.
+                      description: The size of the file.
                     verified:
                       type: boolean
-                      description: Whether it was read back and restored.
+                      description: Whether the backup passed a test restore.
                     url:
                       type: string
-                      description: Where its file is.
+                      description: The location of the backup file.
                 replacements:
                   type: array
                   maxItems: 128
                   x-kubernetes-list-type: atomic
-                  description: Replacements begun within the last hour.
+                  description: The member replacements started within the last hour.
                   items:
                     type: object
                     required: [member, startedAt, reason]
@@ -2274,11 +2312,11 @@ spec:
                       startedAt:
                         type: string
                         format: date-time
-                        description: When it began.
+                        description: The start time.
                       reason:
                         type: string
                         maxLength: 64
-                        description: What was wrong with it.
+                        description: Why the member was replaced.
                 members:
                   type: array
                   maxItems: 16
@@ -2292,35 +2330,39 @@ spec:
                       name:
                         type: string
                         maxLength: 63
-                        description: Its name, which is its pod's.
+                        description: The name of the member and of its pod.
                       raftId:
                         type: string
                         maxLength: 16
-                        description: Its identity in Raft, never reused.
+                        description: The member's Raft id, which is never reused.
                       incarnation:
                         type: integer
                         format: int64
-                        description: How often it was started on a blank volume.
+                        description: How many times the member has started on a blank volume.
                       role:
                         type: string
                         enum: [Leader, Follower, Candidate, Learner, Joining, Parked, Removed, Stopped, Unknown]
-                        description: What it is in Raft; Unknown while it does not answer, Stopped while the cluster hibernates.
+                        description: >-
+                          The member's Raft role. It is Unknown if the member does not respond, and Stopped during
+                          hibernation.
                       healthy:
                         type: boolean
-                        description: Whether it answers and serves.
+                        description: Whether the member responds and serves requests.
                       version:
                         type: string
                         maxLength: 64
-                        description: Its version.
+                        description: The raftbase version that the member runs.
                       lagEntries:
                         type: integer
                         format: int64
                         description: >-
-                          Log entries it is behind what is committed, rounded down to a power of ten; 0 for up to date.
+                          How many committed log entries the member is behind, rounded down to a power of ten. 0 means
+                          up to date.
                       configEpoch:
                         type: integer
                         format: int64
-                        description: Number of the newest configuration file (ConfigMap NAME-config) that it has taken over.
+                        description: >-
+                          The epoch of the newest configuration (ConfigMap NAME-config) that the member has loaded.
                       node:
                         type: string
                         maxLength: 253
@@ -2328,15 +2370,15 @@ spec:
                       reason:
                         type: string
                         maxLength: 64
-                        description: Why it is not healthy.
+                        description: Why the member is unhealthy.
                       message:
                         type: string
                         maxLength: 1024
-                        description: The same in a sentence.
+                        description: A human-readable explanation.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When healthy changed last.
+                        description: When the healthy field last changed.
                 endpoints:
                   type: array
                   maxItems: 16
@@ -2360,7 +2402,7 @@ spec:
                   type: array
                   maxItems: 8
                   x-kubernetes-list-type: atomic
-                  description: The certificates that are kept good, and from when to when each is.
+                  description: The cluster's certificates and their validity periods.
                   items:
                     type: object
                     required: [role, notBefore, notAfter]
@@ -2368,21 +2410,21 @@ spec:
                       role:
                         type: string
                         enum: [peer, server, client, operator, authority]
-                        description: Who shows it; or authority, which signs the others.
+                        description: What the certificate is used for. The value authority denotes the CA.
                       notBefore:
                         type: string
                         format: date-time
-                        description: From when on it is good.
+                        description: When the certificate becomes valid.
                       notAfter:
                         type: string
                         format: date-time
-                        description: Until when it is good.
+                        description: When the certificate expires.
                 conditions:
                   type: array
                   maxItems: 24
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
-                  description: What a program waits on; docs/operator.md explains each type and reason.
+                  description: The conditions of the cluster. docs/operator.md explains each type and reason.
                   items:
                     type: object
                     required: [type, status, lastTransitionTime, reason, message]
@@ -2390,25 +2432,25 @@ spec:
                       type:
                         type: string
                         maxLength: 316
-                        description: Which condition.
+                        description: The type of the condition.
                       status:
                         type: string
                         enum: ["True", "False", Unknown]
-                        description: Whether it holds.
+                        description: Whether the condition holds.
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: Generation of the spec it speaks of.
+                        description: The generation of the spec that the condition describes.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: When the status last changed.
                       reason:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Why, in one word.
+                        description: A machine-readable reason for the status.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Why, in a sentence.
+                        description: A human-readable explanation.

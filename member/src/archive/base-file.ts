@@ -29,7 +29,7 @@ export async function loadBase(
     const state = restorer.finish()
     if (state.level > FEATURE_LEVEL) throw tooNew(name)
     if (state.appliedIndex === index && name.startsWith(`${state.lineage}-`)) return state
-    throw damaged(name, 'it holds another state than its name says')
+    throw damaged(name, 'its state does not match its file name')
   } catch (error) {
     if (hasCode(error, 'SNAPSHOT_REFUSED')) throw tooNew(name)
     throw hasCode(error, 'SNAPSHOT_CORRUPT') ? damaged(name, (error as Error).message) : error

@@ -10,7 +10,8 @@ export async function listTimelines(store: ArchiveStore, wanted?: string): Promi
   const timelines = timelinesOf(await store.list(prefix))
   if (timelines.length > 0) return timelines
   if (wanted === undefined) {
-    const cure = 'give the location that "raftbase archive" writes to, without a timeline\'s folder'
+    const cure =
+      'give the location that "raftbase archive" writes to, without a timeline\'s directory'
     throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no archive`, { cure })
   }
   throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no timeline ${wanted}`, {

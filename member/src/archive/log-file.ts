@@ -84,7 +84,7 @@ export function* batchesOf(file: LogFile, content: Uint8Array): Generator<Batch,
       index = batch.end.index
       yield batch
     } while (reader.remaining > 0)
-    if (index !== file.index) malformed('it ends at another index than its name says')
+    if (index !== file.index) malformed('its last index does not match its file name')
   } catch (error) {
     throw isMalformed(error) ? damaged(file.name, (error as Error).message) : error
   }

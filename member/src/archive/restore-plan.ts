@@ -83,7 +83,7 @@ export function describeReach(timelines: readonly Timeline[], point: ExactPoint)
       return `timeline ${name} ${next === undefined ? 'has no usable base' : `begins at ${next}`}`
     }
     const last = `the last point that can be reached in timeline ${name} is ${showPosition(before)}`
-    return next === undefined ? last : `${last}, and the first behind the gap is ${next}`
+    return next === undefined ? last : `${last}, and the first after the gap is ${next}`
   })
   return reaches.join('; ')
 }

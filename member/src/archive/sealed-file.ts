@@ -108,7 +108,7 @@ export async function* unseal(
       }
       const payload = tagger.verify(head, await mustRead(payloadBytes + TAG_BYTES))
       if (payload === undefined) {
-        const hint = number === 0 ? ', or the file was renamed or moved to another folder' : ''
+        const hint = number === 0 ? ', or the file was renamed or moved to another directory' : ''
         throw damaged(name, `frame ${number} has a wrong checksum${hint}`)
       }
       const content = (flags & FLAG.compressed) === 0 ? payload : decompress(payload, contentBytes)

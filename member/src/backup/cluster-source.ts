@@ -77,7 +77,7 @@ async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Can
       try {
         const status = await cluster.members.status(apiUrl)
         if (status.role !== undefined) return [{ apiUrl, status }]
-        reasons.set(apiUrl, 'does not take part in a cluster now')
+        reasons.set(apiUrl, 'is not currently participating in a cluster')
       } catch (error) {
         reasons.set(apiUrl, reasonOrDenial(error))
       }
@@ -93,7 +93,9 @@ async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Can
 /** Takes the cluster of each endpoint. Throws CONFIG_INVALID if they differ. */
 export function mustBeOneCluster(clusters: ReadonlyMap<string, string | undefined>): void {
   if (new Set(clusters.values()).size <= 1) return
-  const each = [...clusters].map(([apiUrl, cluster]) => `${apiUrl} is of ${cluster}`).join(', ')
+  const each = [...clusters]
+    .map(([apiUrl, cluster]) => `${apiUrl} belongs to ${cluster}`)
+    .join(', ')
   throw new BackupFailure('CONFIG_INVALID', `-endpoints names several clusters: ${each}`, {
     cure: 'name the members of one cluster only',
   })
@@ -118,7 +120,7 @@ async function attempt<T>(
     })
   try {
     if (download.headers['raftbase-cluster-id'] !== status.clusterId) {
-      throw unreachable(`its snapshot is not of cluster ${status.clusterId}`)
+      throw unreachable(`its snapshot does not belong to cluster ${status.clusterId}`)
     }
     return await store({
       member: status.name,
@@ -139,7 +141,7 @@ async function* chunksOf(download: Download): AsyncGenerator<Uint8Array, void, u
   try {
     yield* download.chunks
   } catch (error) {
-    throw unreachable(`the snapshot broke off: ${reasonOf(error)}`)
+    throw unreachable(`the snapshot transfer was interrupted: ${reasonOf(error)}`)
   }
 }
 

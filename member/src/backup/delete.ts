@@ -19,7 +19,7 @@ export async function deleteBackup(options: DeleteOptions): Promise<BackupDelete
   const stored = await store.inspect()
   if (stored !== undefined) {
     const { mark } = stored
-    if (mark === undefined) throw foreign(`${location} has no mark of a raftbase backup`)
+    if (mark === undefined) throw foreign(`${location} is not marked as a raftbase backup`)
     if (mark.id !== id) throw foreign(`${location} has the mark of backup ${mark.id}, not of ${id}`)
     await checkChecksums(
       options,
@@ -54,6 +54,6 @@ async function checkChecksums(
 
 function foreign(detail: string): BackupFailure {
   return new BackupFailure('BACKUP_FOREIGN', detail, {
-    cure: 'it is left as it is: look at it, and delete it by hand if nobody needs it',
+    cure: 'it was not deleted: inspect it, and delete it by hand if it is not needed',
   })
 }

@@ -57,9 +57,13 @@ export function describeFailure({ code, message, cure, stored }: BackupFailure):
 }
 
 export function exists(location: string): BackupFailure {
-  return new BackupFailure('BACKUP_EXISTS', `${location} exists, and this backup did not make it`, {
-    cure: 'choose another name: nothing is ever overwritten',
-  })
+  return new BackupFailure(
+    'BACKUP_EXISTS',
+    `${location} exists, and this backup did not create it`,
+    {
+      cure: 'choose another name: nothing is ever overwritten',
+    },
+  )
 }
 
 export function notFound(location: string): BackupFailure {
@@ -88,7 +92,7 @@ export function connectionFailure(cause: unknown, server: string, proxies = ''):
     reason === 'hostName'
       ? `use an address that the certificate is for (${String(got).slice(0, 200)})`
       : reason === 'authority'
-        ? 'give the certificate of the authority that signed it (-storage-cacert)'
+        ? 'give the certificate of the CA that signed it (-storage-cacert)'
         : 'give the server a valid certificate, or set the clock'
   return new BackupFailure('STORAGE_UNTRUSTED', `${server} is not trusted: ${detail}`, {
     cure,

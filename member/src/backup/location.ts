@@ -27,9 +27,9 @@ export type Location = StoreLocation | { readonly kind: 'url'; readonly url: URL
 export function parseLocation(text: string, workingDirectory: string): Parsed<Location> {
   if (isUrl(text)) {
     const url = URL.parse(text)
-    return url === null ? refused('is no valid URL') : { ok: true, value: { kind: 'url', url } }
+    return url === null ? refused('is not a valid URL') : { ok: true, value: { kind: 'url', url } }
   }
-  if (text.endsWith('/')) return refused('names a folder: add the name of the backup')
+  if (text.endsWith('/')) return refused('names a directory: add the name of the backup')
   const parsed = parseStore(text, workingDirectory)
   const isBucket = parsed.ok && parsed.value.kind === 's3' && parsed.value.key === ''
   return isBucket ? refused('names only a bucket: add the key of the backup') : parsed
@@ -64,7 +64,7 @@ function parseStore(text: string, workingDirectory: string): Parsed<StoreLocatio
 function parseObject(text: string): Parsed<S3Location> {
   const [bucket = '', ...segments] = text.split('/')
   const key = segments.join('/')
-  if (!/^[A-Za-z0-9][\w.-]{1,254}$/.test(bucket)) return refused('has no valid name of a bucket')
+  if (!/^[A-Za-z0-9][\w.-]{1,254}$/.test(bucket)) return refused('has an invalid bucket name')
   // Servers and proxies disagree on which object such a key means.
   if (segments.some((segment) => ['', '.', '..'].includes(segment))) {
     return refused('has an empty part, "." or ".." in its key')

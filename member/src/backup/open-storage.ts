@@ -116,7 +116,7 @@ async function readAuthorities({ caFile }: StorageSettings): Promise<string | un
     'CONFIG_INVALID',
     `-storage-cacert ${caFile} ${read.problems[0]!.reason}`,
     {
-      cure: 'give the certificate of the authority that signed that of the storage, in PEM',
+      cure: 'give the CA certificate of the storage server, in PEM',
     },
   )
 }

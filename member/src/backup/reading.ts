@@ -179,8 +179,7 @@ async function withHead<T>(
 function compareChecksum({ sha256 }: ReadOptions, facts: BackupFacts, digest: string): void {
   const { location, sha256: found } = facts
   if (sha256 === undefined || sha256 === found || sha256 === digest) return
-  const detail = `${location} is a whole backup, but its SHA-256 is ${found}, not ${sha256}`
-  const cure =
-    'it is another backup than the one that is meant: correct the location or the checksum'
+  const detail = `${location} is a complete backup, but its SHA-256 is ${found}, not ${sha256}`
+  const cure = 'this is not the expected backup: correct the location or the checksum'
   throw new BackupFailure('CHECKSUM_MISMATCH', detail, { cure })
 }

@@ -32,7 +32,7 @@ export async function makeScratch(parent: string): Promise<Scratch> {
     return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) }
   } catch (cause) {
     const detail = `-verify-dir ${parent} ${whyUnwritable(codeOf(cause))}`
-    const cure = 'give a directory with room for twice the backup'
+    const cure = 'give a directory with space for twice the backup'
     throw new BackupFailure('CONFIG_INVALID', detail, { cure, cause })
   }
 }

@@ -12,7 +12,7 @@ const KMS_RIGHTS = 'allow kms:GenerateDataKey and kms:Decrypt on the KMS key'
 const REGION = 'give the region of the bucket (-s3-region)'
 
 const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>> = {
-  NoSuchBucket: ['BUCKET_NOT_FOUND', 'make the bucket, or correct its name'],
+  NoSuchBucket: ['BUCKET_NOT_FOUND', 'create the bucket, or correct its name'],
   InvalidBucketName: ['BUCKET_NOT_FOUND', 'correct the name of the bucket'],
   InvalidAccessKeyId: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
   // The same of versitygw, with HTTP 404.
@@ -23,7 +23,10 @@ const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>
   RequestTimeTooSkewed: ['STORAGE_DENIED', 'set the clock of this machine or of the server'],
   AuthorizationHeaderMalformed: ['CONFIG_INVALID', REGION],
   PermanentRedirect: ['CONFIG_INVALID', REGION],
-  InvalidObjectState: ['STORAGE_DENIED', 'bring the object back from the archive first'],
+  InvalidObjectState: [
+    'STORAGE_DENIED',
+    'restore the object from its archival storage class first',
+  ],
 }
 
 /** Undefined where no answer came. */

@@ -29,6 +29,6 @@ export function kindOf(head: Buffer): string {
   const text = head.toString('latin1').trimStart()
   // What `curl -o` without --fail leaves.
   if (/^[{<]/.test(text))
-    return `is no snapshot but text, perhaps the answer of a server: ${text.trim().slice(0, 200)}`
-  return 'is no snapshot of raftbase'
+    return `is not a snapshot but text, perhaps a server's error response: ${text.trim().slice(0, 200)}`
+  return 'is not a raftbase snapshot'
 }

@@ -79,7 +79,7 @@ export async function* arriving(
   } catch (error) {
     signal.throwIfAborted()
     const isCut = (error as NodeJS.ErrnoException).code === 'ECONNRESET'
-    throw connectionFailure(isCut ? new Error('the download broke off') : error, server)
+    throw connectionFailure(isCut ? new Error('the download was interrupted') : error, server)
   } finally {
     signal.removeEventListener('abort', stop)
     body.destroy()

@@ -77,7 +77,7 @@ async function upload({ store, id, progress }: TakeOptions, offer: Offer): Promi
   await store.write({ id, revision }, checked())
   const stored = await store.inspect()
   if (facts === undefined || stored?.mark?.id !== id || stored.sizeBytes !== facts.sizeBytes) {
-    const detail = `the storage accepted ${store.location}, and does not show it with its size and mark`
+    const detail = `the storage accepted ${store.location}, but does not report the expected size and backup id for it`
     throw new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the storage' })
   }
   return { ...facts, revision, encryption: stored.encryption, reused: false, member, serverVersion }

@@ -85,7 +85,7 @@ export class UrlSource implements BackupSource {
 
   #badRedirect(how: string): BackupFailure {
     return new BackupFailure('CONFIG_INVALID', `${this.location} redirects ${how}`, {
-      cure: 'give the URL at which the file lies',
+      cure: 'give the direct URL of the file',
     })
   }
 

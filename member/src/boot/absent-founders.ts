@@ -5,7 +5,7 @@ import type { Logger } from '../../../lib/logger.ts'
 import type { NodeStatus } from '../node/types.ts'
 
 export const ABSENT_FOUNDER_RISK =
-  'it counts as a blank disk, and a majority of blank disks founds an empty cluster; start it or remove it'
+  'it counts as a blank disk, and a majority of blank disks bootstraps an empty cluster; start it or remove it'
 
 /** The checks are a second apart. Founders get some time to start, and the warning is repeated. */
 const FIRST_WARNING_CHECKS = 30

@@ -5,7 +5,7 @@ import type { Logger } from '../../../lib/logger.ts'
 import type { MemberView } from '../node/facade.ts'
 
 const MAKE_ROOM =
-  'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or make room on the disk if that is full'
+  'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
 
 /** Lasts as long as the member. */
 export function logAlarms(

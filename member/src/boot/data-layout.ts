@@ -252,7 +252,10 @@ export class DataLayout {
       if (await this.#isStoreUsed()) throw error
       await this.#undoMove()
       const member = this.#path(MEMBER)
-      this.#warn(`the data stays outside ${member}: do not copy or remove only that folder`, error)
+      this.#warn(
+        `the data stays outside ${member}: do not copy or remove only that directory`,
+        error,
+      )
       return false
     }
   }

@@ -91,7 +91,7 @@ export function registerExpiry(
   registry.gaugeFrom(
     {
       name: 'raftbase_tls_certificate_expiry_seconds',
-      help: 'When the certificate in force expires, since the Unix epoch.',
+      help: 'Expiry time of the current certificate, in seconds since the Unix epoch.',
       labelNames: ['use'],
     },
     () =>
@@ -134,7 +134,7 @@ async function makeSelfSigned(
     log.warn({ use: name, isNew, certificate: files.certificate }, what)
   } catch (cause) {
     const details = { directory: config.dataDir, reason: (cause as NodeJS.ErrnoException).code }
-    const message = 'certificates cannot be made in the data directory'
+    const message = 'certificates cannot be created in the data directory'
     throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details, cause })
   }
 }

@@ -12,11 +12,15 @@ export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): v
   gauge('call', 'Memory of open HTTP/2 calls.', () => budget.callBytes)
   gauge('request', 'Memory of unanswered requests.', () => budget.requestBytes)
   gauge('watcher', 'Memory of watchers.', () => budget.watcherBytes)
-  gauge('answer', 'Memory of unread answers.', () => {
+  gauge('answer', 'Memory of responses that clients have not read yet.', () => {
     budget.measure()
     return budget.answerBytes
   })
-  counter('refused_requests', 'Requests and watchers that did not fit.', () => budget.refusedCount)
-  counter('paused_answers', 'Times that an answer waited for memory.', () => budget.pausedCount)
+  counter(
+    'refused_requests',
+    'Requests and watchers rejected for lack of client memory.',
+    () => budget.refusedCount,
+  )
+  counter('paused_answers', 'Times that a response waited for memory.', () => budget.pausedCount)
   counter('closed_connections', 'Slow readers disconnected.', () => budget.disconnectedCount)
 }

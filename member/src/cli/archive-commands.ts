@@ -24,7 +24,7 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'base-interval',
     aliases: [],
-    help: 'the longest time between two bases; a growing log brings one sooner',
+    help: 'maximum time between two base snapshots; a fast-growing log triggers one sooner',
     fallback: '24h',
     accepted: 'a duration like 6h, from 1s',
   },
@@ -76,7 +76,7 @@ export const ARCHIVE_COMMANDS: readonly Command[] = [
     about: `LOCATION is a directory or s3://BUCKET/PREFIX. The command runs until SIGINT or SIGTERM,
 continues where the archive ends, and retries when the cluster or the storage fails. It asks only
 the members in -endpoints, so name them all. With authentication on, it needs the role root.`,
-    exitCodes: '0 stopped in order, 1 failed, 2 malformed command line, 3 refused',
+    exitCodes: '0 stopped cleanly, 1 failed, 2 malformed command line, 3 refused',
     run: async (command, argv) => (await import('./archive-run.ts')).runArchiver(command, argv),
   },
   {
@@ -112,7 +112,7 @@ memory of a member, and changes nothing. A gap that the archiver recorded is sho
   },
   {
     name: 'archive restore',
-    summary: 'make a data directory as of a time or revision',
+    summary: 'create a data directory as of a time or revision',
     arguments: LOCATION,
     settings: [
       TO,

@@ -23,14 +23,14 @@ export const STORAGE_SETTINGS: readonly CommandSetting[] = [
     accepted: 'letters, digits and -',
   }),
   setting('s3-addressing', {
-    help: 'whether the bucket is named in the path or in the host; auto: in the path where an endpoint is given',
+    help: "put the bucket name in the URL's path or host name; auto uses the path if an endpoint is set",
     fallback: 'auto',
     accepted: ADDRESSINGS.join(', '),
     words: ADDRESSINGS,
   }),
   setting('s3-credentials-dir', {
-    help: 'folder with the files AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_SESSION_TOKEN',
-    fallback: 'the variables of these names',
+    help: 'directory with the files AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN',
+    fallback: 'the environment variables with these names',
     accepted: 'a directory, such as a mounted Secret',
   }),
   setting('s3-ambient-credentials', {
@@ -40,15 +40,15 @@ export const STORAGE_SETTINGS: readonly CommandSetting[] = [
     accepted: 'no value',
   }),
   setting('storage-cacert', {
-    help: 'authorities that the S3 endpoint or the URL is trusted by',
-    fallback: 'those that Node.js trusts',
+    help: 'CA certificates for verifying the S3 endpoint or the URL',
+    fallback: 'the CAs that Node.js trusts',
     accepted: 'a PEM file',
   }),
 ]
 
 export const S3_WRITE_SETTINGS: readonly CommandSetting[] = [
   setting('s3-encryption', {
-    help: "encryption at the server; auto: the bucket's default, else AES256 where it is offered",
+    help: "server-side encryption; auto uses the bucket's default, or else AES256 if it is supported",
     fallback: 'auto',
     accepted: ENCRYPTIONS.join(', '),
     words: ENCRYPTIONS,
@@ -62,12 +62,12 @@ export const S3_WRITE_SETTINGS: readonly CommandSetting[] = [
 
 export const JOB_SETTINGS: readonly CommandSetting[] = [
   setting('progress-addr', {
-    help: 'where to answer GET /progress, without TLS',
+    help: 'address that serves GET /progress, without TLS',
     fallback: 'nowhere',
     accepted: 'HOST:PORT',
   }),
   setting('termination-log', {
-    help: 'file that gets the result too',
+    help: 'also write the result to this file',
     fallback: '/dev/termination-log, where it exists',
     accepted: 'a path',
   }),
@@ -82,13 +82,13 @@ export const KEY_FILE_SETTING: CommandSetting = setting('encryption-key-file', {
 const COMMON: readonly CommandSetting[] = [...STORAGE_SETTINGS, ...JOB_SETTINGS]
 
 const ID = setting('id', {
-  help: 'required: the mark of this backup, which no other one has',
+  help: 'required: a unique id, which is stored with the backup',
   fallback: 'none',
   accepted: '8 to 64 letters, digits, - and _',
 })
 
 const SHA256 = setting('sha256', {
-  help: 'refuse a backup with another checksum',
+  help: 'reject the backup unless it has this checksum',
   fallback: 'none',
   accepted: '64 hex digits',
 })
@@ -96,9 +96,9 @@ const SHA256 = setting('sha256', {
 const TAKE: readonly CommandSetting[] = [
   ID,
   setting('verify-dir', {
-    help: 'read the stored backup back and restore it in this folder; needs the memory of a member',
+    help: 'read the stored backup back and restore it in this directory; needs the memory of a member',
     fallback: 'no verification',
-    accepted: 'a directory with room for twice the backup',
+    accepted: 'a directory with space for twice the backup',
   }),
   ...S3_WRITE_SETTINGS,
 ]
@@ -108,9 +108,9 @@ function withoutOutput(settings: readonly CommandSetting[]): readonly CommandSet
   return settings.filter((one) => one !== OUTPUT_SETTING)
 }
 
-const READ_FROM = `LOCATION is s3://BUCKET/KEY, a file, or an http or https URL; RAFTBASE_BACKUP_LOCATION gives it where it
-is left out. Files of "raftbase snapshot save" and "etcdctl snapshot save" count as well. A file of etcd 3.4 to 3.7 that comes
-from S3 or a URL needs room for a temporary copy in TMPDIR.`
+const READ_FROM = `LOCATION is s3://BUCKET/KEY, a file, or an http or https URL, and defaults to
+RAFTBASE_BACKUP_LOCATION. Files from "raftbase snapshot save" and "etcdctl snapshot save" are accepted too.
+Reading a snapshot of etcd 3.4 to 3.7 from S3 or a URL needs space for a temporary copy in TMPDIR.`
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {
@@ -119,30 +119,31 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     arguments: [{ name: 'LOCATION' }],
     settings: [...TAKE, ...withoutOutput(CLIENT_SETTINGS), ...COMMON],
     example: 'raftbase backup take s3://backups/2027-01-31.snap --id 2027-01-31 --verify-dir /tmp',
-    about: `LOCATION is s3://BUCKET/KEY or a file. Reads from a follower among -endpoints while writes go on. The backup gets its
-name once it is whole, and nothing is ever overwritten. With the same id again, the command finds its
-backup and reports it. Prints one line of JSON, also when it fails.`,
+    about: `LOCATION is s3://BUCKET/KEY or a file. The command reads from a follower among -endpoints and
+does not block writes. The backup appears under its name only when it is complete, and nothing is ever
+overwritten. The command is idempotent: run again with the same id, it reports the existing backup. It
+prints one line of JSON, even on failure.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./backup.ts')).runTake(command, argv),
   },
   {
     name: 'backup verify',
-    summary: 'read a backup whole and say what is in it',
+    summary: "check a backup's integrity and describe its contents",
     arguments: [{ name: 'LOCATION', isOptional: true }],
     settings: [SKIP_HASH_CHECK, SHA256, ...COMMON],
     example: 'raftbase backup verify s3://backups/2027-01-31.snap',
-    about: `${READ_FROM} Builds the state in memory, and changes nothing.`,
+    about: `${READ_FROM} The command builds the state in memory and changes nothing.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./backup.ts')).runVerify(command, argv),
   },
   {
     name: 'backup restore',
-    summary: "make one member's data directory of a new cluster from a backup",
+    summary: "restore a backup into one member's data directory",
     arguments: [{ name: 'LOCATION', isOptional: true }],
     settings: [...withoutOutput(RESTORE_SETTINGS), SHA256, ...COMMON],
     example: 'raftbase backup restore s3://backups/2027-01-31.snap -initial-cluster-token restored',
-    about: `${READ_FROM} Works as "raftbase snapshot restore" does: nothing is written before the last byte is
-verified.`,
+    about: `${READ_FROM} Like "raftbase snapshot restore", the command prepares a member of a new cluster, and
+writes nothing until the whole backup is verified.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./backup.ts')).runRestore(command, argv),
   },
@@ -152,8 +153,9 @@ verified.`,
     arguments: [{ name: 'LOCATION' }],
     settings: [ID, SHA256, ...COMMON],
     example: 'raftbase backup delete s3://backups/2027-01-31.snap --id 2027-01-31',
-    about: `Leaves whatever has no mark, another mark or another checksum. Also removes what a killed "backup take"
-with this id has left. Succeeds where nothing is there.`,
+    about: `The command does not delete a file whose backup id is missing or different, or whose checksum
+does not match. It also removes the leftovers of an interrupted "backup take" with this id. It succeeds if
+the backup does not exist.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./backup.ts')).runDelete(command, argv),
   },

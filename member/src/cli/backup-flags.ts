@@ -50,11 +50,11 @@ export function readId(flags: CommandFlags): string {
   if (!flags.isGiven('id')) {
     flags.refuse({ field: '-id', reason: 'is missing: it marks the backup as yours' })
   }
-  return flags.read('id', '', matching(/^[\w-]{8,64}$/, 'is no id'))
+  return flags.read('id', '', matching(/^[\w-]{8,64}$/, 'is not a valid id'))
 }
 
 export function readSha256(flags: CommandFlags): string | undefined {
-  const parse = matching(/^(?:sha256:)?[0-9a-f]{64}$/i, 'is no SHA-256')
+  const parse = matching(/^(?:sha256:)?[0-9a-f]{64}$/i, 'is not a SHA-256 checksum')
   return flags.read<string | undefined>('sha256', undefined, parse)?.slice(-64).toLowerCase()
 }
 
@@ -73,7 +73,9 @@ export function readStorageSettings(flags: CommandFlags, location: Location): St
     return location.kind === 's3' ? readVariable(flags, variables, parse) : undefined
   }
   const endpoint = read('s3-endpoint', parseEndpoint, ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'])
-  const region = read('s3-region', matching(/^[a-z0-9-]{1,63}$/i, 'is no region'), ['AWS_REGION'])
+  const region = read('s3-region', matching(/^[a-z0-9-]{1,63}$/i, 'is not a valid region'), [
+    'AWS_REGION',
+  ])
   const addressing = flags.read('s3-addressing', 'auto', oneOf(ADDRESSINGS))
   return {
     s3: {
@@ -93,7 +95,7 @@ function readEncryption(
   location: Location,
 ): Pick<StorageSettings['s3'], 'encryption' | 'kmsKeyId'> {
   const encryption = flags.read('s3-encryption', 'auto', oneOf(ENCRYPTIONS))
-  const parseKey = matching(/^[\x21-\x7e]{1,2048}$/, 'is no id of a key')
+  const parseKey = matching(/^[\x21-\x7e]{1,2048}$/, 'is not a valid key id')
   const kmsKeyId = flags.read<string | undefined>('s3-kms-key-id', undefined, parseKey)
   if (kmsKeyId !== undefined && encryption !== 'aws:kms') {
     flags.refuse({ field: '-s3-kms-key-id', reason: 'needs -s3-encryption aws:kms' })
@@ -126,7 +128,7 @@ function readVariable(
 function parseEndpoint(text: string): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `https://${text}`)
   if (url === null || !['http:', 'https:'].includes(url.protocol)) {
-    return { ok: false, reason: 'is no http or https address' }
+    return { ok: false, reason: 'is not an http or https address' }
   }
   if (`${url.username}${url.password}${url.search}${url.hash}` !== '') {
     return { ok: false, reason: 'has a user or a query: give only the address' }

@@ -16,7 +16,7 @@ export const LOGIN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'user',
     aliases: [],
-    help: 'who asks, where authentication is on',
+    help: 'user to log in as, if authentication is enabled',
     fallback: 'the common name of --cert',
     accepted: 'NAME or NAME:PASSWORD',
     isInEnvironment: true,
@@ -24,7 +24,7 @@ export const LOGIN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'password',
     aliases: [],
-    help: 'password of --user; others on this machine can read a command line',
+    help: 'password of --user; other users of this machine can see command lines',
     fallback: 'none',
     accepted: 'any text',
     isInEnvironment: true,

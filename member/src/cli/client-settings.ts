@@ -19,7 +19,7 @@ const OUTPUTS = ['table', 'json'] as const
 export const OUTPUT_SETTING: CommandSetting = {
   name: 'output',
   aliases: ['o'],
-  help: 'what to print: a table for people, JSON for programs',
+  help: 'output format',
   fallback: 'table',
   accepted: OUTPUTS.join(' or '),
   words: OUTPUTS,
@@ -29,7 +29,7 @@ export const CLIENT_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'endpoints',
     aliases: ['endpoint'],
-    help: 'REST APIs of members (their -api-addr), tried in this order; the leader is found from any of them',
+    help: 'REST API URLs of members (their -api-addr), tried in order; any member can locate the leader',
     fallback: ENDPOINTS_DEFAULT,
     accepted: 'http://HOST:PORT or https://HOST:PORT, several separated by commas',
     isInEnvironment: true,
@@ -37,7 +37,7 @@ export const CLIENT_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'timeout',
     aliases: [],
-    help: 'how long to try',
+    help: 'how long to keep trying before the command fails',
     fallback: TIMEOUT_DEFAULT,
     accepted: 'a duration like 500ms, 10s or 5m, from 100ms to 10m',
   },
@@ -94,7 +94,7 @@ function parseTimeout(text: string): Parsed<number> {
 /** As etcdctl takes them, also without a scheme: what is given for TLS is meant to be used. */
 export function parseEndpoint(
   flags: CommandFlags,
-  reason = 'is no address of a REST API',
+  reason = 'is not a valid REST API address',
 ): (text: string) => Parsed<string> {
   const isSecure = ['cacert', 'cert', 'key'].some((name) => flags.isGiven(name))
   return (text) => {

@@ -13,15 +13,15 @@ export const TLS_CLIENT_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'cacert',
     aliases: [],
-    help: 'authorities that members with https are trusted by',
-    fallback: 'those that Node.js trusts',
+    help: 'CA certificates for verifying members over https',
+    fallback: 'the CAs that Node.js trusts',
     accepted: 'a PEM file',
     isInEnvironment: true,
   },
   {
     name: 'cert',
     aliases: [],
-    help: 'certificate to show to members that ask for one',
+    help: 'client certificate to present to members',
     fallback: 'none',
     accepted: 'a PEM file',
     isInEnvironment: true,
@@ -29,7 +29,7 @@ export const TLS_CLIENT_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'key',
     aliases: [],
-    help: 'key of --cert',
+    help: 'private key of --cert',
     fallback: 'none',
     accepted: 'a PEM file',
     isInEnvironment: true,

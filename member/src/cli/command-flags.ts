@@ -141,7 +141,12 @@ export class CommandFlags {
         this.refuse({ field: quoteGiven(word), reason: 'is one argument too many' })
       } else if (argument?.words?.includes(word) === false) {
         const accepted = argument.words.join(', ')
-        this.refuse({ field: argument.name, given: word, reason: 'is not one of them', accepted })
+        this.refuse({
+          field: argument.name,
+          given: word,
+          reason: 'is not an accepted value',
+          accepted,
+        })
       }
     }
   }

@@ -14,10 +14,10 @@ import { SNAPSHOT_COMMANDS } from './snapshot-commands.ts'
 import { UNDO_COMMAND } from './undo-command.ts'
 
 const GROUPS = new Map([
-  ['member', 'list the members of a running cluster, and change them'],
-  ['leader', 'hand the leadership of a running cluster over'],
-  ['snapshot', 'save the whole state to a file, verify it, make a new cluster from it'],
-  ['backup', 'keep snapshots in S3 or on a volume, and restore from there; for Jobs'],
+  ['member', 'list and change the members of a running cluster'],
+  ['leader', 'transfer the leadership of a running cluster'],
+  ['snapshot', 'save, verify and restore snapshot files'],
+  ['backup', 'manage backups in S3 or on a volume; designed for Jobs'],
   ['archive', 'store the log continuously, and restore to any time or revision'],
 ])
 
@@ -28,30 +28,29 @@ const COMMANDS: readonly Command[] = [
     arguments: [],
     settings: DEV_SETTINGS,
     example: 'raftbase dev --members 3',
-    about: `Starts real member processes on loopback: clients on port 2379 and every second one after it, peers
-on 2380 and every second one after it, the REST APIs on 8080, 8081 and so on. Shows a table of the
-members when they have a leader, and again when the leader changes. Ctrl-C stops them all; their
-data stays for the next start. With --tls it makes certificates in the data directory, anew at each
-start, and shows how to connect with them.
+    about: `The command starts member processes on loopback. Client ports are 2379, 2381 and so on, peer
+ports are 2380, 2382 and so on, and REST API ports are 8080, 8081 and so on. It prints a table of the
+members whenever a leader is elected. Ctrl-C stops all members and keeps their data for the next start. With
+--tls, it issues new certificates in the data directory at each start and shows how to connect with them.
 
-"raftbase dev [flags] -- COMMAND...", such as "raftbase dev -- node main.ts", runs your program once
-for each member. Its startMember() gets that member's settings, and the variable PORT is 3000, 3001
-and so on. Its output appears under the member's name.`,
-    exitCodes: '0 stopped in order, 1 refused or failed, 2 malformed command line',
+"raftbase dev [flags] -- COMMAND...", such as "raftbase dev -- node main.ts", runs your program once for
+each member. Its startMember() gets that member's settings, and the variable PORT is 3000, 3001 and so on.
+Its output appears under the member's name.`,
+    exitCodes: '0 stopped cleanly, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./dev/dev.ts')).runDev(command, argv),
   },
   ETCD_COMMAND,
   ETCDUTL_COMMAND,
   {
     name: 'status',
-    summary: 'show how every member of a running cluster is',
+    summary: 'show the status of every member of a running cluster',
     arguments: [],
     settings: CLIENT_SETTINGS,
     example: 'raftbase status --endpoints http://127.0.0.1:8080',
-    about: `Asks the first endpoint that answers who the members are, and each member how it is. LAG is how many
-log entries a member's state is behind the most advanced one; HEALTH is "ok" (ready), "not ready",
-"alarm: NOSPACE" (ready, but short of space and refusing writes), or "unreachable" when the member
-did not answer here.`,
+    about: `The command gets the member list from the first endpoint that responds, then queries each
+member. LAG is the number of log entries by which a member trails the most advanced one. HEALTH is "ok"
+(ready), "not ready", "alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
+member did not respond to this command).`,
     exitCodes: '0 an endpoint answered, 1 none did, 2 malformed command line',
     run: async (command, argv) => (await import('./status.ts')).runStatus(command, argv),
   },
@@ -61,14 +60,14 @@ did not answer here.`,
   FINALIZE_COMMAND,
   {
     name: 'compaction',
-    summary: 'forget history: revisions before this one cannot be read any more',
+    summary: 'discard the history before a revision',
     arguments: [{ name: 'REVISION' }],
     settings: CLIENT_SETTINGS,
     example: 'raftbase compaction 125000',
-    about: `Up to the current revision, which "raftbase status" shows. In force on every member at once;
-memory comes back within seconds. Members do it by themselves with -auto-compaction-retention.`,
-    exitCodes:
-      '0 done (also when it was so already), 1 refused or failed, 2 malformed command line',
+    about: `The revision can be at most the current one, which "raftbase status" shows. Earlier revisions
+become unreadable on every member, and their memory is freed within seconds. To compact automatically, start
+the members with -auto-compaction-retention.`,
+    exitCodes: '0 done (or already compacted), 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
   UNDO_COMMAND,
@@ -78,25 +77,25 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
   MIGRATE_COMMAND,
   {
     name: 'completion',
-    summary: 'print a script that completes these commands in a shell',
+    summary: 'print a shell completion script',
     arguments: [{ name: 'SHELL', words: ['bash', 'zsh', 'fish'] }],
     settings: [],
     example: `source <(raftbase completion bash)
   source <(raftbase completion zsh)
   raftbase completion fish >~/.config/fish/completions/raftbase.fish`,
     about:
-      'Completes the names of commands, of their flags, and the values of those that have only a few.',
+      'The script completes commands, flags, and the values of flags that have a fixed set of choices.',
     exitCodes: '0 printed, 2 malformed command line',
     run: async (command, argv, table) =>
       (await import('./completion.ts')).runCompletion(command, argv, table),
   },
   {
     name: 'help',
-    summary: "show this text, or a command's",
+    summary: 'show this text, or the help of a command',
     arguments: [{ name: 'COMMAND', isOptional: true, isRepeated: true }],
     settings: [],
     example: 'raftbase help member add',
-    about: 'The same as --help behind the command.',
+    about: 'This is the same as "raftbase COMMAND --help".',
     exitCodes: '0 shown, 2 there is no such command',
     run: async (_, argv, table) => (await import('./overview.ts')).runHelp(argv, table),
   },
@@ -106,7 +105,7 @@ memory comes back within seconds. Members do it by themselves with -auto-compact
     arguments: [],
     settings: [],
     example: 'raftbase version',
-    about: 'Four lines, of which the first is for tools: "raftbase Version: X.Y.Z".',
+    about: 'The output has four lines. Scripts can rely on the first: "raftbase Version: X.Y.Z".',
     exitCodes: '0 shown, 2 malformed command line',
     run: async (command, argv) => (await import('./version.ts')).runVersion(command, argv),
   },

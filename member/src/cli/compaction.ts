@@ -17,7 +17,7 @@ function readRevision(flags: CommandFlags): number {
   if (revision >= 1 && Number.isSafeInteger(revision)) return revision
   // A missing one has been said already.
   if (given !== undefined) {
-    const accepted = 'an integer from 1 on'
+    const accepted = 'a positive integer'
     flags.refuse({ field: 'REVISION', given, reason: 'is not a revision', accepted })
   }
   return 0
@@ -33,6 +33,6 @@ async function compact(cluster: ClusterClient, revision: number): Promise<Printe
     if (!(error instanceof ProblemError) || error.problem.code !== 'REVISION_COMPACTED') throw error
     const { compactRevision = revision, revision: current } = error.problem
     const json = { compactRevision, ...(current === undefined ? {} : { revision: current }) }
-    return { json, text: `compacted before, up to revision ${compactRevision}\n` }
+    return { json, text: `already compacted up to revision ${compactRevision}\n` }
   }
 }

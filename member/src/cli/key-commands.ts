@@ -17,12 +17,12 @@ const load = () => import('./keys.ts')
 export const KEY_COMMANDS: readonly Command[] = [
   {
     name: 'get',
-    summary: 'print the value of a key, or all keys that begin alike',
+    summary: 'print the value of a key, or all keys with a prefix',
     arguments: [{ name: 'KEY' }],
     settings: [PREFIX, ...CLIENT_SETTINGS],
     example: 'raftbase get greeting',
-    about: `The value is printed as it is, with a line end behind it only on a terminal. Reads see every write that was
-acknowledged before, through any member.`,
+    about: `The value is printed unchanged; a newline is added only on a terminal. Reads are linearizable:
+they see every write that any member has already acknowledged.`,
     exitCodes: '0 printed, 1 no such key, refused or failed, 2 malformed command line',
     run: async (command, argv) => (await load()).runGet(command, argv),
   },
@@ -33,7 +33,7 @@ acknowledged before, through any member.`,
     settings: CLIENT_SETTINGS,
     example: `raftbase put greeting hello
   raftbase put picture <picture.png`,
-    about: 'Without VALUE it is read from standard input, whatever its bytes.',
+    about: 'Without VALUE, the command reads the value from standard input, which may be binary.',
     exitCodes: '0 written, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await load()).runPut(command, argv),
   },
@@ -44,18 +44,19 @@ acknowledged before, through any member.`,
     settings: CLIENT_SETTINGS,
     example: 'raftbase delete greeting',
     about: 'Earlier revisions can still be read until they are compacted.',
-    exitCodes: '0 deleted, or there was none, 1 refused or failed, 2 malformed command line',
+    exitCodes: '0 deleted or not found, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await load()).runDelete(command, argv),
   },
   {
     name: 'watch',
-    summary: 'print changes of keys as they come',
+    summary: 'print changes to keys as they happen',
     arguments: [{ name: 'PREFIX', isOptional: true }],
     settings: CLIENT_SETTINGS,
     example: 'raftbase watch jobs/',
-    about: `Each change of a key that begins with PREFIX, on a line of its own, until Ctrl-C. When a member goes away,
-another endpoint is asked, and nothing is missed. With -o json each line is an object.`,
-    exitCodes: '0 ended by a signal, 1 refused or failed, 2 malformed command line',
+    about: `The command prints one line for each change to a key that begins with PREFIX, until Ctrl-C. If
+a member fails, it resumes at another endpoint without missing a change. With -o json, each line is a JSON
+object.`,
+    exitCodes: '0 stopped by a signal, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./watch.ts')).runWatch(command, argv),
   },
   {
@@ -66,7 +67,7 @@ another endpoint is asked, and nothing is missed. With -o json each line is an o
       {
         name: 'limit',
         aliases: [],
-        help: 'the most versions to show',
+        help: 'maximum number of versions to show',
         fallback: '20',
         accepted: 'an integer from 1 to 1000',
       },
@@ -75,7 +76,7 @@ another endpoint is asked, and nothing is missed. With -o json each line is an o
         aliases: [],
         help: 'leave out the versions after this revision',
         fallback: 'the current one',
-        accepted: 'an integer from 1 on',
+        accepted: 'a positive integer',
       },
       ...CLIENT_SETTINGS,
     ],
@@ -93,7 +94,7 @@ It reaches back to the last compaction. The table shortens values; -o json has t
       {
         name: 'limit',
         aliases: [],
-        help: 'the most rows of each table',
+        help: 'maximum number of rows in each table',
         fallback: '15',
         accepted: 'an integer from 1 to 100',
       },

@@ -56,7 +56,7 @@ async function readInput(): Promise<Buffer> {
   for await (const part of process.stdin as AsyncIterable<Buffer>) {
     bytes += part.length
     if (bytes > REQUEST_BYTES_MAX) {
-      const message = `standard input has more than ${REQUEST_BYTES_MAX} bytes, the most that a member takes`
+      const message = `standard input has more than ${REQUEST_BYTES_MAX} bytes, the most that a member accepts`
       throw new CommandError(message, 'REQUEST_TOO_LARGE')
     }
     parts.push(part)
@@ -82,7 +82,7 @@ export function readKey(flags: CommandFlags): string {
   const key = flags.words[0] ?? ''
   const accepted = 'any other text'
   if (/^\.{1,2}$/.test(key))
-    flags.refuse({ field: 'KEY', given: key, reason: 'cannot be asked for', accepted })
+    flags.refuse({ field: 'KEY', given: key, reason: 'cannot be used as a key in a URL', accepted })
   const isEmpty = key === '' && flags.words.length > 0 && !flags.isGiven('prefix')
   if (isEmpty) flags.refuse({ field: 'KEY', reason: 'is empty' })
   return key
@@ -177,7 +177,7 @@ async function write(
       const isRefused = error instanceof ProblemError && error.problem.outcome === 'notApplied'
       if (isRefused && error.problem.status !== 503) throw error
       if (!isRefused && !(error instanceof UnreachableError)) {
-        const message = `it may have happened or not; read the key before you write it again (${reasonOf(error)})`
+        const message = `the write may or may not have been applied; read the key before you retry (${reasonOf(error)})`
         throw new GaveUpError(message, { isInDoubt: true })
       }
       failed.push({ url: apiUrl, error })

@@ -43,6 +43,6 @@ async function mustVote(cluster: ClusterClient, target: string): Promise<void> {
   const { members } = await cluster.membership()
   const meant = members.filter(({ id, name }) => id === target || name === target)
   if (meant.length === 0 || meant.some(({ role }) => role === 'voter')) return
-  const cure = `give it one first: raftbase member promote ${target} --wait`
+  const cure = `promote it first: raftbase member promote ${target} --wait`
   throw new CommandError(`${target} is a learner and has no vote; ${cure}`)
 }

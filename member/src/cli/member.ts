@@ -61,14 +61,14 @@ async function describeMisplaced(
   )
   const command = topLevelNames(COMMAND_TABLE).find((name) => mistyped.has(quoteGiven(name)))
   if (command !== undefined) {
-    const reason = `is a command, and commands stand before their flags: raftbase ${command} …`
+    const reason = `is a command, and commands come before their flags: raftbase ${command} …`
     return [{ kind: 'usage', field: quoteGiven(command), reason }]
   }
   const flags = COMMAND_TABLE.commands.flatMap(({ settings }) => settings)
   const own = new Set<string>(MEMBER_SETTINGS.map(({ name }) => name))
   const flag = flags.find(({ name }) => mistyped.has(`-${name}`) && !own.has(name))
   if (flag === undefined || !problems.some(({ field }) => field.startsWith('"'))) return problems
-  const reason = 'is a flag of commands, which stand before it: see raftbase --help'
+  const reason = 'is a flag of a command, so put the command first: see raftbase --help'
   return [{ kind: 'usage', field: `-${flag.name}`, reason }]
 }
 

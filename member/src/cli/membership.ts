@@ -72,7 +72,7 @@ export const runRemove: Run = (command, argv) =>
       changeNamed(cluster, own, (membership) => {
         const member = findAny(membership, name)
         const id = member?.id ?? name
-        const done = member === undefined ? `${name} is no member` : `${name} is removed`
+        const done = member === undefined ? `${name} is not a member` : `${name} is removed`
         return { method: 'DELETE', path: `/cluster/members/${id}`, done }
       }),
   })
@@ -116,7 +116,7 @@ export const runReplace: Run = (command, argv) =>
           method: 'POST',
           path: `/cluster/members/${removed.id}/replace`,
           body: { by: by.id },
-          done: `${by.name} (${by.id}) has taken the place of ${removed.name} (${removed.id})`,
+          done: `${by.name} (${by.id}) has replaced ${removed.name} (${removed.id})`,
         }
       }),
   })

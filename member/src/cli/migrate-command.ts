@@ -17,12 +17,12 @@ function accessSettings(flag: string, side: string): CommandSetting[] {
   return [
     setting(
       'cacert',
-      `authorities that the ${side} is trusted by`,
+      `CA certificates for verifying the ${side}`,
       'a PEM file',
-      'those that Node.js trusts',
+      'the CAs that Node.js trusts',
     ),
-    setting('cert', `certificate to show to the ${side}`, 'a PEM file'),
-    setting('key', `key of --${flag}-cert`, 'a PEM file'),
+    setting('cert', `client certificate to present to the ${side}`, 'a PEM file'),
+    setting('key', `private key of --${flag}-cert`, 'a PEM file'),
     setting('user', `user of the ${side}, with the role root`, 'NAME or NAME:PASSWORD'),
     setting('password', `password of --${flag}-user`, 'any text'),
     setting('password-file', `file with the password of --${flag}-user`, 'a file of one line'),
@@ -41,14 +41,14 @@ const SETTINGS: readonly CommandSetting[] = [
     name: 'to',
     aliases: [],
     help: 'client URLs of the target, a new raftbase or etcd cluster',
-    fallback: 'http://127.0.0.1:2379, or https with a flag for TLS',
+    fallback: 'http://127.0.0.1:2379, or https if a TLS flag is set',
     accepted: URLS,
   },
   {
     name: 'switch',
     aliases: [],
     isSwitch: true,
-    help: 'finish: wait until nobody writes to the source, compare all keys, add the leases, and end',
+    help: 'finish the migration: wait for writes to the source to stop, compare all keys, copy the leases, and exit',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -63,14 +63,14 @@ const SETTINGS: readonly CommandSetting[] = [
     name: 'overwrite',
     aliases: [],
     isSwitch: true,
-    help: 'go through all keys of an unfinished copy again, and undo what others have written to the target',
+    help: "recheck all keys of an unfinished copy, and undo other clients' writes to the target",
     fallback: undefined,
     accepted: 'no value',
   },
   {
     name: 'timeout',
     aliases: [],
-    help: 'how long a side may be away, and how long the switch waits for the writers to stop',
+    help: 'how long either cluster may be unreachable, and how long the switch waits for writes to stop',
     fallback: '1m',
     accepted: 'a duration like 30s or 10m, from 1s to 24h',
   },
@@ -86,12 +86,13 @@ export const MIGRATE_COMMAND: Command = {
   settings: SETTINGS,
   example: `raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379
   raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379 --switch`,
-  about: `Copies all keys while clients go on using the source, then follows its changes until it is stopped. It keeps
-its place in the target: after any interruption the same command goes on from there.
+  about: `The command copies all keys while clients keep using the source, then follows the source's
+changes until you stop it. It stores its progress in the target, so the same command resumes after an
+interruption.
 
-To move, stop the clients that write, run it with --switch, and give the clients the target's addresses.
-The target then has the same keys, values and leases, under revisions above the source's. History, users
-and roles are not copied.`,
+To cut over, stop the clients that write, run the command with --switch, and point the clients at the
+target. The target then has the same keys, values and leases, at higher revisions than the source. History,
+users and roles are not copied.`,
   exitCodes:
     '0 switched (without --switch: stopped), 1 refused or failed, 2 malformed command line',
   run: async (command, argv) => (await import('./migrate.ts')).runMigrate(command, argv),

@@ -39,7 +39,7 @@ function describe(progress: Progress): string {
     case 'began':
       return `copying the cluster ${progress.source} into ${progress.target}`
     case 'resumed':
-      return `going on with the copy, at revision ${progress.revision} of the source`
+      return `resuming the copy at revision ${progress.revision} of the source`
     case 'compacted':
       return 'the source has compacted changes that were not copied yet: going through all keys again'
     case 'copying':
@@ -51,10 +51,10 @@ function describe(progress: Progress): string {
     case 'catchingUp':
       return `catching up: at revision ${progress.revision}, ${progress.behind} behind`
     case 'inStep':
-      return `in step at revision ${progress.revision}: ready for --switch`
+      return `in sync at revision ${progress.revision}: ready for --switch`
     case 'waiting':
       return progress.key === undefined
-        ? 'in step: checking that nobody writes to the source'
+        ? 'in sync: checking that nobody writes to the source'
         : `waiting for the writers to stop: the key ${quoteKey(progress.key)} has just been written`
     case 'leasing':
       return `adding ${counted(progress.leases, 'lease')} with ${counted(progress.keys, 'key')}`

@@ -88,7 +88,7 @@ async function run(given: Given): Promise<Printed> {
     return describeSwitch(await migrate({ ...given, signal: stop.signal, report }))
   } catch (error) {
     const isStopped = stop.signal.aborted
-    const stopped = 'stopped: the same command goes on from here'
+    const stopped = 'stopped: run the same command to resume'
     if (isStopped && given.switches) throw new CommandError(stopped, 'SHUTTING_DOWN')
     if (given.switches || !(isStopped || error instanceof TakenOver)) throw error
     const text = error instanceof TakenOver ? error.message : stopped

@@ -21,9 +21,9 @@ Flags:
 `
 
 const MEMBER_CLOSING = `
-The log goes to standard error, one JSON object a line. SIGINT and SIGTERM stop the member in order;
-a second signal ends it at once.
-Exit codes: 0 stopped in order, 1 refused or failed, 2 malformed command line.
+The log goes to standard error, one JSON object per line. SIGINT and SIGTERM stop the member cleanly;
+a second signal makes it exit immediately.
+Exit codes: 0 stopped cleanly, 1 refused or failed, 2 malformed command line.
 `
 
 /** `raftbase help [command]`; returns the exit code. */
@@ -45,11 +45,11 @@ export function memberHelp(table: CommandTable): string {
     if (command !== undefined) lines.push([name, command.summary])
     else lines.push([`${name} ...`, table.groups.get(name)!])
   }
-  return `raftbase: a replicated, versioned key space in one process for each member
+  return `raftbase: a replicated, versioned key-value store
 
 Usage:
 ${usageLines(lines)}
-"raftbase help COMMAND" tells more of a command.
+"raftbase help COMMAND" describes a command in detail.
 
 ${MEMBER_EXAMPLE}${describeFlags([...MEMBER_SETTINGS, ...MEMBER_SWITCHES])}${MEMBER_CLOSING}`
 }
@@ -63,7 +63,7 @@ ${usageLines(commands.map(({ name, summary }) => [name, summary]))}
 Example:
   ${commands[0]!.example}
 
-"raftbase help ${commands[0]!.name}" tells more of a command.
+"raftbase help ${commands[0]!.name}" describes a command in detail.
 `
 }
 

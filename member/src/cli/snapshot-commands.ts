@@ -11,7 +11,7 @@ const SAVE: readonly CommandSetting[] = [
   {
     name: 'consistency',
     aliases: [],
-    help: 'linearizable: everything that was acknowledged before; serializable: what the member has, without a majority',
+    help: "linearizable includes every acknowledged write; serializable saves the member's local state and needs no quorum",
     fallback: 'linearizable',
     accepted: CONSISTENCIES.join(' or '),
     words: CONSISTENCIES,
@@ -20,7 +20,7 @@ const SAVE: readonly CommandSetting[] = [
     name: 'force',
     aliases: [],
     isSwitch: true,
-    help: 'replace FILE if it exists, once the new one is whole',
+    help: 'replace FILE if it exists, once the new snapshot is complete',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -30,7 +30,7 @@ export const SKIP_HASH_CHECK: CommandSetting = {
   name: 'skip-hash-check',
   aliases: [],
   isSwitch: true,
-  help: 'accept a file of etcd whose hash is missing or wrong, such as a copy of member/snap/db',
+  help: 'accept an etcd snapshot whose hash is missing or wrong, such as a copy of member/snap/db',
   fallback: undefined,
   accepted: 'no value',
 }
@@ -49,7 +49,7 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'bump-revision',
     aliases: [],
-    help: 'add so much to the revision: more than the old cluster went on after the snapshot; with -mark-compacted only',
+    help: 'add this amount to the revision; it should exceed the number of revisions written after the snapshot; requires -mark-compacted',
     fallback: '0',
     accepted: '0 to 4503599627370496',
   },
@@ -57,7 +57,7 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
     name: 'mark-compacted',
     aliases: [],
     isSwitch: true,
-    help: 'let nobody read or watch from before the new revision; with -bump-revision only',
+    help: 'reject reads and watches before the new revision; requires -bump-revision',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -66,7 +66,7 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
     name: 'if-blank',
     aliases: [],
     isSwitch: true,
-    help: 'do nothing, and succeed, where this member has data already; for what runs before each start',
+    help: 'succeed without changes if this member already has data; use it to retry a restore, never before every start',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -76,43 +76,45 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
 export const SNAPSHOT_COMMANDS: readonly Command[] = [
   {
     name: 'snapshot save',
-    summary: 'write the whole state of a running cluster to a file',
+    summary: 'save a snapshot of a running cluster to a file',
     arguments: FILE,
     settings: [...SAVE, ...CLIENT_SETTINGS],
     example: 'raftbase snapshot save backup.snap --endpoints http://127.0.0.1:8080',
-    about: `From a follower where one can be reached, while writes go on. The file gets its name once it is whole, its
-checksum has been verified and it is flushed; it is never replaced without --force. A save that is
-killed leaves FILE.<16 digits>.part, which can be removed.
+    about: `The command reads from a follower if one is reachable, and does not block writes. FILE appears
+only after the snapshot is complete, verified and fsynced. An existing file is replaced only with --force. A
+killed save leaves FILE.<16 digits>.part, which you can delete.
 
---timeout is how long members may take to begin; a transfer that stands still for 30 s is given up.`,
+--timeout limits the wait for the transfer to start. A transfer that stalls for 30 s is aborted.`,
     exitCodes: '0 saved, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./snapshot.ts')).runSave(command, argv),
   },
   {
     name: 'snapshot verify',
-    summary: 'read a snapshot file whole and say what is in it',
+    summary: "check a snapshot's integrity and describe its contents",
     arguments: FILE,
     settings: [SKIP_HASH_CHECK, OUTPUT_SETTING],
     example: 'raftbase snapshot verify backup.snap',
-    about: `Checks every byte and builds the state, as a restore does; needs as much memory as a member. HASH is of the
-keys, values and history: equal in two files of the same state. FILE may also come from etcd 3.4 to 3.7.`,
-    exitCodes: '0 whole and undamaged, 1 not, 2 malformed command line',
+    about: `The command checks every byte and builds the state as a restore would, so it needs as much
+memory as a member. HASH covers keys, values and history: two snapshots of the same state have the same
+hash. FILE may also come from etcd 3.4 to 3.7.`,
+    exitCodes: '0 valid, 1 damaged or unreadable, 2 malformed command line',
     run: async (command, argv) => (await import('./snapshot.ts')).runVerify(command, argv),
   },
   {
     name: 'snapshot restore',
-    summary: "make one member's data directory of a new cluster from a snapshot file",
+    summary: "restore a snapshot into one member's data directory",
     arguments: FILE,
     settings: RESTORE_SETTINGS,
     example: `raftbase snapshot restore backup.snap -name n1 -data-dir ./data/n1 \\
     -initial-cluster-token restored -initial-advertise-peer-urls http://127.0.0.1:2380 \\
     -initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384`,
-    about: `Run it for each member, with the same file, token and initial cluster; then start the members with the
-same. The new cluster has nothing to do with the old one: its members and those of the old one refuse
-each other, whatever they are called. Give each restore a token of its own. FILE may also come from etcd 3.4 to 3.7.
+    about: `Run the command for each member with the same file, token and initial cluster, then start the
+members with those settings. The result is a new cluster: its members and those of the old cluster reject
+each other, even if they have the same names. Use a new token for each restore. FILE may also come from etcd
+3.4 to 3.7.
 
-Nothing is touched before the file has been verified, the directory found empty, and twice the file's
-size found free. Killed in between, it is completed by the same command.`,
+Before it writes anything, the command verifies the file and checks that the directory is empty and has free
+space for twice the file's size. If it is interrupted, run it again.`,
     exitCodes: '0 restored, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./restore.ts')).runRestore(command, argv),
   },

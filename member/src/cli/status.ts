@@ -41,7 +41,7 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
     run: async (cluster) => {
       const rows = await readRows(cluster)
       for (const { name } of rows.filter((row) => row.neverJoined)) {
-        printError(`warning: the founder ${name} has never joined: ${ABSENT_FOUNDER_RISK}\n`)
+        printError(`warning: the initial member ${name} has never joined: ${ABSENT_FOUNDER_RISK}\n`)
       }
       return { json: { members: rows }, text: renderRows(rows) }
     },
@@ -104,7 +104,7 @@ interface Answer {
 
 /** The first of its URLs that answers as this very member: an address may have been given to another one. */
 async function ask(client: MemberClient, node: Node): Promise<Answer> {
-  let reason = 'has not told its API address'
+  let reason = 'has not published its API address'
   for (const url of node.apiUrls) {
     try {
       const status = await client.status(url)

@@ -13,15 +13,15 @@ const SETTINGS: readonly CommandSetting[] = [
   {
     name: 'prefix',
     aliases: [],
-    help: 'required: put back the keys that begin with this',
+    help: 'required: revert the keys that begin with this prefix',
     fallback: 'none',
     accepted: 'any text that is not empty',
   },
-  switchOf('all-keys', 'put back every key, instead of --prefix'),
+  switchOf('all-keys', 'revert every key, instead of --prefix'),
   {
     name: 'to',
     aliases: [],
-    help: 'required: the point to go back to',
+    help: 'required: the time or revision to revert to',
     fallback: 'none',
     accepted: POINT_FORMS,
   },
@@ -38,21 +38,21 @@ const SETTINGS: readonly CommandSetting[] = [
   {
     name: 'archive',
     aliases: [],
-    help: 'archive to read where history has been compacted',
+    help: 'archive to read from if the history has been compacted',
     fallback: 'none',
     accepted: 'a directory or s3://BUCKET[/PREFIX]',
   },
   {
     name: 'timeline',
     aliases: [],
-    help: 'read --to from this timeline of the archive, which may be of another cluster',
+    help: 'read --to from this timeline of the archive, which may belong to another cluster',
     fallback: "the running cluster's own",
     accepted: 'a name that "raftbase archive status" shows',
   },
   {
     name: 'client-urls',
     aliases: ['client-url'],
-    help: 'where etcd clients reach the same cluster from here, such as through a tunnel',
+    help: 'client URLs of the same cluster as reachable from this machine, such as through a tunnel',
     fallback: 'those that the members advertise',
     accepted: 'http://HOST:PORT or https://HOST:PORT, several separated by commas',
   },
@@ -60,16 +60,16 @@ const SETTINGS: readonly CommandSetting[] = [
 
 export const UNDO_COMMAND: Command = {
   name: 'undo',
-  summary: 'put the keys of a prefix back as they were at a time or revision',
+  summary: 'revert the keys of a prefix to a time or revision',
   arguments: [],
   settings: [...SETTINGS, ...CLIENT_SETTINGS, KEY_FILE_SETTING, ...STORAGE_SETTINGS],
   example: 'raftbase undo --prefix config/ --to "10m ago"',
-  about: `Shows which keys it would recreate, revert and delete, and asks before it writes. A key that somebody
-writes meanwhile is reported and not overwritten. Locks, keys whose lease has ended, leased keys that
-were created since, and state machines are left alone.
+  about: `The command shows which keys it would recreate, revert and delete, and asks for confirmation.
+A key that another client writes in the meantime is reported and not overwritten. It skips locks, state
+machines, keys whose lease has expired or was revoked, and leased keys that were created after --to.
 
-The keys are written in many transactions, and --timeout applies to each. Before the first one, the
-command prints how to resume it. At the end it prints how to take the undo back.`,
+The keys are written in many transactions, and --timeout applies to each. Before the first one, the command
+prints how to resume it. At the end it prints how to reverse the undo.`,
   exitCodes: '0 done, 1 failed or not confirmed, 2 malformed command line, 3 done only in part',
   run: async (command, argv) => (await import('./undo.ts')).runUndo(command, argv),
 }

@@ -22,7 +22,7 @@ export function readUndoFlags(flags: CommandFlags): UndoFlags {
   const clientUrls = flags.read<readonly string[] | undefined>(
     'client-urls',
     undefined,
-    listOf(parseEndpoint(flags, 'is no client URL')),
+    listOf(parseEndpoint(flags, 'is not a client URL')),
   )
   const prefix = readPrefix(flags)
   if (!flags.isGiven('to'))

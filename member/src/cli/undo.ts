@@ -156,7 +156,7 @@ class Dialog {
     const when =
       reversal.fromRevision === undefined ? 'during it or at any later time' : 'during it'
     const others = reversal.isExact ? '' : `, with whatever others wrote in the prefix ${when}`
-    yield `To take this undo back${others}:\n  ${this.#reverseCommand(outcome)}`
+    yield `To reverse this undo${others}:\n  ${this.#reverseCommand(outcome)}`
   }
 
   #resumeCommand({ toRevision: to, fromRevision: from, timeline }: Plan): string {

@@ -47,7 +47,7 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
 const INTERNAL_ERROR = 2
 const CANCEL = 8
 
-const FAILURE = problem(500, 'INTERNAL', 'the member met a failure of its own; its log says more')
+const FAILURE = problem(500, 'INTERNAL', 'internal error in the member; see its log')
 const ONLY_GRPC = problem(
   404,
   'ROUTE_NOT_FOUND',

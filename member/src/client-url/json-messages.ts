@@ -239,7 +239,7 @@ function parse(text: string): unknown {
     return parseAsMeant(whole)
   }
   // JSON.parse keeps the last of two, and nobody would hear of the first.
-  if (colonsIn(whole) > fieldsIn(value)) malformed('a field is there twice')
+  if (colonsIn(whole) > fieldsIn(value)) malformed('a field appears twice')
   return value
 }
 
@@ -302,7 +302,7 @@ function writeMessage(w: Writer, value: unknown, { message, path, depth }: Place
     const place = path === '' ? name : `${path}.${name}`
     // Only the last would count, and nobody would hear of the others.
     const slot = field.isChoice === true ? 'choice' : field
-    if (seen.has(slot)) malformed(`${place} is one too many of fields that exclude each other`)
+    if (seen.has(slot)) malformed(`${place} conflicts with another field: set only one of them`)
     seen.add(slot)
     if (field.isRepeated !== true) writeField(w, content, { field, path: place, depth })
     else if (!Array.isArray(content)) malformed(`${place} is not a JSON array`)

@@ -30,7 +30,7 @@ export function createMetricsServer(
       return (await answerEndpoint(question, options)) ?? NOT_FOUND
     },
     onAnswered: (response) => chargeResponse(options.budget, response),
-    failure: { status: 500, headers, body: 'the member met a failure of its own; see its log\n' },
+    failure: { status: 500, headers, body: 'internal error in the member; see its log\n' },
     log: options.log,
     connectionsMax: CONNECTIONS_MAX,
     headerBytesMax: HEADER_BYTES_MAX,

@@ -11,15 +11,15 @@ export interface ProbeMetrics {
 export function registerProbeMetrics(registry: Registry): ProbeMetrics {
   const passed = registry.counter({
     name: 'etcd_server_health_success',
-    help: 'Good answers of /health.',
+    help: 'Successful /health checks.',
   })
   const failed = registry.counter({
     name: 'etcd_server_health_failures',
-    help: 'Bad answers of /health.',
+    help: 'Failed /health checks.',
   })
   const last = registry.gaugeFamily({
     name: 'etcd_server_healthcheck',
-    help: 'Whether a check passed when it was made last.',
+    help: 'Whether the most recent run of a check passed.',
     labelNames: ['type', 'name'],
   })
   const all = registry.counterFamily({

@@ -95,13 +95,13 @@ export function urlsOf(
 /** Without a scheme, what is given for TLS is meant to be used. */
 function urlOf(text: string, isSecure: boolean): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `${isSecure ? 'https' : 'http'}://${text}`)
-  if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is no URL' }
+  if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is not a URL' }
   return { ok: true, value: url.origin }
 }
 
 /** The URL is not shown: it may have a password in it. */
 function credentialsInUrl(): RaftbaseError {
-  const message = 'endpoints: a URL has @ in it: give who logs in as user and password'
+  const message = 'endpoints: a URL has @ in it: pass credentials in the user and password options'
   return new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'endpoints' } })
 }
 

@@ -25,7 +25,7 @@ interface Trouble {
 }
 
 const GIVE_CLIENT_URL =
-  'what answers there is no client URL: give that of a member (-client-url, port 2379 by default)'
+  "this is not a member's client URL: use its -client-url (port 2379 by default)"
 
 export function troubleAt(attempt: Attempt): Trouble {
   const { endpoint, error } = attempt
@@ -46,8 +46,8 @@ function whyNever({ endpoint, credentials, error, farewell, nowMs }: Attempt): s
   if (refusal !== undefined) {
     const [trusted, cure] =
       credentials.ca === undefined
-        ? ['that Node.js trusts', 'give the one that has signed it as tls.ca']
-        : ['in tls.ca', 'give the one that has signed it']
+        ? ['that Node.js trusts', 'pass the issuing CA as tls.ca']
+        : ['in tls.ca', 'add the issuing CA']
     return whyNotBelieved(refusal, { nowMs, trusted, cure })
   }
   const handshake = troubleOfDial(error)

@@ -9,9 +9,9 @@ import type { Reply } from './channel.ts'
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['no leader', ['NO_LEADER', 'the members have no leader: a majority has to be up and connected']],
   ['member is not serving yet', ['NO_LEADER', 'the member has not joined its cluster yet']],
-  ['not leader', ['NO_LEADER', 'the member does not lead any more']],
+  ['not leader', ['NO_LEADER', 'the member is no longer the leader']],
   ['server stopped', ['SHUTTING_DOWN', 'the member is stopping']],
-  ['too many requests', ['OVERLOADED', 'the member has more to do than it can']],
+  ['too many requests', ['OVERLOADED', 'the member is overloaded: retry later']],
   ['request is too large', ['REQUEST_TOO_LARGE', 'the request is larger than -max-request-bytes']],
   [
     'database space exceeded',
@@ -25,8 +25,8 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
     'required revision is a future revision',
     ['REVISION_FUTURE', 'the store has not reached the revision yet'],
   ],
-  ['corrupt cluster', ['CLUSTER_CORRUPT', 'the alarm CORRUPT is raised: no write is taken']],
-  ['requested lease not found', ['NOT_FOUND', 'there is no such lease, or not any more']],
+  ['corrupt cluster', ['CLUSTER_CORRUPT', 'the alarm CORRUPT is raised: writes are rejected']],
+  ['requested lease not found', ['NOT_FOUND', 'the lease does not exist or has expired']],
   [
     'rpc not supported for learner',
     [
@@ -56,7 +56,10 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ],
   [
     'bad leader transferee: that member does not answer',
-    ['NOT_READY', 'the member that is to lead does not answer: start it, or choose another'],
+    [
+      'NOT_READY',
+      'the target of the leadership transfer does not respond: start it, or choose another',
+    ],
   ],
   ['user name is empty', ['UNAUTHENTICATED', 'authentication is on: give user and password']],
   [

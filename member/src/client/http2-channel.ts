@@ -315,7 +315,7 @@ function statusOf(headers: IncomingHttpHeaders): Status | undefined {
   if (code === undefined) {
     const http = Number(headers[':status'] ?? 200)
     if (http === 200) return undefined
-    return status('unavailable', `what answers there is no client URL of a member (HTTP ${http})`)
+    return status('unavailable', `the endpoint is not a member's client URL (HTTP ${http})`)
   }
   if (code === '0') return OK
   const hint = headers['raftbase-hint']

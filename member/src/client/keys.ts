@@ -82,7 +82,7 @@ const LIST_KINDS: Kinds<ListOptions> = {
 const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
 const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: seconds(1), ...WRITE_KINDS }
 const DELETED: Kind = {
-  accepted: 'text or a Uint8Array, or { prefix } for all that begin so',
+  accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
   isIt: (value) => KEY.isIt(value) || (typeof value === 'object' && value !== null),
 }
 
@@ -249,7 +249,7 @@ export class Keys {
     }
     const holder = first?.type === 'responseRange' ? first.value.kvs[0] : undefined
     if (tenure !== undefined && holder?.createRevision !== tenure.token) throw lockLost()
-    throw new RaftbaseError('CONDITION_FAILED', 'the key is not as the write expects it', {
+    throw new RaftbaseError('CONDITION_FAILED', "the key does not meet the write's condition", {
       details: { revision: answer.header?.revision },
     })
   }

@@ -22,7 +22,7 @@ const TOKEN_REFUSALS: ReadonlySet<string> = new Set([
   'revision of auth store is old',
   'user name is empty',
 ])
-const TOKEN_REFUSED = undone('the member did not take the token of the last login')
+const TOKEN_REFUSED = undone('the member did not accept the token of the last login')
 const LOGIN_LATE = undone('no answer to the login came in time')
 
 export interface LoginOptions {
@@ -193,7 +193,7 @@ function tokenIn(answer: Uint8Array): Login {
   } catch {
     // Said below.
   }
-  return { status: undone('the answer to the login has no token in it') }
+  return { status: undone('the login response has no token') }
 }
 
 function undone(message: string): Status {

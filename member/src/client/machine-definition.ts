@@ -42,8 +42,7 @@ export interface MachineDefinition<State, Command, Result> {
 const CALL = 'machine'
 
 const SYNCHRONOUS: Kind = {
-  accepted:
-    'a function that returns its result, and no promise of it: commands are applied in one order',
+  accepted: 'a synchronous function: commands are applied in a fixed order',
   isIt: (value) =>
     typeof value === 'function' &&
     !types.isAsyncFunction(value) &&

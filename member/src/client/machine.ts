@@ -262,7 +262,7 @@ export class Machine<State, Command, Result> {
     this.#host.onChange?.()
     this.#scheduleTick()
     const message =
-      'this program fell behind and went on from a snapshot: subscribe again, then read the state'
+      'this program fell behind and resumed from a snapshot: subscribe again, then read the state'
     for (const subscription of this.#subscriptions) {
       subscription.end({ error: new RaftbaseError('REVISION_COMPACTED', message) })
     }

@@ -55,7 +55,8 @@ export class Transaction {
   /** What comes after the function of the transaction has returned would be in no transaction. */
   #mustGoOn(): void {
     if (!this.#hasEnded) return
-    const message = 'the transaction has ended: await what its function begins before it returns'
+    const message =
+      'the transaction has ended: await all of its operations before its function returns'
     throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'transaction' } })
   }
 

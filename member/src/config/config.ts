@@ -450,7 +450,7 @@ function checkListeners(config: MemberConfig, reader: SettingsReader): void {
       )
     if (clash === undefined) continue
     const taken = later.address.path ?? `port ${later.address.port}`
-    reader.refuse(later.setting, `takes ${taken}, which ${reader.field(clash.setting)} takes too`)
+    reader.refuse(later.setting, `uses ${taken}, which ${reader.field(clash.setting)} also uses`)
   }
 }
 

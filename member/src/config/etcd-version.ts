@@ -14,6 +14,6 @@ export const ETCD_CLUSTER_VERSION = ETCD_VERSION.replace(/[0-9]+$/, '0')
 /** None unless the variable has something that is no version. */
 export function etcdVersionProblems(): readonly ConfigProblem[] {
   if (GIVEN === '' || FORM.test(GIVEN)) return []
-  const reason = 'is no version of etcd'
+  const reason = 'is not an etcd version'
   return [{ kind: 'refused', field: VARIABLE, given: GIVEN, reason, accepted: 'one like 3.6.8' }]
 }

@@ -201,7 +201,7 @@ export function parseInitialCluster(
     const parsedUrl = parsePeerUrl(url)
     if (!parsedUrl.ok) return unusable(`the URL of ${name} ${parsedUrl.reason}`)
     const earlier = urlsByName.get(name) ?? []
-    if (earlier.length > 0 && !repeatsNames) return unusable(`the name ${name} is there twice`)
+    if (earlier.length > 0 && !repeatsNames) return unusable(`the name ${name} appears twice`)
     if (earlier.length === URLS_MAX) return unusable(`${name} has more than ${URLS_MAX} URLs`)
     const other = namesByUrl.get(parsedUrl.value)
     if (other !== undefined) {

@@ -212,7 +212,7 @@ export function checkTlsUrls(
   const unheard = config.advertisePeerUrls.find((url) => !isListening(url))
   if (unheard !== undefined) {
     const [own] = listenPeer
-    const reason = `tells others ${unheard} while ${reader.field('peer-url')} listens on ${own?.url}`
+    const reason = `advertises ${unheard} while ${reader.field('peer-url')} listens on ${own?.url}`
     reader.refuse('advertise-peer-url', reason)
   }
   const secure = config.initialCluster.flatMap(({ peerUrls }) => peerUrls).find(isSecureUrl)

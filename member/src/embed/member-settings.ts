@@ -75,16 +75,16 @@ function refusal(problems: readonly ConfigProblem[]): RaftbaseError {
 }
 
 function whyUnknown(field: string): string {
-  if (/^user_?name$/i.test(field)) return 'is no setting: did you mean user?'
+  if (/^user_?name$/i.test(field)) return 'is not a known setting: did you mean user?'
   const names = new SpelledNames(MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS)
   const flag = field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   if (names.isUnsupported(flag)) return 'is a setting of etcd that raftbase does not support yet'
   const known = names.findAsMeant(field)?.name
   const meant = known === undefined ? nearest(field, [...SETTINGS.keys()]) : camelCase(known)
-  if (meant === undefined) return 'is no setting'
+  if (meant === undefined) return 'is not a known setting'
   return SETTINGS.has(meant)
-    ? `is no setting: did you mean ${meant}?`
-    : 'is for a member with a process of its own'
+    ? `is not a known setting: did you mean ${meant}?`
+    : 'applies only to a standalone member'
 }
 
 function textOf(value: unknown): string {

@@ -35,12 +35,12 @@ export function followThread(worker: Worker, listener: ThreadListener): void {
     }
   })
   worker.on('error', (cause: unknown) => {
-    const message = `the thread of the member has ended: ${String(cause)}`
+    const message = `the member's thread has exited: ${String(cause)}`
     listener.failed(new RaftbaseError('INTERNAL', message, { cause }))
   })
   worker.on('exit', (exitCode) => {
     if (!hasStopped) {
-      const message = `the thread of the member was ended with exit code ${exitCode}`
+      const message = `the member's thread exited with code ${exitCode}`
       listener.failed(new RaftbaseError('INTERNAL', message, { details: { exitCode } }))
     }
     listener.exited()

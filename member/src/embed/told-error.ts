@@ -20,7 +20,7 @@ export function tellError(error: unknown, causesLeft = CAUSES_MAX): ToldError {
 export function toldError(told: ToldError): Error {
   const error = rebuild(told)
   if (error instanceof RaftbaseError) return error
-  const message = `the member met a failure of its own: ${error.message}`
+  const message = `internal error in the member: ${error.message}`
   return new RaftbaseError('INTERNAL', message, { cause: error })
 }
 

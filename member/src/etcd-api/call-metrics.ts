@@ -47,14 +47,14 @@ export function registerCallMetrics(
   }))
   const started = registry.counterFamily({
     name: 'grpc_server_started_total',
-    help: 'Calls that have begun.',
+    help: 'Calls started.',
     labelNames: LABELS,
   })
   // Each code is there from the start: a rate needs a sample before the first failure.
   registry.counterFrom(
     {
       name: 'grpc_server_handled_total',
-      help: 'Calls that have ended, by their code.',
+      help: 'Calls completed, by status code.',
       labelNames: [...LABELS, 'grpc_code'],
       seriesMax: methods.length * CODE_NAMES.length,
     },

@@ -79,7 +79,7 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
   leaseNotFound: status('notFound', 'etcdserver: requested lease not found'),
   noSpace: {
     ...NO_SPACE,
-    hint: 'there is no room for the write: delete keys that are not needed, or raise -quota-backend-bytes',
+    hint: 'there is no space for the write: delete keys that are not needed, or raise -quota-backend-bytes',
   },
   tooLarge: TOO_LARGE,
   unsupported: NOT_CAPABLE,

@@ -8,8 +8,9 @@ export const ETCD_COMMAND: Command = {
   arguments: [{ name: 'FLAG', isOptional: true, isRepeated: true }],
   settings: [],
   example: 'raftbase etcd --config-file /etc/etcd/etcd.conf.yml',
-  about: `For a unit file, a manifest or a chart that was made for etcd. A link named etcd to raftbase does the
-same. "raftbase etcd --help" lists which flags are served, ignored and refused.`,
-  exitCodes: '1 refused or failed, 2 malformed command line; a stop ends it by its signal',
+  about: `Use this command in a unit file, manifest or chart that was written for etcd. Running raftbase
+through a link named etcd has the same effect. "raftbase etcd --help" lists which flags are served, ignored
+and refused.`,
+  exitCodes: '1 refused or failed, 2 malformed command line; a clean stop re-raises the signal',
   run: async (_, argv) => (await import('./run.ts')).runEtcd(argv),
 }

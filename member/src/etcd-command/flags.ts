@@ -78,14 +78,14 @@ const IGNORED: readonly (readonly [reason: string, Names])[] = [
     { boolean: 'pre-vote initial-election-tick-advance' },
   ],
   [
-    'a connection to a peer ends after two election timeouts of silence',
+    'a connection to a peer is closed after two election timeouts of silence',
     { duration: 'raft-read-timeout raft-write-timeout' },
   ],
   [
-    'a port can be taken again at once, and is never shared',
+    'a port can be reused at once, and is never shared',
     { boolean: 'socket-reuse-address socket-reuse-port' },
   ],
-  ['every write is flushed', { boolean: 'unsafe-no-fsync' }],
+  ['every write is fsynced', { boolean: 'unsafe-no-fsync' }],
   [
     'leases have no checkpoints',
     {
@@ -113,7 +113,7 @@ const IGNORED: readonly (readonly [reason: string, Names])[] = [
     },
   ],
   [
-    'there are no profiles of Go and no traces',
+    'Go profiles and tracing are not available',
     {
       boolean: 'enable-pprof enable-distributed-tracing',
       text: `distributed-tracing-address distributed-tracing-service-name

@@ -26,18 +26,18 @@ Usage:
   raftbase etcd --version
 
 A link named etcd to raftbase does the same. Each flag has a variable: ETCD_DATA_DIR for
---data-dir. With a file, other flags and ETCD_ variables do not count.
+--data-dir. With a file, other flags and ETCD_ variables are ignored.
 
 Served:
 ${names(FLAGS.filter(({ fate }) => fate === 'served'))}
-Beyond etcd's, as "raftbase --help" has them. Only --api-addr opens the REST API:
+Additional flags, described in "raftbase --help". Only --api-addr opens the REST API:
 ${names(FLAGS.filter(({ fate }) => fate === 'own'))}
 Ignored, with a line in the log:
 ${byReason('ignored')}
 Refused, unless empty or false:
 ${byReason('refused')}
-Exit codes: 1 refused or failed, 2 malformed command line. After a stop in order it ends by the
-signal that asked for it, as etcd does.
+Exit codes: 1 refused or failed, 2 malformed command line. After a clean stop it re-raises the
+signal that stopped it, as etcd does.
 `
 }
 

@@ -97,7 +97,7 @@ function valueOf(given: GivenFlag, found: Findings): string | undefined {
 function withLoopback({ text, field }: GivenFlag, found: Findings): string {
   const advertised = text.replaceAll('//0.0.0.0:', '//127.0.0.1:').replaceAll('//[::]:', '//[::1]:')
   if (advertised !== text) {
-    const message = 'no other machine can dial an address that means every address'
+    const message = 'other machines cannot connect to a wildcard address'
     found.notices.push({ message, fields: { field, advertised } })
   }
   return advertised

@@ -128,7 +128,8 @@ export class NodeConnection {
     })
     session.on('ping', () => this.#onPing())
     session.on('remoteSettings', () => {
-      if (++this.#settingsCount > SETTINGS_MAX) this.#sendAway('too many frames that say nothing')
+      if (++this.#settingsCount > SETTINGS_MAX)
+        this.#sendAway('too many frames without useful content')
     })
     session.on('error', (err) => log.debug({ err }, 'http/2 connection failed'))
     session.once('close', () => options.onClose(this))

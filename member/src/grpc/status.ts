@@ -44,7 +44,7 @@ export function status(code: keyof typeof CODES, message: string): Status {
 }
 
 /** A bug of ours. */
-export const FAILURE = status('internal', 'the member met a failure of its own; its log says more')
+export const FAILURE = status('internal', 'internal error in the member; see its log')
 
 /** Of a message from a client, before anybody reads it. */
 export function tooLarge(bytes: number, bytesMax: number): Status {

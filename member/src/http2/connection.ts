@@ -52,7 +52,7 @@ export interface Http2Options {
 
 const PRIORITY_BYTES = 5
 const NO_BYTES = new Uint8Array(0)
-const NOT_READ = 'answers are not read'
+const NOT_READ = 'the client does not read its responses'
 
 export class ServerConnection {
   readonly #socket: Duplex
@@ -139,7 +139,8 @@ export class ServerConnection {
     this.#writer.shrink()
     if (this.#isOver && ++this.#lateLooks > 1) this.#socket.destroy()
     const isInHeaders = this.#headers !== undefined || this.#frames.isInHeaders
-    if (isInHeaders && ++this.#headerLooks > 1) this.fail(ENHANCE_YOUR_CALM, 'headers do not end')
+    if (isInHeaders && ++this.#headerLooks > 1)
+      this.fail(ENHANCE_YOUR_CALM, 'unterminated header block')
   }
 
   ping(): void {
@@ -169,7 +170,7 @@ export class ServerConnection {
       throw new Failure(PROTOCOL_ERROR, 'headers are interrupted')
     }
     if (stream !== 0 && (type === SETTINGS || type === PING || type === GOAWAY)) {
-      throw new Failure(PROTOCOL_ERROR, 'a frame of the connection names a stream')
+      throw new Failure(PROTOCOL_ERROR, 'connection-level frame with a stream id')
     }
     switch (type) {
       case DATA:
@@ -194,14 +195,14 @@ export class ServerConnection {
         this.#reset(stream, payload)
         break
       case GOAWAY:
-        if (payload.length < 8) throw new Failure(FRAME_SIZE_ERROR, 'a farewell is cut short')
+        if (payload.length < 8) throw new Failure(FRAME_SIZE_ERROR, 'truncated GOAWAY frame')
         this.#guard.countEmpty()
         this.close()
         break
       case PUSH_PROMISE:
-        throw new Failure(PROTOCOL_ERROR, 'clients promise nothing')
+        throw new Failure(PROTOCOL_ERROR, 'PUSH_PROMISE frame from a client')
       case PRIORITY:
-        if (stream === 0) throw new Failure(PROTOCOL_ERROR, 'a priority of no stream')
+        if (stream === 0) throw new Failure(PROTOCOL_ERROR, 'PRIORITY frame on an invalid stream')
         checkPriority(stream, payload)
         this.#guard.countEmpty()
         break
@@ -212,9 +213,10 @@ export class ServerConnection {
 
   #data(flags: number, id: number, payload: Buffer): void {
     const { length } = payload
-    if (this.#isIdle(id)) throw new Failure(PROTOCOL_ERROR, 'data of no stream')
+    if (this.#isIdle(id)) throw new Failure(PROTOCOL_ERROR, 'DATA frame on an invalid stream')
     this.#receiveWindow -= length
-    if (this.#receiveWindow < 0) throw new Failure(FLOW_CONTROL_ERROR, 'more data than was agreed')
+    if (this.#receiveWindow < 0)
+      throw new Failure(FLOW_CONTROL_ERROR, 'flow-control window exceeded')
     const { windowBytes, streamWindowBytes } = this.#options.limits
     if (this.#receiveWindow < windowBytes / 2) {
       this.#writer.windowUpdate(0, windowBytes - this.#receiveWindow)
@@ -242,7 +244,7 @@ export class ServerConnection {
   }
 
   #beginHeaders(flags: number, stream: number, payload: Buffer): void {
-    if (stream % 2 === 0) throw new Failure(PROTOCOL_ERROR, 'headers of no stream')
+    if (stream % 2 === 0) throw new Failure(PROTOCOL_ERROR, 'HEADERS frame on an invalid stream')
     let bytes = unpadded(flags, payload)
     if ((flags & WITH_PRIORITY) !== 0) {
       checkPriority(stream, bytes.subarray(0, PRIORITY_BYTES))
@@ -254,7 +256,7 @@ export class ServerConnection {
 
   #moreHeaders(flags: number, payload: Buffer): void {
     const headers = this.#headers
-    if (headers === undefined) throw new Failure(PROTOCOL_ERROR, 'headers go on that had ended')
+    if (headers === undefined) throw new Failure(PROTOCOL_ERROR, 'unexpected CONTINUATION frame')
     this.#guard.countEmpty()
     headers.add(payload, this.#options.limits.headerBytesMax)
     if ((flags & END_HEADERS) === 0) return
@@ -283,7 +285,8 @@ export class ServerConnection {
   #lateHeaders(id: number): void {
     if (this.#sender.closed.wasLeftOut(id))
       throw new Failure(PROTOCOL_ERROR, 'a stream is out of order')
-    if (!this.#mayBeOnItsWay(id)) throw new Failure(STREAM_CLOSED, 'headers of a closed stream')
+    if (!this.#mayBeOnItsWay(id))
+      throw new Failure(STREAM_CLOSED, 'HEADERS frame on a closed stream')
     this.#guard.countReply()
   }
 
@@ -344,7 +347,8 @@ export class ServerConnection {
   #settings(flags: number, payload: Buffer): void {
     this.#guard.countSettings()
     if ((flags & ACK) !== 0) {
-      if (payload.length > 0) throw new Failure(FRAME_SIZE_ERROR, 'an answer has settings')
+      if (payload.length > 0)
+        throw new Failure(FRAME_SIZE_ERROR, 'SETTINGS acknowledgement with a payload')
       return
     }
     const { tableBytes, streamWindowBytes, payloadBytes } = readSettings(payload)
@@ -368,7 +372,7 @@ export class ServerConnection {
   }
 
   #ping(flags: number, payload: Buffer): void {
-    if (payload.length !== 8) throw new Failure(FRAME_SIZE_ERROR, 'a ping has 8 bytes')
+    if (payload.length !== 8) throw new Failure(FRAME_SIZE_ERROR, 'PING frame must have 8 bytes')
     if ((flags & ACK) !== 0) {
       this.#guard.countReply()
       return
@@ -379,17 +383,19 @@ export class ServerConnection {
   }
 
   #windowUpdate(id: number, payload: Buffer): void {
-    if (payload.length !== 4) throw new Failure(FRAME_SIZE_ERROR, 'a window update has 4 bytes')
+    if (payload.length !== 4)
+      throw new Failure(FRAME_SIZE_ERROR, 'WINDOW_UPDATE frame must have 4 bytes')
     this.#guard.countReply()
     const more = payload.readInt32BE(0) & WINDOW_MAX
     if (id === 0) {
-      if (more === 0) throw new Failure(PROTOCOL_ERROR, 'a window grows by nothing')
+      if (more === 0) throw new Failure(PROTOCOL_ERROR, 'WINDOW_UPDATE increment is zero')
       this.#sender.sendWindow += more
       if (this.#sender.sendWindow > WINDOW_MAX) throw windowTooLarge()
       this.#sender.flushWaiting()
       return
     }
-    if (this.#isIdle(id)) throw new Failure(PROTOCOL_ERROR, 'a window of no stream')
+    if (this.#isIdle(id))
+      throw new Failure(PROTOCOL_ERROR, 'WINDOW_UPDATE frame on an invalid stream')
     const stream = this.#streams.get(id)
     if (stream === undefined || stream.isClosed) return
     if (more === 0 || stream.sendWindow + more > WINDOW_MAX) {
@@ -401,8 +407,9 @@ export class ServerConnection {
   }
 
   #reset(id: number, payload: Buffer): void {
-    if (payload.length !== 4) throw new Failure(FRAME_SIZE_ERROR, 'a reset has 4 bytes')
-    if (this.#isIdle(id)) throw new Failure(PROTOCOL_ERROR, 'a reset of no stream')
+    if (payload.length !== 4)
+      throw new Failure(FRAME_SIZE_ERROR, 'RST_STREAM frame must have 4 bytes')
+    if (this.#isIdle(id)) throw new Failure(PROTOCOL_ERROR, 'RST_STREAM frame on an invalid stream')
     const stream = this.#streams.get(id)
     if (stream === undefined) {
       this.#guard.countReply()
@@ -444,7 +451,7 @@ export class ServerConnection {
 /** Priorities are not followed (RFC 9113 §5.3.2), but they have to make sense. */
 function checkPriority(stream: number, priority: Buffer): void {
   if (priority.length !== PRIORITY_BYTES) {
-    throw new Failure(FRAME_SIZE_ERROR, 'a priority has 5 bytes')
+    throw new Failure(FRAME_SIZE_ERROR, 'PRIORITY frame must have 5 bytes')
   }
   if ((priority.readInt32BE(0) & WINDOW_MAX) === stream) {
     throw new Failure(PROTOCOL_ERROR, 'a stream depends on itself')

@@ -37,6 +37,6 @@ export class Failure extends Error {
 export function unpadded(flags: number, payload: Buffer): Buffer {
   if ((flags & PADDED) === 0) return payload
   const end = payload.length - (payload[0] ?? 0)
-  if (end < 1) throw new Failure(PROTOCOL_ERROR, 'more padding than there is')
+  if (end < 1) throw new Failure(PROTOCOL_ERROR, 'padding exceeds the frame')
   return payload.subarray(1, end)
 }

@@ -47,7 +47,8 @@ export class FloodGuard {
   }
 
   countEmpty(): void {
-    if (++this.#emptyFrames > EMPTY_FRAMES_MAX) throw flood('too many frames that say nothing')
+    if (++this.#emptyFrames > EMPTY_FRAMES_MAX)
+      throw flood('too many frames without useful content')
   }
 
   countSettings(): void {
@@ -55,7 +56,7 @@ export class FloodGuard {
   }
 
   countReply(): void {
-    if (--this.#repliesLeft < 0) throw flood('too many frames that answer nothing')
+    if (--this.#repliesLeft < 0) throw flood('too many frames that require a reply')
   }
 
   /** The client has sent headers or data. */

@@ -123,7 +123,7 @@ export class HeaderReader {
     this.#at = end
     if (!isHuffman) return Buffer.from(part.buffer, part.byteOffset, length).toString('latin1')
     const text = decodeHuffman(part)
-    if (text === undefined) throw new Unpackable('a text of the headers has no such code')
+    if (text === undefined) throw new Unpackable('invalid Huffman code in a header')
     return text
   }
 

@@ -24,7 +24,7 @@ const SETTING_BYTES = 6
 /** Throws a Failure. */
 export function readSettings(payload: Buffer): ClientSettings {
   if (payload.length % SETTING_BYTES !== 0) {
-    throw new Failure(FRAME_SIZE_ERROR, 'settings are cut short')
+    throw new Failure(FRAME_SIZE_ERROR, 'truncated SETTINGS frame')
   }
   const settings: ClientSettings = {}
   for (let at = 0; at < payload.length; at += SETTING_BYTES) {
@@ -33,13 +33,13 @@ export function readSettings(payload: Buffer): ClientSettings {
     if (name === SETTING.tableBytes) {
       settings.tableBytes = Math.min(value, settings.tableBytes ?? value)
     } else if (name === SETTING.mayPush) {
-      if (value > 1) throw new Failure(PROTOCOL_ERROR, 'push is neither on nor off')
+      if (value > 1) throw new Failure(PROTOCOL_ERROR, 'invalid SETTINGS_ENABLE_PUSH')
     } else if (name === SETTING.streamWindowBytes) {
       if (value > WINDOW_MAX) throw new Failure(FLOW_CONTROL_ERROR, 'a window is too large')
       settings.streamWindowBytes = value
     } else if (name === SETTING.payloadBytes) {
       if (value < PAYLOAD_BYTES || value >= 2 ** 24) {
-        throw new Failure(PROTOCOL_ERROR, 'no such frame size')
+        throw new Failure(PROTOCOL_ERROR, 'invalid SETTINGS_MAX_FRAME_SIZE')
       }
       settings.payloadBytes = value
     }

@@ -49,7 +49,10 @@ export class ConnectionLimit {
       () => this.memory.usedBytes,
     )
     registry.gaugeFrom(
-      { name: 'raftbase_listener_max_memory_bytes', help: 'The memory that they may take now.' },
+      {
+        name: 'raftbase_listener_max_memory_bytes',
+        help: 'Current memory limit for client connections.',
+      },
       () => this.memory.roomBytes,
     )
     const closed = registry.counter({

@@ -56,7 +56,7 @@ function otherSite(): RaftbaseError {
 }
 
 function unknownName(): RaftbaseError {
-  const message = 'the request comes from a page under a name that may not be of this cluster'
+  const message = 'the request comes from a page whose host name may not belong to this cluster'
   const accepted =
     'pages over https, or under an IP address, localhost or a name in -advertise-api-url'
   return new RaftbaseError('ORIGIN_REFUSED', message, { details: { field: 'origin', accepted } })

@@ -29,14 +29,30 @@ export interface ScrapedMember {
 type StatusGauge = readonly [name: string, help: string, read: (status: NodeStatus) => number | []]
 
 const GAUGES: readonly StatusGauge[] = [
-  ['etcd_server_has_leader', 'Whether it knows a leader.', (s) => Number(s.leader !== undefined)],
-  ['etcd_server_is_leader', 'Whether it leads.', (s) => Number(s.role === 'leader')],
-  ['etcd_server_is_learner', 'Whether it is a learner.', (s) => Number(s.role === 'learner')],
+  [
+    'etcd_server_has_leader',
+    'Whether this member knows a leader.',
+    (s) => Number(s.leader !== undefined),
+  ],
+  [
+    'etcd_server_is_leader',
+    'Whether this member is the leader.',
+    (s) => Number(s.role === 'leader'),
+  ],
+  [
+    'etcd_server_is_learner',
+    'Whether this member is a learner.',
+    (s) => Number(s.role === 'learner'),
+  ],
   ['etcd_server_proposals_committed_total', 'Newest committed index.', (s) => s.committed],
   ['etcd_server_proposals_applied_total', 'Newest applied index.', (s) => s.applied],
   ['etcd_server_quota_backend_bytes', 'The space quota.', (s) => s.quotaBytes ?? []],
   ['etcd_mvcc_db_total_size_in_bytes', 'Size of the state.', databaseBytes],
-  ['etcd_mvcc_db_total_size_in_use_in_bytes', 'What the quota counts.', (s) => s.quotaUsedBytes],
+  [
+    'etcd_mvcc_db_total_size_in_use_in_bytes',
+    'Bytes counted against the quota.',
+    (s) => s.quotaUsedBytes,
+  ],
   ['etcd_debugging_mvcc_keys_total', 'Keys that exist now.', (s) => s.keyCount],
   ['etcd_debugging_mvcc_current_revision', 'Revision of the state.', (s) => s.revision],
   ['etcd_debugging_mvcc_compact_revision', 'Oldest readable revision.', (s) => s.compactRevision],
@@ -61,12 +77,12 @@ export class EtcdMetrics {
     this.#registry = registry
     this.flushSeconds = registry.histogram({
       name: 'etcd_disk_wal_fsync_duration_seconds',
-      help: 'How long a write to the log and its flush took.',
+      help: 'Duration of a log write, including its fsync.',
       bounds: DISK_BOUNDS,
     })
     registry.histogram({
       name: 'etcd_disk_backend_commit_duration_seconds',
-      help: 'Stays empty: the state lives in memory, and no write waits for a second file.',
+      help: 'Always empty: the state is in memory, so there are no backend commits.',
       bounds: DISK_BOUNDS,
     })
     this.snapshotSeconds = registry.histogram({
@@ -81,7 +97,7 @@ export class EtcdMetrics {
     })
     this.leaderChanges = registry.counter({
       name: 'etcd_server_leader_changes_seen_total',
-      help: 'How often this member saw another leader.',
+      help: 'Leader changes seen by this member.',
     })
     this.failedProposals = registry.counter({
       name: 'etcd_server_proposals_failed_total',
@@ -104,7 +120,7 @@ export class EtcdMetrics {
     })
     this.#roundTrips = registry.histogramFamily({
       name: 'etcd_network_peer_round_trip_time_seconds',
-      help: 'From a ping to its pong.',
+      help: 'Round-trip time to a peer.',
       labelNames: ['To'],
       bounds: ROUND_TRIP_BOUNDS,
     })

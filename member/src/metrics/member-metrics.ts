@@ -35,7 +35,7 @@ export class NodeMetrics implements NodeObserver {
     this.#registry = registry
     this.#flushSeconds = registry.histogram({
       name: 'raftbase_wal_flush_seconds',
-      help: 'How long a write to the log and its flush took.',
+      help: 'Duration of a log write, including its fsync.',
       bounds: FLUSH_BOUNDS,
     })
     this.#writtenBytes = registry.counter({
@@ -48,7 +48,7 @@ export class NodeMetrics implements NodeObserver {
     })
     this.#leaderChanges = registry.counter({
       name: 'raftbase_raft_leader_changes_total',
-      help: 'How often this member saw another leader.',
+      help: 'Leader changes seen by this member.',
     })
     this.#clockSkew = registry.gauge({
       name: 'raftbase_node_clock_skew_seconds',
@@ -113,7 +113,7 @@ export class NodeMetrics implements NodeObserver {
       this.#registry.gaugeFrom({ name, help }, () => read(member.status()))
     }
     gauge('raftbase_raft_current_term', 'The Raft term.', (s) => s.term)
-    gauge('raftbase_raft_is_leader_bool', 'Whether this member leads.', (s) =>
+    gauge('raftbase_raft_is_leader_bool', 'Whether this member is the leader.', (s) =>
       Number(s.role === 'leader'),
     )
     gauge('raftbase_raft_has_leader_bool', 'Whether this member knows a leader.', (s) =>
@@ -124,7 +124,7 @@ export class NodeMetrics implements NodeObserver {
       'Newest index known to be committed.',
       (s) => s.committed,
     )
-    gauge('raftbase_raft_last_index', 'Newest index of the own log.', (s) => s.lastIndex)
+    gauge('raftbase_raft_last_index', 'Last index of the local log.', (s) => s.lastIndex)
     gauge(
       'raftbase_wal_persisted_index',
       'Newest index that is durable here.',
@@ -138,7 +138,7 @@ export class NodeMetrics implements NodeObserver {
     gauge('raftbase_apply_applied_index', 'Newest index that is applied.', (s) => s.applied)
     gauge(
       'raftbase_node_no_space_bool',
-      'Whether writes are refused for want of space: the disk is full, or the state has reached its quota.',
+      'Whether writes are rejected for lack of space: the disk is full, or the state has reached its quota.',
       (s) => Number(s.alarms.includes('NOSPACE')),
     )
     gauge('raftbase_mvcc_current_revision', 'Revision of the state.', (s) => s.revision)
@@ -148,11 +148,7 @@ export class NodeMetrics implements NodeObserver {
       (s) => s.compactRevision,
     )
     gauge('raftbase_mvcc_live_keys', 'Keys that exist now.', (s) => s.keyCount)
-    gauge(
-      'raftbase_mvcc_state_bytes',
-      'Memory behind the state, off the heap.',
-      (s) => s.stateBytes,
-    )
+    gauge('raftbase_mvcc_state_bytes', 'Off-heap memory used by the state.', (s) => s.stateBytes)
     this.#observeSpace(member)
     gauge('raftbase_transport_connected_peers', 'Peers with both connections open.', (s) => {
       return s.peers.filter((peer) => peer.connected).length
@@ -177,8 +173,8 @@ export class NodeMetrics implements NodeObserver {
         return value === undefined ? [] : [{ labels: [], value }]
       })
     }
-    known('raftbase_node_quota_bytes', 'The space quota in force.', (s) => s.quotaBytes)
-    known('raftbase_node_quota_used_bytes', 'What counts against the space quota.', (s) =>
+    known('raftbase_node_quota_bytes', 'The current space quota.', (s) => s.quotaBytes)
+    known('raftbase_node_quota_used_bytes', 'Bytes counted against the space quota.', (s) =>
       s.isLogRead ? s.quotaUsedBytes : undefined,
     )
     known(
@@ -188,7 +184,7 @@ export class NodeMetrics implements NodeObserver {
     )
     known(
       'raftbase_node_disk_free_bytes',
-      'Free of the file system that the data is on.',
+      'Free space on the file system that holds the data.',
       (s) => s.disk?.freeBytes,
     )
     known(
@@ -203,28 +199,28 @@ export class NodeMetrics implements NodeObserver {
     registry.gaugeFrom(
       {
         name: 'raftbase_admission_running_requests',
-        help: 'Requests of clients that are carried out.',
+        help: 'Client requests in progress.',
       },
       () => admission.running,
     )
     registry.gaugeFrom(
       {
         name: 'raftbase_admission_running_max_requests',
-        help: 'How many may be carried out at a time, as things are.',
+        help: 'Current limit on concurrent client requests.',
       },
       () => admission.runningMax,
     )
     registry.gaugeFrom(
       {
         name: 'raftbase_admission_waiting_requests',
-        help: 'Requests of clients that wait for their turn.',
+        help: 'Client requests waiting in the queue.',
       },
       () => admission.waiting,
     )
     registry.counterFrom(
       {
         name: 'raftbase_admission_refused_requests_total',
-        help: 'Requests that were not begun: they waited too long, or too many waited.',
+        help: 'Requests rejected because the queue was full or they waited too long.',
       },
       () => admission.refused,
     )

@@ -127,7 +127,7 @@ export class Copy {
     const why = feed.trouble === '' ? '' : ` ("${feed.trouble}")`
     throw new RaftbaseError(
       'TIMEOUT',
-      `the source has changed, but its watch tells nothing${why}: run the command again, with --overwrite if this repeats`,
+      `the source has changed, but its watch delivers no events${why}: run the command again, with --overwrite if this repeats`,
     )
   }
 }

@@ -96,7 +96,7 @@ export class KeptLeases {
 }
 
 export function leaseRanOut(cause?: unknown): RaftbaseError {
-  const sentence = 'a lease ran out in the target during the switch: run the command again'
+  const sentence = 'a lease expired in the target during the switch: run the command again'
   return new RaftbaseError('TIMEOUT', sentence, { cause })
 }
 
@@ -104,6 +104,6 @@ function otherTime(id: bigint): RaftbaseError {
   const hex = id.toString(16)
   return new RaftbaseError(
     'CONDITION_FAILED',
-    `the target has the lease ${hex} with another time to live than the source: run "etcdctl lease revoke ${hex}" against the target, then this command again`,
+    `the target has the lease ${hex} with a different TTL than the source: run "etcdctl lease revoke ${hex}" against the target, then this command again`,
   )
 }

@@ -183,7 +183,7 @@ function mustBeWithinReach(target: Side, sourceRevision: number): void {
   if (sourceRevision - target.revision <= RAISING_WRITES_MAX) return
   throw new RaftbaseError(
     'CONDITION_FAILED',
-    `the target is an etcd at revision ${target.revision}, too far below the source's ${sourceRevision} to be raised by writes: save the empty target with "etcdctl snapshot save empty.db", make each of its members anew with "etcdutl snapshot restore empty.db --bump-revision ${sourceRevision + BUMP_AHEAD} --mark-compacted", and run this command again`,
+    `the target is an etcd at revision ${target.revision}, too far below the source's ${sourceRevision} to be raised by writes: save the empty target with "etcdctl snapshot save empty.db", recreate each of its members with "etcdutl snapshot restore empty.db --bump-revision ${sourceRevision + BUMP_AHEAD} --mark-compacted", and run this command again`,
   )
 }
 

@@ -105,7 +105,7 @@ async function compare(
 export function changedByOthers(key: Uint8Array): RaftbaseError {
   return new RaftbaseError(
     'CONDITION_FAILED',
-    `the key ${quoteKey(key)} of the target is not as the source has it, so another client has written to the target: stop that client, then add --overwrite to make the target equal to the source again`,
+    `the key ${quoteKey(key)} of the target differs from the source, so another client has written to the target: stop that client, then add --overwrite to make the target equal to the source again`,
   )
 }
 

@@ -189,7 +189,7 @@ export class MemberHost implements MemberNode {
   mustServe(): Member {
     const member = this.serving
     if (member !== undefined) return member
-    throw new RaftbaseError('NOT_READY', 'member does not take part in its cluster', {
+    throw new RaftbaseError('NOT_READY', 'member is not participating in its cluster', {
       details: { reason: this.#member === undefined ? this.#state : 'recovering' },
     })
   }

@@ -91,7 +91,7 @@ export interface KeyNode {
 
 /** `revision`: of the state that was looked at. */
 export function conditionFailed(revision: number): RaftbaseError {
-  return new RaftbaseError('CONDITION_FAILED', 'the key is not as the request wants it', {
+  return new RaftbaseError('CONDITION_FAILED', "the key does not meet the request's condition", {
     details: { revision },
   })
 }

@@ -18,7 +18,7 @@ export async function* untilStalled(
   options: { readonly stallTimeoutMs: number; readonly timers?: Timers },
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { stallTimeoutMs, timers = systemTimers } = options
-  const stall = () => body.destroy(new RequestError('timeout', 'nothing more came'))
+  const stall = () => body.destroy(new RequestError('timeout', 'the response stalled'))
   let timer = timers.after(stallTimeoutMs, stall)
   try {
     for await (const chunk of body as AsyncIterable<Buffer>) {
@@ -40,7 +40,7 @@ export async function readBody(
   let bytes = 0
   for await (const chunk of chunks) {
     bytes += chunk.length
-    if (bytes > bytesMax) throw new RequestError('tooLarge', 'the answer is too large')
+    if (bytes > bytesMax) throw new RequestError('tooLarge', 'the response is too large')
     parts.push(chunk)
   }
   return Buffer.concat(parts)

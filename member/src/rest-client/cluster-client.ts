@@ -99,7 +99,8 @@ export class ClusterClient {
   async nodes(): Promise<{ readonly apiUrl: string; readonly nodes: Nodes['nodes'] }> {
     const found = await this.#first(async (apiUrl) => {
       const nodes = await this.#client.nodes(apiUrl)
-      if (nodes.length === 0) throw new UnreachableError('does not take part in a cluster now')
+      if (nodes.length === 0)
+        throw new UnreachableError('is not currently participating in a cluster')
       return { apiUrl, nodes }
     })
     this.#knownNodes = found.nodes
@@ -118,7 +119,8 @@ export class ClusterClient {
         apiUrl: url,
         path: '/cluster/members',
       })
-      if (!Array.isArray(answer['members'])) throw new UnreachableError('no answer of a member')
+      if (!Array.isArray(answer['members']))
+        throw new UnreachableError('the response is not from a member')
       return answer as unknown as Membership
     }, urls)
   }
@@ -138,7 +140,7 @@ export class ClusterClient {
         if (last instanceof ProblemError && !isInDoubt) throw last
         const why = reasonOf(last)
         if (!isInDoubt) throw new GaveUpError(why, { isInDoubt })
-        const message = `it may have happened or not; ask again, which does no harm (${why})`
+        const message = `the request may or may not have been applied; it is idempotent, so retry it (${why})`
         throw new GaveUpError(message, { isInDoubt })
       }
       await this.pause()
@@ -160,7 +162,7 @@ export class ClusterClient {
     const failed: Failed[] = []
     let isReached = false
     let isInDoubt = wasInDoubt
-    let last: unknown = new UnreachableError('no time was left to ask anybody')
+    let last: unknown = new UnreachableError('the timeout expired before any endpoint was tried')
     for (let apiUrl = queue.shift(); apiUrl !== undefined; apiUrl = queue.shift()) {
       if (asked.has(apiUrl) || this.isOver) continue
       asked.add(apiUrl)

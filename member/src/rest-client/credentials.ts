@@ -37,8 +37,8 @@ export function explainTls(
   }
   const [trusted, cure] =
     tls?.ca === undefined
-      ? ['that Node.js trusts', 'name the file of the one that has signed it (-cacert)']
-      : ['in the file of -cacert', 'name the file of the one that has signed it']
+      ? ['that Node.js trusts', "pass the issuing CA's certificate with -cacert"]
+      : ['in the file of -cacert', 'add the issuing CA to that file']
   return whyNotBelieved(refusal, { nowMs, trusted, cure })
 }
 

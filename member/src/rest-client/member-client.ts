@@ -165,7 +165,8 @@ function refusalIn(answer: RestAnswer): Error {
   const { code, detail, reason } = problem
   if (status < 400 || detail === undefined) {
     // A proxy may have passed the request on and lost the answer.
-    if (status >= 500) return new Error(`what answers is no member, and failed (HTTP ${status})`)
+    if (status >= 500)
+      return new Error(`the endpoint is not a member, and returned an error (HTTP ${status})`)
     return notAMember()
   }
   if (code === undefined) return new UnreachableError(detail)

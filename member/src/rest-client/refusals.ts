@@ -30,7 +30,7 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
   NOT_LEADER: ({ leaderName, leader, leaderApiUrls }) => {
     const who = show(leaderName ?? leader ?? 'another member')
     const urls = Array.isArray(leaderApiUrls) ? leaderApiUrls.join(', ') : ''
-    const where = urls === '' ? 'which has not told its address' : `at ${urls}`
+    const where = urls === '' ? 'which has not published its address' : `at ${urls}`
     return `only the leader does this: ${who}, ${where}, cannot be reached from here`
   },
   NOT_READY: ({ member, match, lastIndex, reason }) => {
@@ -39,17 +39,17 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
     if (typeof match !== 'number') return undefined
     const who = show(member)
     if (match === 0)
-      return `${who} has nothing of the log yet: start it, then ask again with --wait`
+      return `${who} has not received any log entries yet: start it, then retry with --wait`
     return `${who} has not caught up: it has ${match} of ${show(lastIndex)} log entries; --wait waits for it`
   },
   MEMBERSHIP_CONFLICT: ({ epoch, expectedEpoch }) => {
     if (expectedEpoch === undefined) return undefined
-    return `the membership has changed: it is that of epoch ${show(epoch)}, not ${show(expectedEpoch)}; look at "raftbase member list", then decide anew`
+    return `the membership has changed: its epoch is ${show(epoch)}, not ${show(expectedEpoch)}; check "raftbase member list" before you retry`
   },
   MEMBERSHIP_UNSAFE: ({ voters, answering, instead }) => {
     if (typeof voters !== 'number' || instead === undefined) return undefined
-    if (voters === 0) return `no member with a vote would be left; ${show(instead)}`
-    return `only ${show(answering)} of ${voters} voters would answer then, which is no majority; ${show(instead)}`
+    if (voters === 0) return `no voter would be left; ${show(instead)}`
+    return `only ${show(answering)} of ${voters} voters would be reachable, which is not a majority; ${show(instead)}`
   },
   NO_SPACE: ({ directory, freeBytes, neededBytes }) => {
     if (neededBytes === undefined) return undefined
@@ -60,7 +60,7 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
   // Theirs name the flags already.
   UNAUTHENTICATED: ({ detail }) => detail,
   PERMISSION_DENIED: ({ detail }) => detail,
-  REVISION_FUTURE: ({ revision }) => `the store has only come to revision ${show(revision)}`,
+  REVISION_FUTURE: ({ revision }) => `the store has only reached revision ${show(revision)}`,
   DATA_DIR_UNUSABLE: ({ detail, directory, found }) => {
     if (!Array.isArray(found)) return undefined
     return `${detail}: ${show(directory)} has ${found.join(', ')}; give another -data-dir, or move what is there away`

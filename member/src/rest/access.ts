@@ -110,8 +110,8 @@ const MESSAGES: ReadonlyMap<unknown, string> = new Map([
     'authentication is on: send a password (Basic) or a token (Bearer) in Authorization',
   ],
   ['authFailed', 'the user or the password is wrong'],
-  ['noPassword', 'the user has no password: show its certificate, and send no Authorization'],
-  ['invalidToken', 'the token is unknown here or has run out: log in again'],
+  ['noPassword', 'the user has no password: present its certificate, and send no Authorization'],
+  ['invalidToken', 'the token is unknown here or has expired: log in again'],
   ['oldRevision', 'users or roles have changed since the login: log in again'],
   ['userNotFound', 'there is no such user: root can add one for the common name of a certificate'],
 ])

@@ -190,7 +190,7 @@ function isCutOff({ socket }: IncomingMessage): boolean {
 }
 
 function breaksOff(): RaftbaseError {
-  return new RaftbaseError('INVALID_ARGUMENT', 'request body breaks off')
+  return new RaftbaseError('INVALID_ARGUMENT', 'request body is truncated')
 }
 
 function tooManyBodies(): RaftbaseError {

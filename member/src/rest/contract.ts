@@ -27,26 +27,30 @@ export const NodeSchema = Type.Object({
   id: memberId,
   name: Type.String(),
   status: Type.Enum(['leader', 'follower', 'learner', 'unreachable']),
-  peerUrls: strings('Where other members reach it.'),
-  clientUrls: strings('Where etcd clients reach it.'),
-  apiUrls: strings('Where this API of it is.'),
-  version: Type.String({ description: 'Of raftbase; empty while unknown.' }),
+  peerUrls: strings('The URLs at which other members reach this member.'),
+  clientUrls: strings('The URLs at which etcd clients reach this member.'),
+  apiUrls: strings("The URLs of this member's REST API."),
+  version: Type.String({ description: 'The raftbase version, or empty if it is not known yet.' }),
 })
 export type Node = Static<typeof NodeSchema>
 
 export const NodesSchema = Type.Object({
-  nodes: Type.Array(NodeSchema, { description: 'Every member as this one sees it, by name.' }),
+  nodes: Type.Array(NodeSchema, {
+    description: 'All members known to this member, sorted by name.',
+  }),
 })
 export type Nodes = Static<typeof NodesSchema>
 
 export const ClusterSchema = Type.Object({
   clusterId: Type.String(),
   memberId,
-  name: Type.String({ description: 'Of the member that answers.' }),
+  name: Type.String({ description: 'The name of the responding member.' }),
   term: count('The Raft term.'),
   leader: Type.Optional(memberId),
   leaderName: Type.Optional(Type.String()),
-  revision: count("Of this member's state; older than the leader's while it catches up."),
+  revision: count(
+    "The revision of this member's state. It trails the leader's while the member catches up.",
+  ),
 })
 export type Cluster = Static<typeof ClusterSchema>
 
@@ -55,7 +59,7 @@ export const TransferRequestSchema = Type.Object(
     target: Type.Optional(
       Type.String({
         minLength: 1,
-        description: 'Id or name; the most caught-up voter if absent.',
+        description: 'The id or name of the new leader. The default is the most up-to-date voter.',
         'x-accepted': 'the id or the name of a voting member',
       }),
     ),
@@ -63,7 +67,7 @@ export const TransferRequestSchema = Type.Object(
       Type.String({
         pattern: '^[0-9a-f]{16}$',
         description:
-          'The leader that is to hand over. Done already when another one leads, so that repeating is safe.',
+          'The leader that should step down. If another member already leads, nothing changes, which makes the request idempotent.',
         'x-accepted': 'the id of a member, 16 hex digits',
       }),
     ),
@@ -83,17 +87,21 @@ export const PeerSchema = Type.Object({
   name: Type.String(),
   connected: Type.Boolean(),
   problem: Type.Optional(
-    Type.String({ description: 'Why this member cannot reach it, as of the last attempt.' }),
+    Type.String({ description: 'Why the last attempt to reach this peer failed.' }),
   ),
-  match: Type.Optional(count('Leader only: up to where its log is known to be equal.')),
+  match: Type.Optional(
+    count("Leader only: the highest index at which the peer's log is known to match."),
+  ),
   progress: Type.Optional(
     Type.Enum(['probe', 'replicate', 'snapshot'], {
       description:
-        'Leader only: looking for the end of its log, sending entries, or sending a snapshot.',
+        "Leader only: whether it is probing the peer's log, replicating entries, or sending a snapshot.",
     }),
   ),
   active: Type.Optional(
-    Type.Boolean({ description: 'Leader only: heard of within an election timeout.' }),
+    Type.Boolean({
+      description: 'Leader only: whether the peer responded within the last election timeout.',
+    }),
   ),
 })
 export type Peer = Static<typeof PeerSchema>
@@ -101,31 +109,36 @@ export type Peer = Static<typeof PeerSchema>
 /** A member of the configuration, as the state of the member that answers has it. */
 export const ConfiguredMemberSchema = Type.Object({
   id: memberId,
-  name: Type.String({ description: 'Empty while it has not told.' }),
+  name: Type.String({
+    description: 'The name of the member, or empty until it has published one.',
+  }),
   role: Type.Enum(['voter', 'learner']),
-  peerUrls: strings('Where other members reach it.'),
-  clientUrls: strings('Where etcd clients reach it.'),
-  apiUrls: strings('Where this API of it is.'),
-  version: Type.String({ description: 'Of raftbase; empty while unknown.' }),
-  featureLevel: Type.Optional(count('The highest it understands, as far as it has told.')),
+  peerUrls: strings('The URLs at which other members reach this member.'),
+  clientUrls: strings('The URLs at which etcd clients reach this member.'),
+  apiUrls: strings("The URLs of this member's REST API."),
+  version: Type.String({ description: 'The raftbase version, or empty if it is not known yet.' }),
+  featureLevel: Type.Optional(
+    count('The highest feature level that the member reports supporting.'),
+  ),
 })
 export type ConfiguredMember = Static<typeof ConfiguredMemberSchema>
 
 const state = Type.Enum(['starting', 'recovering', 'running', 'parked', 'stopping', 'failed'], {
   description:
-    'parked: it does not take part, for the reason that dataDirectory gives, and stays up to say so.',
+    'A parked member does not participate in the cluster, but keeps running to report the reason in dataDirectory.',
 })
 const startupPhase = Type.Enum(
   ['openingDirectory', 'askingPeers', 'readingLog', 'openingPeers', 'complete', 'parked'],
-  { description: 'How far the start is. complete and parked are its two ends.' },
+  { description: 'The startup phase. The final phases are complete and parked.' },
 )
 const dataDirectoryState = Type.Enum(
   ['Unknown', 'Fresh', 'Valid', 'Tombstoned', 'ForeignCluster', 'Corrupt', 'AwaitingReplacement'],
   {
     description:
-      'Unknown: not looked at yet. Fresh: empty, this member is about to be made. Valid: of this member. ' +
-      'Tombstoned: of a member that was removed. ForeignCluster: of another cluster or member. Corrupt: damaged. ' +
-      'AwaitingReplacement: empty, although the cluster knows this member already.',
+      'Unknown: not inspected yet. Fresh: empty and about to be initialized. Valid: belongs to this ' +
+      'member. Tombstoned: belongs to a removed member. ForeignCluster: belongs to another cluster or ' +
+      'member. Corrupt: damaged. AwaitingReplacement: empty, although the cluster already knows this ' +
+      'member.',
   },
 )
 const role = Type.Enum(['follower', 'preCandidate', 'candidate', 'leader', 'learner'])
@@ -133,22 +146,22 @@ const role = Type.Enum(['follower', 'preCandidate', 'candidate', 'leader', 'lear
 export const DataDirectorySchema = Type.Object({
   state: dataDirectoryState,
   code: Type.Optional(Type.String({ description: 'Of docs/errors.md, when something is wrong.' })),
-  detail: Type.Optional(Type.String({ description: 'One sentence for people.' })),
+  detail: Type.Optional(Type.String({ description: 'A human-readable explanation.' })),
   file: Type.Optional(Type.String({ description: 'The damaged file.' })),
-  offset: Type.Optional(count('Bytes from its beginning to the damage.')),
+  offset: Type.Optional(count('The byte offset of the damage in the file.')),
 })
 export type DataDirectory = Static<typeof DataDirectorySchema>
 export type DataDirectoryState = DataDirectory['state']
 
 export const MembershipFileSchema = Type.Object({
-  epoch: Type.Optional(count('Of the newest document that was read and is sound.')),
+  epoch: Type.Optional(count('The epoch of the most recent valid membership file.')),
   phase: Type.Optional(Type.Enum(['Bootstrapping', 'Running', 'Recovering'])),
   listed: Type.Optional(
-    Type.Enum(['Voter', 'Learner', 'absent'], { description: 'How it lists this member.' }),
+    Type.Enum(['Voter', 'Learner', 'absent'], { description: 'How the file lists this member.' }),
   ),
   problem: Type.Optional(
     Type.String({
-      description: 'Why the file as it is now cannot be used; the one before counts.',
+      description: 'Why the current file cannot be used. The previous version stays in effect.',
     }),
   ),
 })
@@ -157,13 +170,17 @@ export type MembershipFile = Static<typeof MembershipFileSchema>
 const TlsUseSchema = Type.Object({
   certificate: Type.Optional(
     Type.Object({
-      sha256: Type.String({ description: 'Of the certificate in force, hex.' }),
-      notAfter: Type.String({ description: 'When it expires, RFC 3339.' }),
+      sha256: Type.String({
+        description: 'The SHA-256 fingerprint of the current certificate, in hex.',
+      }),
+      notAfter: Type.String({ description: 'When the certificate expires, in RFC 3339 format.' }),
     }),
   ),
-  trusts: Type.Optional(strings('SHA-256 of each authority that is trusted, hex.')),
+  trusts: Type.Optional(strings('The SHA-256 fingerprint of each trusted CA, in hex.')),
   problem: Type.Optional(
-    Type.String({ description: 'Why newer files are not in force; the ones before are.' }),
+    Type.String({
+      description: 'Why newer files could not be loaded. The previous ones stay in effect.',
+    }),
   ),
 })
 
@@ -173,12 +190,14 @@ export const TlsSchema = Type.Object({
 })
 
 export const ConfigFileSchema = Type.Object({
-  epoch: Type.Optional(count('Of the newest content that was taken over, if it says one.')),
-  pendingRestart: strings(
-    'Settings that it changed and that take effect at the next start of the member.',
+  epoch: Type.Optional(
+    count('The epoch of the most recently loaded configuration, if it has one.'),
   ),
+  pendingRestart: strings('Changed settings that take effect when the member restarts.'),
   problem: Type.Optional(
-    Type.String({ description: 'Why the file as it is now is refused; the one before counts.' }),
+    Type.String({
+      description: 'Why the current file was rejected. The previous version stays in effect.',
+    }),
   ),
 })
 export type ConfigFile = Static<typeof ConfigFileSchema>
@@ -209,13 +228,13 @@ export const StatusSchema = Type.Object({
   clusterId: Type.Optional(Type.String({ description: 'Absent until it is known.' })),
   memberId: Type.Optional(memberId),
   name: Type.String(),
-  incarnation: Type.Optional(count('How often this member was started on a blank disk.')),
+  incarnation: Type.Optional(count('How many times this member has started on a blank disk.')),
   version: Type.String(),
-  storageFormatVersion: count('Of the files this version writes.'),
-  knownFeatureLevel: Type.Optional(count('The highest that this version understands.')),
+  storageFormatVersion: count('The storage format that this version writes.'),
+  knownFeatureLevel: Type.Optional(count('The highest feature level that this version supports.')),
   featureLevel: Type.Optional(
     count(
-      'Of the cluster, as POST /cluster/finalize raised it: what its requests and files may need.',
+      "The cluster's feature level, which determines the request and file formats in use. POST /cluster/finalize raises it.",
     ),
   ),
   state,
@@ -224,38 +243,40 @@ export const StatusSchema = Type.Object({
   membershipFile: Type.Optional(MembershipFileSchema),
   configFile: Type.Optional(ConfigFileSchema),
   tls: Type.Optional(TlsSchema),
-  ready: Type.Boolean({ description: 'What /readyz says.' }),
-  notReadyReason: Type.Optional(Type.String({ description: 'What /readyz gives as reason.' })),
+  ready: Type.Boolean({ description: 'The result of /readyz.' }),
+  notReadyReason: Type.Optional(Type.String({ description: 'The reason that /readyz reports.' })),
   application: Type.Optional(ApplicationSchema),
   alarms: Type.Array(Type.Enum(['NOSPACE', 'CORRUPT']), {
-    description: 'As this member sees them.',
+    description: 'The alarms known to this member.',
   }),
   diskBytes: Type.Optional(count('Size of the file system that the data is on.')),
-  diskFreeBytes: Type.Optional(count('Of it, free for this process; seconds old.')),
+  diskFreeBytes: Type.Optional(
+    count('The free disk space available to this process. It may be a few seconds old.'),
+  ),
   role: Type.Optional(role),
   term: Type.Optional(count('The Raft term.')),
   leader: Type.Optional(memberId),
   committed: Type.Optional(count('Highest log index known to be committed.')),
-  applied: Type.Optional(count('Highest log index in the state.')),
-  firstIndex: Type.Optional(count('Of the log.')),
-  lastIndex: Type.Optional(count('Of the log.')),
+  applied: Type.Optional(count('Highest log index applied to the state.')),
+  firstIndex: Type.Optional(count('The log of this member spans firstIndex to lastIndex.')),
+  lastIndex: Type.Optional(count('The log of this member spans firstIndex to lastIndex.')),
   lastLogTerm: Type.Optional(count('Term of the entry at lastIndex.')),
   ageSeconds: Type.Optional(
     count(
-      'Only without a leader: since it last knew one, or since its log was last written if that was before its start.',
+      'Present only without a leader: the time since this member last knew one, or since its last log write if it has known none since startup.',
     ),
   ),
-  persistedIndex: Type.Optional(count('Highest log index that is flushed here.')),
+  persistedIndex: Type.Optional(count('Highest log index that this member has fsynced.')),
   membershipEpoch: Type.Optional(
-    count('Log index of the newest membership change applied here; 0: as the cluster was made.'),
+    count('Log index of the newest membership change applied here; 0 for the initial membership.'),
   ),
-  revision: Type.Optional(count('Of the state.')),
+  revision: Type.Optional(count('The current revision of the state.')),
   compactRevision: Type.Optional(count('Revisions below this one cannot be read any more.')),
-  keyCount: Type.Optional(count('Keys alive.')),
+  keyCount: Type.Optional(count('The number of keys that currently exist.')),
   stateBytes: Type.Optional(count('Memory of the state.')),
-  quotaBytes: Type.Optional(count('The space quota in force; absent: none.')),
+  quotaBytes: Type.Optional(count('The current space quota. It is absent if there is none.')),
   quotaUsedBytes: Type.Optional(
-    count('What counts against it: keys, values and the history of them that is kept.'),
+    count('Bytes counted against the quota: keys, values and retained history.'),
   ),
   snapshotIndex: Type.Optional(count('Log index of the newest snapshot file.')),
   members: Type.Array(ConfiguredMemberSchema, { description: 'The configuration applied here.' }),
@@ -287,10 +308,10 @@ export const StatusEventSchema = Type.Object({
 export type StatusEvent = Static<typeof StatusEventSchema>
 
 export const MembershipSchema = Type.Object({
-  epoch: count('Log index of the newest change of the membership; 0: as the cluster was made.'),
+  epoch: count('Log index of the newest membership change; 0 for the initial membership.'),
   id: Type.Optional(memberId),
   members: Type.Array(ConfiguredMemberSchema, {
-    description: 'As the member that answers has it.',
+    description: 'The membership as known to the responding member.',
   }),
 })
 export type Membership = Static<typeof MembershipSchema>
@@ -301,7 +322,8 @@ export const FinalizeRequestSchema = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: 65_535,
-        description: 'The highest that every member understands, if absent.',
+        description:
+          'The target feature level. The default is the highest that all members support.',
         'x-accepted': 'a whole number up to 65535',
       }),
     ),
@@ -311,7 +333,7 @@ export const FinalizeRequestSchema = Type.Object(
 export type FinalizeRequest = Static<typeof FinalizeRequestSchema>
 
 export const FinalizeResultSchema = Type.Object({
-  featureLevel: count('Of the cluster from now on.'),
+  featureLevel: count("The cluster's feature level after the request."),
   epoch: count('Log index of the newest change of the membership.'),
 })
 export type FinalizeResult = Static<typeof FinalizeResultSchema>
@@ -319,7 +341,7 @@ export type FinalizeResult = Static<typeof FinalizeResultSchema>
 export const ActivateMachineRequestSchema = Type.Object(
   {
     name: Type.String({ minLength: 1, 'x-accepted': 'the name of a state machine' }),
-    version: positiveInteger('The rules to put in force. Every program must know them.'),
+    version: positiveInteger('The rules to activate. Every program must know them.'),
   },
   { additionalProperties: false },
 )
@@ -340,7 +362,7 @@ export const AddMemberRequestSchema = Type.Object(
     }),
     incarnation: Type.Optional(
       positiveInteger(
-        'Which disk of this name it is; 1 unless given. Never that of a removed member.',
+        'The incarnation of this member name, which increases with each lost disk. The default is 1. That of a removed member cannot be reused.',
       ),
     ),
     peerUrls: Type.Array(Type.String(), PEER_URLS),
@@ -353,7 +375,8 @@ export const PromoteRequestSchema = Type.Object(
   {
     together: Type.Optional(
       Type.Array(memberId, {
-        description: 'Other learners, in the same change: 1 to 3 voters at once.',
+        description:
+          'Other learners to promote in the same change, for example to grow from 1 to 3 voters.',
         'x-accepted': 'ids of learners, 16 hex digits each',
       }),
     ),
@@ -366,7 +389,7 @@ export const UpdateRequestSchema = Type.Object(
   {
     peerUrls: Type.Array(Type.String(), {
       ...PEER_URLS,
-      description: 'Where the other members reach it from now on.',
+      description: 'The new peer URLs of the member.',
     }),
   },
   { additionalProperties: false },
@@ -375,42 +398,46 @@ export type UpdateRequest = Static<typeof UpdateRequestSchema>
 
 export const ReplaceRequestSchema = Type.Object(
   { by: Type.String({ ...MEMBER_ID, 'x-accepted': 'the id of a learner, 16 hex digits' }) },
-  { additionalProperties: false, description: 'The learner that takes its place.' },
+  { additionalProperties: false, description: 'The learner that replaces the voter.' },
 )
 export type ReplaceRequest = Static<typeof ReplaceRequestSchema>
 
 export const PutResultSchema = Type.Object({
-  revision: count('At which this put happened.'),
+  revision: count('The revision of this put.'),
   version: count('Puts since the key was created; 1 for the one that created it.'),
-  createRevision: count('At which the key was created.'),
+  createRevision: count('The revision at which the key was created.'),
 })
 export type PutResult = Static<typeof PutResultSchema>
 
 export const DeleteResultSchema = Type.Object({
   deleted: count('Keys deleted, 0 or 1.'),
-  revision: count('At which the key was deleted; the current one when there was none.'),
+  revision: count(
+    'The revision of the deletion, or the current revision if the key did not exist.',
+  ),
 })
 export type DeleteResult = Static<typeof DeleteResultSchema>
 
 export const KeyEntrySchema = Type.Object({
   key: Type.Optional(Type.String()),
-  keyBase64: Type.Optional(Type.String({ description: 'Instead of `key`, where it is no UTF-8.' })),
+  keyBase64: Type.Optional(
+    Type.String({ description: 'This replaces a `key` that is not UTF-8.' }),
+  ),
   value: Type.Optional(Type.String()),
   valueBase64: Type.Optional(
-    Type.String({ description: 'Instead of `value`, where it is no UTF-8.' }),
+    Type.String({ description: 'This replaces a `value` that is not UTF-8.' }),
   ),
-  createRevision: count('At which the key was created.'),
-  modRevision: count('At which the value was put.'),
+  createRevision: count('The revision at which the key was created.'),
+  modRevision: count('The revision at which the value was written.'),
   version: count('Puts since the key was created.'),
 })
 export type KeyEntry = Static<typeof KeyEntrySchema>
 
 export const KeyListSchema = Type.Object({
-  revision: count('Of the state when it was read.'),
-  keys: Type.Array(KeyEntrySchema, { description: 'In the order of their bytes.' }),
+  revision: count('The revision of the store at the time of the read.'),
+  keys: Type.Array(KeyEntrySchema, { description: 'The keys in byte order.' }),
   next: Type.Optional(
     Type.String({
-      description: 'There are more keys: give this as `after`, with the same prefix.',
+      description: 'Present if there are more keys. Pass it as `after`, with the same prefix.',
     }),
   ),
 })
@@ -419,7 +446,7 @@ export type KeyList = Static<typeof KeyListSchema>
 export const CompactionRequestSchema = Type.Object(
   {
     revision: positiveInteger(
-      'The oldest that can still be read afterwards; up to the current one.',
+      'The oldest revision to keep. It can be at most the current revision.',
     ),
   },
   { additionalProperties: false },
@@ -428,7 +455,7 @@ export type CompactionRequest = Static<typeof CompactionRequestSchema>
 
 export const CompactionResultSchema = Type.Object({
   compactRevision: count('The oldest revision that can be read from now on.'),
-  revision: count('The current one; a compaction leaves it alone.'),
+  revision: count('The current revision, which compaction does not change.'),
 })
 export type CompactionResult = Static<typeof CompactionResultSchema>
 
@@ -439,22 +466,25 @@ export const ProblemSchema = Type.Object(
     title: Type.String(),
     status: Type.Integer({ minimum: 400, maximum: 599 }),
     detail: Type.String(),
-    code: Type.String({ description: 'Branch on this, never on a text.' }),
+    code: Type.String({ description: 'The stable error code. Match on this, not on the message.' }),
     see: Type.Optional(
-      Type.String({ description: 'Where the documents of raftbase explain the code.' }),
+      Type.String({ description: 'A link to the documentation of the error code.' }),
     ),
     outcome: Type.Optional(
       Type.Enum(['notApplied', 'unknown'], {
-        description: 'notApplied: certainly not done, and will not be. unknown: may be done.',
+        description:
+          'notApplied: the request was not applied and never will be. unknown: it may have been applied, or may still be.',
       }),
     ),
     field: Type.Optional(Type.String()),
     accepted: Type.Optional(Type.String()),
-    instead: Type.Optional(Type.String({ description: 'What was probably meant, or is safe.' })),
+    instead: Type.Optional(
+      Type.String({ description: 'A suggested correction or a safe alternative.' }),
+    ),
     limitBytes: Type.Optional(count('The limit that was exceeded.')),
     reason: Type.Optional(Type.String()),
-    revision: Type.Optional(count('The current one.')),
-    compactRevision: Type.Optional(count('The oldest one that can be read.')),
+    revision: Type.Optional(count('The current revision.')),
+    compactRevision: Type.Optional(count('The oldest revision that can be read.')),
     leader: Type.Optional(memberId),
     leaderName: Type.Optional(Type.String()),
     leaderApiUrls: Type.Optional(strings('Where to send this request instead.')),

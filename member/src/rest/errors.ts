@@ -124,7 +124,7 @@ export function problemAnswer(error: unknown, options: ProblemOptions = {}): Ans
     type: `urn:raftbase:error:${known.code}`,
     title: meaning.title,
     status,
-    detail: isOurs ? 'the member met a failure of its own; its log says more' : known.message,
+    detail: isOurs ? 'internal error in the member; see its log' : known.message,
     code: known.code,
     see: `docs/errors.md#${known.code.toLowerCase()}`,
     ...(meaning.outcome === undefined ? {} : { outcome: meaning.outcome }),

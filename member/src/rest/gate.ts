@@ -26,7 +26,7 @@ export class Gate {
   /** These are created once, because a stack trace would be the largest cost of a refusal. */
   readonly #refusals: Readonly<Record<NotBegun | 'gone', RaftbaseError>> = {
     overloaded: new RaftbaseError('OVERLOADED', 'too many requests are waiting'),
-    timeout: new RaftbaseError('TIMEOUT', 'not begun before its deadline'),
+    timeout: new RaftbaseError('TIMEOUT', 'the request timed out in the queue'),
     gone: new RaftbaseError('INVALID_ARGUMENT', 'client has gone'),
   }
 

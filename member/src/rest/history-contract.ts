@@ -31,8 +31,12 @@ const KeyVersionSchema = Type.Object({
     }),
   ),
   user: Type.Optional(Type.String({ description: 'The writer, if authentication was on.' })),
-  version: Type.Optional(count('The puts since the key was created. 1 begins a life of the key.')),
-  createRevision: Type.Optional(count('The revision at which this life of the key began.')),
+  version: Type.Optional(
+    count('The number of puts since the key was created. It restarts at 1 after a deletion.'),
+  ),
+  createRevision: Type.Optional(
+    count('The revision at which the key was created, as of this version.'),
+  ),
   lease: Type.Optional(Type.String({ description: 'The id of the lease, in hex.' })),
   value: Type.Optional(Type.String()),
   valueBase64: Type.Optional(
@@ -46,7 +50,7 @@ export const KeyHistorySchema = Type.Object({
   compactRevision: count('How far the history of this key is compacted, or 0.'),
   older: Type.Enum(['more', 'none', 'compacted', 'unknown'], {
     description:
-      'What precedes this page. more: see `next`. none: the key has no older version. compacted: older versions are lost. unknown: compaction may have removed an earlier life of the key.',
+      'What precedes this page. more: see `next`. none: the key has no older version. compacted: older versions are lost. unknown: compaction may have removed versions from before a deletion.',
   }),
   next: Type.Optional(count('Give this as `revision` to get the next page.')),
   versions: Type.Array(KeyVersionSchema, { description: 'The newest comes first.' }),

@@ -45,13 +45,13 @@ interface FinishedRequest {
 export function registerRestMetrics(registry: Registry, gauges: RestGauges): RestMetrics {
   const requests = registry.counterFamily({
     name: 'raftbase_rest_requests_total',
-    help: 'Requests to the REST API by how they ended.',
+    help: 'REST API requests by result.',
     labelNames: ['route', 'method', 'result'],
     seriesMax: SERIES_MAX,
   })
   const durations = registry.histogramFamily({
     name: 'raftbase_rest_request_duration_seconds',
-    help: 'From the headers of a request to the end of its answer.',
+    help: 'Time from receiving the request headers to the end of the response.',
     labelNames: ['route', 'method'],
     seriesMax: SERIES_MAX,
     bounds: DURATION_BOUNDS,
@@ -62,7 +62,7 @@ export function registerRestMetrics(registry: Registry, gauges: RestGauges): Res
   return {
     malformedRequests: registry.counter({
       name: 'raftbase_rest_malformed_requests_total',
-      help: 'What came in and was not HTTP, or did not come in time.',
+      help: 'Requests that were not valid HTTP or did not arrive in time.',
     }),
     droppedConnections: registry.counter({
       name: 'raftbase_rest_dropped_connections_total',

@@ -38,7 +38,7 @@ export function validatedQuery(request: FastifyRequest): ReadonlyMap<string, str
 
 /** Returns the refusal of a property of a JSON body. */
 export function invalid(field: string, accepted: string): RaftbaseError {
-  const message = 'the JSON of the request is not what is accepted here'
+  const message = 'the request body does not match the schema'
   return invalidArgument(message, { field, accepted })
 }
 
@@ -80,7 +80,7 @@ function explain(value: unknown, { schema, httpPart }: RequestPart): RaftbaseErr
   const accepted = String(property['x-accepted'])
   if (httpPart === 'body') return invalid(field, accepted)
   if (httpPart === 'params') {
-    const message = 'the path names a member by something else than its id'
+    const message = 'the path must name the member by its id'
     return invalidArgument(message, { field, accepted })
   }
   if (Array.isArray(fields[field])) {

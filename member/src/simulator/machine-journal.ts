@@ -100,7 +100,7 @@ export class MachineJournal<State, Command, Result> {
   checkFinal({ position, state }: Tracked<State>): void {
     if (position !== this.#log.length) throw new Error('commands were applied and are lost')
     if (!isDeepStrictEqual(state, this.reference))
-      throw new Error(`programs have come to other states: ${REMEDY}`)
+      throw new Error(`programs have diverged: ${REMEDY}`)
   }
 
   #initial(): State {
@@ -137,7 +137,7 @@ export class MachineJournal<State, Command, Result> {
       throw new Error(`${describe(input)} has another result or other timers: ${REMEDY}`)
     }
     if (isFirst && !isDeepStrictEqual(tracked.state, this.reference)) {
-      throw new Error(`programs have come to other states after ${describe(input)}: ${REMEDY}`)
+      throw new Error(`programs have diverged after ${describe(input)}: ${REMEDY}`)
     }
     return outcome
   }

@@ -67,7 +67,7 @@ export function serverChecks(
 
 const NOTHING_SHOWN: CertificateRefusal = {
   reason: 'missing',
-  detail: 'the other side has shown no certificate',
+  detail: 'the other side presented no certificate',
 }
 
 function common({ minVersion, maxVersion, ciphers }: TlsVersions): SecureContextOptions {

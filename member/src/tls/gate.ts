@@ -99,13 +99,13 @@ function refusalOf(
   const revoked = path?.find((one) => revocations.isRevoked(one))
   if (revoked === undefined) {
     const detail =
-      'nobody can say whether the certificate is revoked: the first ones shown above it lead over no valid one to an authority that is trusted here'
+      'cannot check whether the certificate is revoked: the presented chain has no valid path to a trusted CA'
     return { reason: 'authority', detail, got: shown.leaf.issuer }
   }
   const { serialNumber, subject } = revoked
   if (revoked === shown.leaf) {
     return { reason: 'revoked', detail: 'the certificate is revoked', got: serialNumber }
   }
-  const detail = 'the certificate of an authority above the one that was shown is revoked'
+  const detail = 'a CA certificate in the presented chain is revoked'
   return { reason: 'revoked', detail, got: `${subject.replaceAll('\n', ', ')} (${serialNumber})` }
 }

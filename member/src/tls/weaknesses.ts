@@ -31,11 +31,11 @@ export function weaknessesOf(material: TlsMaterial, options: WeaknessOptions): r
   for (const authority of authorities?.certificates ?? []) {
     const reason = ofDates(authority, nowMs)
     if (reason === undefined) continue
-    found.push(`${files.authorities} has the authority ${nameOf(authority)}, which ${reason}`)
+    found.push(`${files.authorities} has the CA ${nameOf(authority)}, which ${reason}`)
   }
   if (revocations?.nextUpdateMs !== undefined && revocations.nextUpdateMs <= nowMs) {
     const due = new Date(revocations.nextUpdateMs).toISOString()
-    const cure = 'fetch a new list from the authority; until then the old one counts'
+    const cure = 'fetch a new list from the CA; until then the old one stays in effect'
     found.push(`${files.revocations} was to be replaced by ${due}: ${cure}`)
   }
   return found
@@ -59,7 +59,7 @@ function ofShown(
   for (const usage of usages) {
     if (allowed?.includes(USAGES[usage as keyof typeof USAGES]) !== false) continue
     found.push(
-      `is not made for ${usage} (extended key usage), so that others refuse it: have it signed with that`,
+      `is not valid for ${usage} (extended key usage), so others reject it: reissue it with that usage`,
     )
   }
   const isTrusted = trusted?.some((authority) =>
@@ -70,7 +70,7 @@ function ofShown(
   if (isTrusted === false) {
     const issuer = chain.at(-1)!.issuer.replaceAll('\n', ', ')
     found.push(
-      `leads to the authority ${issuer}, which is not in ${authoritiesFile}: members that trust the same file refuse it`,
+      `chains to the CA ${issuer}, which is not in ${authoritiesFile}: members that trust the same file refuse it`,
     )
   }
   return found
@@ -79,7 +79,7 @@ function ofShown(
 function ofDates({ validFromDate, validToDate }: X509Certificate, nowMs: number) {
   const now = new Date(nowMs).toISOString()
   if (validToDate.getTime() <= nowMs) {
-    return `expired on ${validToDate.toISOString()} (it is ${now} here): put a new one in its place`
+    return `expired on ${validToDate.toISOString()} (it is ${now} here): renew it`
   }
   if (validFromDate.getTime() <= nowMs) return undefined
   const from = validFromDate.toISOString()

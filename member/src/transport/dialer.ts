@@ -97,7 +97,7 @@ export class Dial {
       const { code, reason, detail, expected, got } = judged.refusal
       const initialCluster = judged.identity?.initialCluster
       const details = { url, reason, detail, expected, got, initialCluster }
-      this.#failWith(new RaftbaseError(code, 'peer is not the one that was meant', { details }))
+      this.#failWith(new RaftbaseError(code, 'peer is not the expected member', { details }))
       return
     }
     this.#end()

@@ -371,7 +371,7 @@ const FAILED: Refusal = {
   status: 500,
   code: 'INTERNAL',
   reason: 'failed',
-  detail: 'the member met a failure of its own; its log says more',
+  detail: 'internal error in the member; see its log',
 }
 
 /** Answers with a problem document and closes the connection behind it. */

@@ -81,7 +81,7 @@ export function decodeProblem(status: number, body: Uint8Array): Problem {
 export function problemError(problem: Problem, details: Record<string, unknown>): RaftbaseError {
   const { status, code, reason, detail, expected, got, initialCluster } = problem
   if (code === undefined || code === 'ROUTE_NOT_FOUND') {
-    const why = `what answers there is no member's peer URL (HTTP ${status}): correct its address (-peer-url, port 2380 by default)`
+    const why = `the endpoint is not a member's peer URL (HTTP ${status}): correct its address (-peer-url, port 2380 by default)`
     return new RaftbaseError('PEER_UNREACHABLE', 'peer cannot be reached', {
       details: { ...details, status, reason: NOT_A_PEER, detail: why },
     })

@@ -210,7 +210,7 @@ function isLocal(url: string): boolean {
 function mismatch(): RaftbaseError {
   return new RaftbaseError(
     'CLUSTER_MISMATCH',
-    'another cluster answers than the one that --endpoints led to',
+    'the responding cluster is not the one at --endpoints',
   )
 }
 

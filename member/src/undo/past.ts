@@ -116,6 +116,6 @@ export function archiveView({
 
 export function machineRefusal(): RaftbaseError {
   const message =
-    '--prefix covers the keys of a state machine, and changing them would corrupt its running replicas: use "raftbase archive restore" to take a machine back'
+    '--prefix covers the keys of a state machine, and changing them would corrupt its running replicas: use "raftbase archive restore" to roll a machine back'
   return new RaftbaseError('INVALID_ARGUMENT', message)
 }

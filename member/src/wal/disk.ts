@@ -172,7 +172,7 @@ async function makeMissing(path: string): Promise<string | undefined> {
     // Another process, which makes its own beside it, may have been faster.
     if (await isDirectory(path)) return created
     if (!hasCode(error, 'NOT_FOUND')) throw error
-    const message = `nothing can be made in ${parent}: is a disk to be mounted there?`
+    const message = `cannot create files in ${parent}: is a disk supposed to be mounted there?`
     throw new RaftbaseError('DISK_FAILED', message, { details: { operation: 'mkdir', path } })
   }
   return created ?? path
@@ -185,7 +185,7 @@ async function isDirectory(path: string): Promise<boolean> {
 }
 
 const NO_LOCKS =
-  'the file system of the data directory gives no locks, so that two members could use it: take a local disk, or NFS version 4'
+  'the file system of the data directory does not support locks, so two members could use it at once: use a local disk, or NFS version 4'
 
 /** Throws what SQLite says; nothing is open then. */
 function lockFile(Database: typeof DatabaseSync, path: string): DatabaseSync {
@@ -359,7 +359,7 @@ async function writeOne(request: {
       fs.write(fd, buffer, from, buffer.length - from, position + from, done),
     )
     if (count === 0) {
-      throw new RaftbaseError('DISK_FAILED', 'the disk took nothing of a write', {
+      throw new RaftbaseError('DISK_FAILED', 'a write to the disk stored no bytes', {
         details: { operation: 'write', path },
       })
     }
@@ -415,13 +415,13 @@ function refusalOf(path: string, code: string | undefined): string {
     case 'EMFILE':
       return 'this process has too many files open: raise its limit (ulimit -n, LimitNOFILE=)'
     case 'EFBIG':
-      return 'the file may not grow that large: raise the limit (ulimit -f, LimitFSIZE=), or take another file system'
+      return 'the file may not grow that large: raise the limit (ulimit -f, LimitFSIZE=), or use another file system'
     case 'EIO':
       return 'the disk failed: look at the log of the kernel (dmesg)'
     case 'EEXIST':
-      return `${path} is a file, or a link that leads nowhere: is the disk mounted that it leads to?`
+      return `${path} is a file or a dangling link: is the disk that it points to mounted?`
     case 'ENOTDIR':
-      return 'a part of the path is a file and no directory'
+      return 'a part of the path is a file, not a directory'
     default:
       return 'the disk or file system refused an operation'
   }
@@ -432,7 +432,7 @@ function ownerOf(path: string): string {
   const own = process.getuid?.()
   // Windows has no user IDs.
   if (own === undefined)
-    return `check the access rights of ${path}, and that no other program has it open`
+    return `check the permissions of ${path}, and that no other program has it open`
   for (let at = path; ; at = dirname(at)) {
     try {
       const { uid } = fs.statSync(at)

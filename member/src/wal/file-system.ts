@@ -48,7 +48,7 @@ export async function lockDirectory(fs: FileSystem, path: string): Promise<Direc
     await fs.makeDirectory(path)
   } catch (cause) {
     const reason = cause instanceof RaftbaseError ? `: ${cause.message}` : ''
-    throw new RaftbaseError('DATA_DIR_UNUSABLE', `data directory cannot be made${reason}`, {
+    throw new RaftbaseError('DATA_DIR_UNUSABLE', `data directory cannot be created${reason}`, {
       details: { directory: path },
       cause,
     })

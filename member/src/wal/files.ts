@@ -45,6 +45,6 @@ export async function flushed(flush: () => Promise<void>): Promise<void> {
     await flush()
   } catch (cause) {
     if (!hasCode(cause, 'NO_SPACE')) throw cause
-    throw new RaftbaseError('DISK_FAILED', 'no space left for a flush', { cause })
+    throw new RaftbaseError('DISK_FAILED', 'no space left for an fsync', { cause })
   }
 }

@@ -189,5 +189,5 @@ function copyOut(loaded: Loaded, range: EntryRange): EncodedEntries {
 }
 
 function damaged(file: FileHandle, offset: number): Error {
-  return walCorrupt('record does not validate though it was flushed', { file: file.path, offset })
+  return walCorrupt('record is invalid although it was fsynced', { file: file.path, offset })
 }

@@ -234,7 +234,7 @@ function parseMetadata(text: string, file: string): Metadata {
   }
   // Anything but a file this format writes differs from what its fields would be written as.
   const metadata = fields as unknown as Metadata
-  if (formatMetadata(metadata) !== text) throw corrupt(file, 'not in the form it is written in')
+  if (formatMetadata(metadata) !== text) throw corrupt(file, 'not in canonical form')
   return metadata
 }
 

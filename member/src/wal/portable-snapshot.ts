@@ -78,7 +78,7 @@ export class PortableSnapshotDecoder {
     if (rest.length > 0) {
       const bytesMax = paddingAfter(this.#streamBytes) + DIGEST_BYTES
       if (this.#rest.length + rest.length > bytesMax) {
-        throw this.#corrupt('snapshot has bytes behind its end', this.#streamBytes + bytesMax)
+        throw this.#corrupt('snapshot has trailing bytes', this.#streamBytes + bytesMax)
       }
       this.#rest = Buffer.concat([this.#rest, rest])
     }
@@ -91,7 +91,7 @@ export class PortableSnapshotDecoder {
     const paddingBytes = paddingAfter(this.#streamBytes)
     const bytes = this.#streamBytes + this.#rest.length
     if (this.#rest.length < paddingBytes + DIGEST_BYTES) {
-      throw this.#corrupt('snapshot is cut short', bytes)
+      throw this.#corrupt('snapshot is truncated', bytes)
     }
     const padding = this.#rest.subarray(0, paddingBytes)
     const digest = this.#rest.subarray(paddingBytes)
@@ -160,7 +160,7 @@ async function makeNameDurable(fs: FileSystem, path: string): Promise<void> {
   try {
     await fs.flushDirectory(dirname(path))
   } catch (cause) {
-    const message = 'the file is whole, but its name may not outlast a loss of power'
+    const message = 'the file is complete, but its directory entry may not survive a power failure'
     throw new RaftbaseError('DISK_FAILED', message, { details: { file: path }, cause })
   }
 }

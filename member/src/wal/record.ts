@@ -179,7 +179,7 @@ export function decodePayload(payload: Uint8Array, flags: number): LogRecord {
     index = entry.index
     entries.push(entry)
   }
-  if (reader.remaining >= RECORD_ALIGNMENT) malformed('record has bytes behind its entries')
+  if (reader.remaining >= RECORD_ALIGNMENT) malformed('record has bytes after its entries')
   return { snapshot, entries, hardState }
 }
 

@@ -202,7 +202,7 @@ function firstNeeded(headers: readonly SegmentHeader[], index: Index): number {
 function mustReachBack({ directory, after }: RecoverOptions, oldest: SegmentHeader): void {
   const needed = (after?.index ?? 0) + 1
   if (oldest.lastIndex < needed) return
-  throw walCorrupt('log starts behind the newest snapshot', {
+  throw walCorrupt('log starts after the newest snapshot', {
     file: join(directory, segmentName(oldest.sequence)),
     offset: 0,
     firstIndex: oldest.lastIndex + 1,
@@ -227,7 +227,7 @@ async function readSealed(
     const read = await replaySegment({ file, header, end, onRecord: recordTaker(takers, file) })
     if (read.end === end) return
     const details = { file: path, offset: read.end, flushedThrough: end }
-    throw walCorrupt('record does not validate though it was flushed', details)
+    throw walCorrupt('record is invalid although it was fsynced', details)
   } finally {
     await file.close()
   }

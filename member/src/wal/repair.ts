@@ -33,7 +33,7 @@ interface TailOptions {
 export async function inspectTail(options: TailOptions): Promise<number> {
   const { file, header, mark, offset, size } = options
   if (offset < mark.flushed) {
-    throw walCorrupt('record does not validate though it was flushed', {
+    throw walCorrupt('record is invalid although it was fsynced', {
       file: file.path,
       offset,
       flushedThrough: mark.flushed,

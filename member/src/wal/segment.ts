@@ -129,7 +129,7 @@ export function decodeSegmentHeader(page: Buffer, context: HeaderContext): Segme
   }
   if (header.sequence !== sequence) {
     const details = { file, offset: 16, expected: sequence, found: header.sequence }
-    throw walCorrupt('segment has the name of another', details)
+    throw walCorrupt('segment header does not match its file name', details)
   }
   return header
 }

@@ -139,7 +139,10 @@ export class SnapshotStore {
     const path = join(this.#directory, name)
     const meta = await withFile(await this.#fs.open(path, 'read'), (file) => this.#check(file))
     if (snapshotName(meta) === name) return { meta, path }
-    throw corrupt('snapshot has the name of another', { file: path, offset: PREAMBLE_BYTES })
+    throw corrupt('snapshot header does not match its file name', {
+      file: path,
+      offset: PREAMBLE_BYTES,
+    })
   }
 
   /**
@@ -237,7 +240,7 @@ export class SnapshotStore {
     await file.read(end, endAt)
     const found = decodeSnapshotEnd(end)
     if (found === undefined || size !== snapshotBytes(header, found)) {
-      throw corrupt('snapshot is cut short', { file: file.path, offset: endAt })
+      throw corrupt('snapshot is truncated', { file: file.path, offset: endAt })
     }
     return header.meta
   }

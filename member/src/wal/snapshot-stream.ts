@@ -153,7 +153,7 @@ export class SnapshotDecoder {
   /** Verified data, in order. The returned arrays may be views into what was pushed. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.pushUntilEnd(chunk)
-    if (rest.length > 0) throw this.#corrupt('snapshot has bytes behind its end')
+    if (rest.length > 0) throw this.#corrupt('snapshot has trailing bytes')
     return data
   }
 
@@ -178,7 +178,7 @@ export class SnapshotDecoder {
   /** Call when the stream has ended: throws unless it was complete. */
   finish(): SnapshotHeader {
     if (this.#state !== 'end' || this.#header === undefined) {
-      throw this.#corrupt('snapshot is cut short')
+      throw this.#corrupt('snapshot is truncated')
     }
     return this.#header
   }
@@ -205,7 +205,7 @@ export class SnapshotDecoder {
       case 'payload':
         return this.#acceptPayload(unit)
       case 'end':
-        throw this.#corrupt('snapshot has bytes behind its end')
+        throw this.#corrupt('snapshot has trailing bytes')
       default:
         return unreachable(this.#state)
     }

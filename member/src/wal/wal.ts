@@ -452,7 +452,7 @@ export class Wal {
 
   #throwIfFailed(): void {
     if (this.#failure === undefined) return
-    throw new RaftbaseError('DISK_FAILED', 'log refuses everything after a failure', {
+    throw new RaftbaseError('DISK_FAILED', 'log is unusable after an earlier failure', {
       details: { directory: this.#options.directory },
       cause: this.#failure.cause,
     })

@@ -24,8 +24,8 @@ export const BACKUP: Command = {
   argument: '[NAME]',
   summary: 'Take a backup now',
   description:
-    'Makes a RaftBackup and waits for its verdict. Without --to it goes to spec.backup of the RaftCluster, ' +
-    'or else where its schedule puts backups.',
+    'Creates a RaftBackup and waits for its result. Without --to, the backup goes to spec.backup of ' +
+    'the RaftCluster, or else to the location of its schedule.',
   examples: [
     'demo',
     'demo --to pvc://backups/prod',
@@ -35,11 +35,11 @@ export const BACKUP: Command = {
     {
       name: 'name',
       value: 'NAME',
-      help: 'of the RaftBackup; else that of the cluster and the time',
+      help: 'name of the RaftBackup (default: cluster name and time)',
     },
     { name: 'to', value: 'PLACE', help: 's3://BUCKET/PREFIX or pvc://CLAIM/FOLDER' },
     ...S3_FLAGS,
-    { name: 'verify', help: '--verify=false does not restore the file to check it' },
+    { name: 'verify', help: '--verify=false skips the test restore' },
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
   ],

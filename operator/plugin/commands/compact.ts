@@ -12,7 +12,7 @@ import { Members } from '../members/members.ts'
 export const COMPACT: Command = {
   name: 'compact',
   argument: '[NAME]',
-  summary: 'Drop the history of keys, to make room',
+  summary: 'Compact the history of keys to free space',
   description:
     'Drops old values and deleted keys on every member. Current values stay. A client that reads or watches ' +
     'from a dropped revision gets an error, and has to read again.',

@@ -18,13 +18,13 @@ export const CONSOLE: Command = {
   argument: '[NAME]',
   summary: "Serve the members' console to a browser on this machine",
   description:
-    "Serves the members' console on 127.0.0.1 and prints its link, until Ctrl-C. The link has a secret in it: " +
-    'anybody on this machine who has it can read and change keys as you can.',
+    "Serves the members' console on 127.0.0.1 and prints its link, until Ctrl-C. The link contains a " +
+    'secret: anybody on this machine who has it can read and change keys as you can.',
   examples: ['demo', 'demo --read-only --port 8080'],
   flags: [
-    { name: 'port', value: 'PORT', help: 'on 127.0.0.1; else any that is free' },
-    { name: 'read-only', help: 'refuse to change keys' },
-    { name: 'member', value: 'MEMBER', help: 'ask this member alone' },
+    { name: 'port', value: 'PORT', help: 'port on 127.0.0.1 (default: any free port)' },
+    { name: 'read-only', help: 'reject changes to keys' },
+    { name: 'member', value: 'MEMBER', help: 'connect only to this member' },
     ...LOGIN_FLAGS,
   ],
   rights: MEMBER_RIGHTS,

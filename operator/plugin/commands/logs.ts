@@ -20,22 +20,22 @@ export const LOGS: Command = {
   argument: '[NAME]',
   summary: 'Print the logs of all members, merged in order',
   description:
-    "Prints the logs of all members as one, in the order of their times (UTC, by each node's clock). " +
-    'With --follow it goes on through restarts, and takes in new members.',
+    "Merges the logs of all members by timestamp (UTC, by each node's clock). With --follow, it " +
+    'continues across restarts and picks up new members.',
   examples: ['demo --since 10m', 'demo -f --level warn', 'demo --previous --member demo-1'],
   flags: [
-    { name: 'follow', short: 'f', help: 'go on until Ctrl-C' },
-    { name: 'since', value: 'TIME', help: 'only newer lines: 30s, 10m, 2h' },
+    { name: 'follow', short: 'f', help: 'stream new lines until Ctrl-C' },
+    { name: 'since', value: 'TIME', help: 'only lines newer than this: 30s, 10m, 2h' },
     { name: 'tail', value: 'LINES', help: 'only the last lines of each member' },
-    { name: 'previous', short: 'p', help: 'of the containers before their last restart' },
-    { name: 'level', value: 'LEVEL', choices: LEVELS, help: 'only this level and worse ones' },
+    { name: 'previous', short: 'p', help: 'print the logs from before the last container restart' },
+    { name: 'level', value: 'LEVEL', choices: LEVELS, help: 'minimum level to print' },
     { name: 'member', value: 'MEMBER', help: 'only this member; may be repeated' },
     {
       name: 'output',
       short: 'o',
       value: 'FORMAT',
       choices: ['json'],
-      help: 'json: one object a line',
+      help: 'json: one object per line',
     },
   ],
   rights: 'list pods; get pods/log',

@@ -19,18 +19,22 @@ import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
 export const RECOVER: Command = {
   name: 'recover',
   argument: '[NAME]',
-  summary: 'Show what is left after a lost majority, and go on from a survivor',
+  summary: 'Recover a cluster that has lost its quorum',
   description:
     'Shows the survivors of a cluster that has lost its majority, and what a recovery would lose. It changes nothing ' +
     'without --accept-data-loss. With it, one survivor becomes the cluster and all others are replaced.',
   examples: ['demo', 'demo --accept-data-loss', 'demo --survivor demo-2 --accept-data-loss'],
   flags: [
-    { name: 'accept-data-loss', help: 'carry it out; this cannot be taken back' },
-    { name: 'survivor', value: 'MEMBER', help: 'instead of the one with most of the log' },
+    { name: 'accept-data-loss', help: 'perform the recovery; this cannot be undone' },
+    {
+      name: 'survivor',
+      value: 'MEMBER',
+      help: 'member to recover from (default: the most up-to-date)',
+    },
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
   ],
-  rights: 'to carry it out, patch raftclusters',
+  rights: 'to perform the recovery, patch raftclusters',
   run,
 }
 
@@ -60,7 +64,7 @@ async function run(invocation: Invocation): Promise<number> {
     acceptDataLoss: true,
     survivor: survivor ?? 'auto',
   })
-  output.remark(`\nRecovery ${requestId} is asked for.`)
+  output.remark(`\nRecovery ${requestId} was requested.`)
   if (timeoutMs === undefined) {
     if (format !== undefined) await output.data({ ...plan, recovery: { requestId } }, format)
     return EXIT_CLEAN
@@ -109,7 +113,7 @@ async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Pr
     const object = await orFailure(api.patch<KubeObject>(RAFT_CLUSTERS, name, patch))
     if (!isFailure(object)) return object
     if (object.kind === 'broken') {
-      const doubt = `the recovery may have been asked for: ${statusHint(api, shown)}`
+      const doubt = `the recovery may have been requested: ${statusHint(api, shown)}`
       throw new Failure('broken', `${object.message}; ${doubt}`)
     }
     if (object.kind !== 'conflict') throw object
@@ -117,7 +121,7 @@ async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Pr
   }
   throw new Failure(
     'conflict',
-    'the cluster has changed meanwhile, and nothing was asked for: look again',
+    'the cluster changed in the meantime, so no recovery was requested: run the command again',
   )
 }
 

@@ -21,24 +21,25 @@ export const REPORT: Command = {
   argument: '[NAME]',
   summary: 'Collect everything for a bug report, without secrets',
   description:
-    "Writes one .tar.gz with the cluster's objects, events, logs, member statuses and metrics, and the operator's logs. " +
-    'Secrets, passwords, tokens, keys and values are left out. What your rights do not allow is named, and left out too.',
+    "Writes one .tar.gz with the cluster's objects, events, logs, member statuses and metrics, and " +
+    "the operator's logs. Secrets, passwords, tokens, keys and values are left out. Anything that you " +
+    'lack permission to read is skipped and listed.',
   examples: ['demo', 'demo --file report.tar.gz --operator-namespace operators'],
   flags: [
     {
       name: 'file',
       short: 'f',
       value: 'FILE',
-      help: 'a new file; else one with the name and the time',
+      help: 'file to create (default: cluster name and time)',
     },
     {
       name: 'operator-namespace',
       value: 'NAME',
-      help: 'where the operator runs, if you may not search all',
+      help: "the operator's namespace, if you cannot list all",
     },
     OUTPUT_FLAG,
   ],
-  rights: `for a whole report also: the role view in both namespaces; ${MEMBER_RIGHTS}`,
+  rights: `for a complete report also: the role view in both namespaces; ${MEMBER_RIGHTS}`,
   run,
 }
 
@@ -80,7 +81,7 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   )
   if (missing.length > 0) {
     output.remark(
-      `warning: ${counted(missing.length, 'part')} could not be had, see missing.txt. The first: ${missing[0]}`,
+      `warning: ${counted(missing.length, 'part')} could not be collected, see missing.txt. The first: ${missing[0]}`,
     )
   }
   const format = flags.text('output')

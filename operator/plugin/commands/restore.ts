@@ -23,10 +23,10 @@ import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
 export const RESTORE: Command = {
   name: 'restore',
   argument: 'NEW_NAME',
-  summary: 'Make a new cluster from a backup or a point in time',
+  summary: 'Create a new cluster from a backup or a point in time',
   description:
-    'Makes a new RaftCluster that begins with the data of a backup or an archive, and waits until it is ready. ' +
-    'It gets the spec of the cluster that was backed up, if that exists. No cluster that exists is changed.',
+    'Creates a new RaftCluster from a backup or an archive, and waits until it is ready. It copies the ' +
+    'spec of the source cluster, if that still exists. Existing clusters are never changed.',
   examples: [
     'copy --latest demo',
     'copy --archive demo --to 2027-01-31T14:05:00Z',
@@ -36,19 +36,23 @@ export const RESTORE: Command = {
   ],
   flags: [
     { name: 'backup', value: 'NAME', help: 'from this RaftBackup' },
-    { name: 'latest', value: 'CLUSTER', help: 'from the newest good RaftBackup of this cluster' },
+    {
+      name: 'latest',
+      value: 'CLUSTER',
+      help: 'from the newest successful RaftBackup of this cluster',
+    },
     { name: 'from', value: 'FILE', help: 'from s3://BUCKET/KEY, pvc://CLAIM/PATH or a URL' },
-    { name: 'sha256', value: 'HEX', help: 'refuse a file with another checksum' },
+    { name: 'sha256', value: 'HEX', help: 'reject the file unless it has this checksum' },
     ...POINT_FLAGS,
     ...S3_FLAGS,
-    { name: 'like', value: 'CLUSTER', help: 'take the spec of this RaftCluster' },
+    { name: 'like', value: 'CLUSTER', help: 'copy the spec of this RaftCluster' },
     { name: 'replicas', value: 'COUNT', choices: ['1', '3', '5', '7', '9'], help: 'spec.replicas' },
     { name: 'version', value: 'VERSION', help: 'spec.version' },
     { name: 'storage-size', value: 'SIZE', help: 'spec.storage.size' },
     {
       name: 'dry-run',
       choices: ['true', 'false', 'server', 'client', 'none'],
-      help: 'have the API server check the RaftCluster, print it, and make nothing',
+      help: 'validate and print the RaftCluster without creating it',
     },
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
@@ -68,7 +72,7 @@ async function run(invocation: Invocation): Promise<number> {
   if ((await existing(api, name)) !== undefined) {
     throw new Failure(
       'refused',
-      `RaftCluster ${name} exists, and a restore makes a new one: give another name`,
+      `RaftCluster ${name} exists, and a restore creates a new one: give another name`,
     )
   }
   const model = await modelOf(api, flags, backup)
@@ -89,7 +93,7 @@ async function run(invocation: Invocation): Promise<number> {
   for (const remark of remarksOn(backup, model, api.nowMs())) output.remark(remark)
   const format = flags.text('output')
   if (isDryRun) {
-    output.remark('Dry run: nothing was made, and the file was not read.')
+    output.remark('Dry run: nothing was created, and the file was not read.')
     await output.data(manifest, format ?? 'yaml')
     return EXIT_CLEAN
   }
@@ -228,11 +232,11 @@ function remarksOn(
       `warning: the new cluster has the default spec, without TLS and spec.auth; for another ${cure}`,
     ]
   }
-  remarks.push(`With the spec of ${model.metadata.name}, but for its Services.`)
+  remarks.push(`With the spec of ${model.metadata.name}, except for its Services.`)
   const { tls } = clusterOf(model).spec
   if ((tls?.client ?? tls?.peer)?.source === 'Secret') {
     remarks.push(
-      'warning: unless the Secrets of spec.tls hold an authority, their certificates need the new names',
+      'warning: unless the Secrets of spec.tls hold a CA, their certificates need the new names',
     )
   }
   return remarks
@@ -251,5 +255,5 @@ function whyNotReady({ status }: RaftCluster): string {
   const ready = conditionOf(status.conditions, 'Ready')
   if (ready === undefined) return 'waiting for the operator'
   if (ready.status !== 'True') return `${ready.reason}: ${plain(ready.message)}`
-  return 'the operator has made an EMPTY cluster, because it is too old for restores: upgrade it, and delete this cluster'
+  return 'the operator has created an EMPTY cluster, because it is too old for restores: upgrade it, and delete this cluster'
 }

@@ -19,21 +19,31 @@ export const SHELL: Command = {
   argument: '[NAME]',
   summary: 'Read and change keys, at a prompt or from a script',
   description:
-    'Reads and changes keys with get, put, del, list, keys and watch: at a prompt, or from -c, -f or a pipe. ' +
-    'A script is checked whole before its first command, and stops at its first error.',
+    'Reads and changes keys with get, put, del, list, keys and watch: at a prompt, or from -c, -f or a ' +
+    'pipe. A script is validated before its first command runs, and stops at its first error.',
   examples: ['demo', "demo -c 'put greeting hello' -c 'get greeting'", 'demo -o json < script.txt'],
   flags: [
-    { name: 'command', short: 'c', value: 'LINE', help: 'run this and end; may be repeated' },
-    { name: 'file', short: 'f', value: 'FILE', help: 'run its lines and end; - is standard input' },
+    {
+      name: 'command',
+      short: 'c',
+      value: 'LINE',
+      help: 'run this command and exit; may be repeated',
+    },
+    {
+      name: 'file',
+      short: 'f',
+      value: 'FILE',
+      help: 'run this script and exit; - is standard input',
+    },
     { name: 'read-only', help: 'refuse put and del' },
-    { name: 'serializable', help: 'read what the member has: needs no leader, may be old' },
-    { name: 'member', value: 'MEMBER', help: 'ask this member alone' },
+    { name: 'serializable', help: 'read local state: needs no leader, but may be stale' },
+    { name: 'member', value: 'MEMBER', help: 'connect only to this member' },
     {
       name: 'output',
       short: 'o',
       value: 'FORMAT',
       choices: ['json'],
-      help: 'json: one object a line',
+      help: 'json: one object per line',
     },
     ...LOGIN_FLAGS,
   ],

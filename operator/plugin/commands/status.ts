@@ -13,16 +13,16 @@ import { screenOf } from '../status/screen.ts'
 export const STATUS: Command = {
   name: 'status',
   argument: '[NAME]',
-  summary: 'Show whether a cluster is well, and if not, what to do',
+  summary: "Show a cluster's health and how to fix problems",
   description:
-    'Shows whether a cluster is well, and if not, what to do. It ends with 0 when the cluster is well, busy or ' +
-    'hibernated, and with 3 when it needs attention.',
+    'Shows whether a cluster is healthy and, if not, what to do. It exits with 0 when the cluster is ' +
+    'healthy, busy or hibernated, and with 3 when it needs attention.',
   examples: ['demo', 'demo -n prod --verbose', 'demo -o json'],
   flags: [
-    { name: 'verbose', short: 'v', help: 'every problem whole, and every condition' },
+    { name: 'verbose', short: 'v', help: 'show every problem in full, and every condition' },
     OUTPUT_FLAG,
   ],
-  rights: `for figures of the members themselves also: ${MEMBER_RIGHTS}`,
+  rights: `to query the members directly, also: ${MEMBER_RIGHTS}`,
   run,
 }
 

@@ -13,12 +13,12 @@ import { plainText } from '../output.ts'
 export const TRANSFER_LEADER: Command = {
   name: 'transfer-leader',
   argument: '[NAME]',
-  summary: 'Make another member the leader',
+  summary: 'Transfer leadership to another member',
   description:
-    'Makes another member the leader, and ends once that is confirmed. Writes wait for a moment; none is lost.',
+    'Transfers leadership to another member, and exits once the new leader is confirmed. Writes pause briefly; none is lost.',
   examples: ['demo', 'demo --to demo-2'],
   flags: [
-    { name: 'to', value: 'MEMBER', help: 'name or ordinal; else the most caught-up voter' },
+    { name: 'to', value: 'MEMBER', help: 'name or ordinal (default: the most up-to-date voter)' },
     OUTPUT_FLAG,
     ...LOGIN_FLAGS,
   ],

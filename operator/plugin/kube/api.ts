@@ -61,7 +61,7 @@ export class KubeApi {
     const odd = parts.find((part) => !/^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$/.test(part))
     if (odd === undefined) return `/${parts.join('/')}`
     const accepted = 'lower-case letters, digits, "-" and "."'
-    throw new Failure('usage', `"${odd}" is no name in Kubernetes: names have ${accepted}`)
+    throw new Failure('usage', `"${odd}" is not a valid Kubernetes name: names have ${accepted}`)
   }
 
   get<T = KubeObject>(type: ResourceType, name: string): Promise<T> {
@@ -98,7 +98,7 @@ export class KubeApi {
   async json<T>(path: string, call: Call = {}): Promise<T> {
     const found = objectIn((await this.bytes(path, call)).toString())
     if (found !== undefined) return found as T
-    throw new Failure('refused', `the answer to ${path} is no JSON: is this an API server?`)
+    throw new Failure('refused', `the response to ${path} is not JSON: is this an API server?`)
   }
 
   async bytes(path: string, call: Call = {}): Promise<Buffer> {

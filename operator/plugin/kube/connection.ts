@@ -27,7 +27,11 @@ export interface Connection {
 export const KUBECTL_FLAGS: readonly Flag[] = [
   { name: 'namespace', short: 'n', value: 'NAME', help: 'namespace of the RaftCluster' },
   { name: 'context', value: 'NAME', help: 'context of the kubeconfig' },
-  { name: 'kubeconfig', value: 'FILE', help: 'instead of KUBECONFIG or ~/.kube/config' },
+  {
+    name: 'kubeconfig',
+    value: 'FILE',
+    help: 'file to use instead of KUBECONFIG or ~/.kube/config',
+  },
   { name: 'cluster', value: 'NAME', help: 'cluster of the kubeconfig' },
   { name: 'user', value: 'NAME', help: 'user of the kubeconfig' },
   { name: 'as', value: 'USER', help: 'user to impersonate' },
@@ -35,12 +39,16 @@ export const KUBECTL_FLAGS: readonly Flag[] = [
   { name: 'as-uid', value: 'UID', help: 'uid to impersonate' },
   { name: 'server', short: 's', value: 'URL', help: 'address of the API server' },
   { name: 'token', value: 'TOKEN', help: 'bearer token for the API server' },
-  { name: 'certificate-authority', value: 'FILE', help: 'authority of the API server' },
-  { name: 'client-certificate', value: 'FILE', help: 'certificate to show to the API server' },
-  { name: 'client-key', value: 'FILE', help: 'its key' },
+  { name: 'certificate-authority', value: 'FILE', help: 'CA certificate of the API server' },
+  { name: 'client-certificate', value: 'FILE', help: 'client certificate for the API server' },
+  { name: 'client-key', value: 'FILE', help: 'private key of the client certificate' },
   { name: 'tls-server-name', value: 'NAME', help: "name in the API server's certificate" },
   { name: 'insecure-skip-tls-verify', help: "do not check the API server's certificate" },
-  { name: 'request-timeout', value: 'TIME', help: 'for one request to the API server (60s)' },
+  {
+    name: 'request-timeout',
+    value: 'TIME',
+    help: 'timeout of one API server request (default: 60s)',
+  },
 ]
 
 export async function connect(flags: Flags, timeoutMs: number): Promise<Connection> {

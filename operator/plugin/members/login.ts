@@ -14,7 +14,11 @@ import type { KubeApi } from '../kube/api.ts'
 
 export const LOGIN_FLAGS: readonly Flag[] = [
   { name: 'login', value: 'USER', help: 'user of the RaftCluster, instead of root' },
-  { name: 'password-file', value: 'FILE', help: 'its password; or set RAFTBASE_PASSWORD' },
+  {
+    name: 'password-file',
+    value: 'FILE',
+    help: "file with the user's password; or set RAFTBASE_PASSWORD",
+  },
   { name: 'tls-secret', value: 'NAME', help: 'Secret with ca.crt, tls.crt and tls.key to use' },
 ]
 

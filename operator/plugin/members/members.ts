@@ -150,7 +150,7 @@ export class Members {
   async json<T>(answer: RestAnswer): Promise<T> {
     if (answer.status >= 300) throw await this.refusalOf(answer)
     const found = objectOf(answer)
-    if (found === undefined) throw new Failure('refused', 'the answer of the member is no JSON')
+    if (found === undefined) throw new Failure('refused', "the member's response is not JSON")
     return found as T
   }
 
@@ -225,7 +225,8 @@ export class Members {
 
 /** Words an error of the REST client. Any other error is returned as it is. */
 function failureOf(error: unknown, signal: AbortSignal | undefined): unknown {
-  if (signal?.aborted === true) return new Failure('broken', 'the connection broke (given up)')
+  if (signal?.aborted === true)
+    return new Failure('broken', 'the connection broke (request was aborted)')
   if (!(error instanceof RequestError)) return error
   const { kind, cause, message } = error
   if (kind === 'timeout') return new Failure('broken', 'the member is silent')

@@ -118,7 +118,7 @@ export class Session {
   /** Ends with an error that says where to go on: nothing is missed without a word. */
   async #watch({ key, number }: Statement, signal: AbortSignal): Promise<void> {
     let since = number
-    let why = 'the member has ended it'
+    let why = 'the member closed it'
     try {
       const path = `/v1/watch${queryOf({ prefix: key.toString(), since })}`
       for await (const { event, id, data } of this.#members.events(path, signal)) {
@@ -139,7 +139,7 @@ export class Session {
     this.#members.forget()
     throw new Failure(
       'broken',
-      `the watch has ended: ${why}; go on with: watch ${quoted(key)} ${since ?? ''}`,
+      `the watch has ended: ${why}; resume with: watch ${quoted(key)} ${since ?? ''}`,
     )
   }
 

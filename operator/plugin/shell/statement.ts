@@ -7,11 +7,11 @@ import { tableOf } from '../output.ts'
 import { quoted, wordsOf } from './words.ts'
 
 const VERBS = {
-  get: { takes: 'KEY [REVISION]', help: 'print a value, as it is or as it was' },
+  get: { takes: 'KEY [REVISION]', help: 'print a value, optionally at an earlier revision' },
   put: { takes: 'KEY VALUE', help: 'set a value' },
   del: { takes: 'KEY', help: 'delete one key' },
   list: { takes: '[PREFIX] [LIMIT]', help: 'print keys with their values' },
-  keys: { takes: '[PREFIX] [LIMIT]', help: 'print keys alone' },
+  keys: { takes: '[PREFIX] [LIMIT]', help: 'print keys without their values' },
   watch: { takes: '[PREFIX] [REVISION]', help: 'print changes from now on, or after a revision' },
   members: { takes: '', help: 'print the members and their roles' },
   help: { takes: '', help: 'print this; also \\?' },
@@ -60,9 +60,9 @@ export function statementOf(
   }
   const [key = Buffer.alloc(0), value = Buffer.alloc(0)] = words
   if (needed > 0 && key.length === 0)
-    throw new Failure('refused', 'KEY is empty: a key has a byte at least')
+    throw new Failure('refused', 'KEY is empty: a key needs at least one byte')
   if (needed === 0 && !isUtf8(key))
-    throw new Failure('refused', 'PREFIX is no UTF-8: give a shorter one')
+    throw new Failure('refused', 'PREFIX is not UTF-8: give a shorter one')
   const hasNumber = verb !== 'put' && words.length === 2
   if (hasNumber && !/^[1-9]\d{0,14}$/.test(value.toString())) {
     const name = names[1]!.slice(1, -1)

@@ -22,7 +22,7 @@ export function wordsOf(line: string): Buffer[] {
   while (rest !== '') {
     const [whole, single, double, bare] = WORD.exec(rest) ?? []
     if (whole === undefined) {
-      const cure = 'close it, and put a space behind it'
+      const cure = 'close it, and put a space after it'
       throw new Failure(
         'refused',
         `the quote of word ${words.length + 1} does not end there: ${cure}`,
@@ -59,7 +59,7 @@ function unescaped(text: string): Buffer {
     const character = ESCAPES[part.slice(1)]
     if (character !== undefined) return Buffer.from(character)
     const accepted = 'use \\n, \\r, \\t, \\", \\\\ or \\xFF, or single quotes'
-    throw new Failure('refused', `${part} means nothing in double quotes: ${accepted}`)
+    throw new Failure('refused', `${part} is not a valid escape in double quotes: ${accepted}`)
   })
   return Buffer.concat(parts)
 }

@@ -89,7 +89,7 @@ export function describeRecovery(
   const since =
     kept.lastServedAt === undefined ? '' : `, which last knew a leader at ${kept.lastServedAt}`
   const losses = [
-    `Every write behind index ${kept.index} of ${survivor}${since}. Nobody can tell how many were acknowledged.`,
+    `Every write after index ${kept.index} of ${survivor}${since}. Nobody can tell how many were acknowledged.`,
     ...(best.term > kept.term || best.index > kept.index
       ? [
           `${best.name} has more of the log (term ${best.term}, index ${best.index}): that is lost too.`,
@@ -98,12 +98,12 @@ export function describeRecovery(
     ...(others.length === 0
       ? []
       : [`The data of ${others.join(', ')}: they come back on blank volumes.`]),
-    'The history of all keys: watchers have to list anew.',
+    'The history of all keys: watchers have to list again.',
   ]
   const backup =
     lastBackup === undefined
       ? 'There is no backup to restore instead.'
-      : `The last backup, ${lastBackup.name}, is of ${lastBackup.completionTime} (revision ${lastBackup.revision}).`
+      : `The last backup, ${lastBackup.name}, is from ${lastBackup.completionTime} (revision ${lastBackup.revision}).`
   const advice = mayReturn
     ? 'No volume of a majority is known to be lost. If the missing members come back, nothing is lost: try that first.'
     : 'If you can bring back a lost volume, do that instead.'

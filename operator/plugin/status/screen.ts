@@ -11,7 +11,7 @@ import { survivorTable } from './recovery.ts'
 import type { Finding, Verdict } from './verdict.ts'
 
 const HEADLINES: Readonly<Record<Verdict, readonly [string, Style]>> = {
-  Well: ['is well', 'green'],
+  Well: ['is healthy', 'green'],
   Busy: ['is busy', 'cyan'],
   Hibernated: ['is hibernated', 'blue'],
   NeedsAttention: ['needs attention', 'yellow'],
@@ -127,8 +127,8 @@ function factsOf(
         : `${leader.name}, term ${leader.term}, for ${ago(leader.since)}`,
     Version: listOf([
       version ?? spec.version,
-      version !== undefined && version !== spec.version && `${spec.version} is asked for`,
-      rollbackVersion && `can go back to ${rollbackVersion}`,
+      version !== undefined && version !== spec.version && `${spec.version} is requested`,
+      rollbackVersion && `can roll back to ${rollbackVersion}`,
     ]),
     Image:
       spec.application &&
@@ -183,7 +183,7 @@ function securityOf(
     tls?.peer !== undefined && 'TLS between members',
     auth?.enabled === true && 'users',
     endsMs.length > 0 &&
-      (leftMs > 0 ? `certificates good for ${spanOf(leftMs)}` : 'a certificate has expired'),
+      (leftMs > 0 ? `certificates valid for ${spanOf(leftMs)}` : 'a certificate has expired'),
   ])
 }
 

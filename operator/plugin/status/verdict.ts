@@ -66,7 +66,7 @@ const OF_BACKUPS: readonly string[] = ['BackupHealthy', 'ArchiveHealthy']
 const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=raftbase-operator'
 
 export function whyUnconfirmed({ status }: RaftCluster, nowMs: number): string | undefined {
-  if (status.phase === undefined) return 'no operator has looked at this RaftCluster yet'
+  if (status.phase === undefined) return 'no operator has reconciled this RaftCluster yet'
   const ageMs = nowMs - Date.parse(status.checkedAt ?? '')
   return ageMs > CHECKED_AGE_MS_MAX
     ? `no operator has confirmed the status for ${spanOf(ageMs)}`
@@ -110,7 +110,7 @@ export function judge(seen: Seen): Judgement {
   const isServing = conditionOf(conditions, 'QuorumAvailable')?.status !== 'False'
   if (findings.length > 0) {
     const isDown = !isServing && phase !== 'Hibernated'
-    const summary = isDown ? 'it takes no writes' : marginOf(cluster)
+    const summary = isDown ? 'it accepts no writes' : marginOf(cluster)
     return { verdict: isDown ? 'NotServing' : 'NeedsAttention', summary, findings }
   }
   if (phase === 'Hibernated') return { verdict: 'Hibernated', summary: marginOf(cluster), findings }
@@ -120,7 +120,7 @@ export function judge(seen: Seen): Judgement {
   if (late.length > 0)
     return {
       verdict: 'NeedsAttention',
-      summary: 'the members know more than the status',
+      summary: 'the members report a problem that is not in the status yet',
       findings: late,
     }
   if (observedGeneration !== cluster.metadata.generation) {
@@ -153,7 +153,7 @@ function judgeUnready(seen: Seen, isUnderWay: boolean): Judgement {
   }
   const message = (isUnderWay ? operation?.message : undefined) ?? ready?.message ?? phase ?? ''
   const isDown = conditionOf(conditions, 'QuorumAvailable')?.status === 'False'
-  const summary = `${plain(message)}${isDown ? '; it takes no writes meanwhile' : ''}`
+  const summary = `${plain(message)}${isDown ? '; it accepts no writes meanwhile' : ''}`
   return { verdict: 'Busy', summary, findings: [] }
 }
 
@@ -176,7 +176,7 @@ function findingOf({ reason, message }: Condition, { advice, cluster }: Seen): F
 function lateFindingOf({ name, notReadyReason, alarms }: Status): Finding {
   const what =
     alarms.length > 0 ? `has the alarm ${alarms.join(', ')}` : `is not ready (${notReadyReason})`
-  const advice = 'The operator has not told this yet. Ask again in a few seconds.'
+  const advice = 'The operator has not reported this yet. Try again in a few seconds.'
   return { reason: 'MemberNotReady', message: `${name} says that it ${what}`, advice }
 }
 

@@ -85,7 +85,7 @@ function findingOf(
   }
   if (outcome !== undefined) return outcome
   if (schedules.length > 0 || backups.length > 0) {
-    return { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has ended yet' }
+    return { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has finished yet' }
   }
   const message = 'no RaftBackup and no RaftBackupSchedule names this cluster'
   return { status: 'Unknown', reason: 'NotConfigured', message }

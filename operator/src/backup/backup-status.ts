@@ -85,7 +85,7 @@ export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stor
     return { verdict: 'OOMKilled', message: `Job ${name} ran out of memory: ${cure}` }
   }
   const said = ending.text === '' ? '' : `: ${ending.text.slice(-500)}`
-  return { verdict: 'JobFailed', message: `Job ${name} ended with code ${ending.exitCode}${said}` }
+  return { verdict: 'JobFailed', message: `Job ${name} exited with code ${ending.exitCode}${said}` }
 }
 
 /** The command names its flags; users of the operator set fields. */

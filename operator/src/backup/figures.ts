@@ -51,7 +51,7 @@ function registerBackups(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_backup_health_info',
-      help: 'Always 1; the labels say how the backups of a cluster are, and why.',
+      help: 'Always 1; the labels give the backup health of a cluster and its reason.',
       labels: ['status', 'reason'],
     },
     ({ finding }) => [[[finding.status, finding.reason], 1]],
@@ -71,7 +71,7 @@ function registerBackups(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_last_backup_timestamp_seconds',
-      help: 'When the newest good backup completed.',
+      help: 'Completion time of the newest successful backup.',
       labels: ['verified'],
     },
     ({ lastBackup: last }) =>
@@ -80,7 +80,7 @@ function registerBackups(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_last_backup_size_bytes',
-      help: 'Of the newest good backup.',
+      help: 'Size of the newest successful backup.',
     },
     ({ lastBackup: last }) => (last ? [[[], last.sizeBytes]] : []),
   )
@@ -90,7 +90,7 @@ function registerSchedules(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_backup_schedule_info',
-      help: 'Always 1, of each schedule that is not paused.',
+      help: 'Always 1, for each schedule that is not paused.',
       labels: ['schedule'],
     },
     ({ schedules }) =>

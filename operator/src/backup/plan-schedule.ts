@@ -97,11 +97,11 @@ function courseOf(
     return { lastMs, finding: { status: 'False', reason: 'InvalidSchedule', message } }
   }
   if (spec.paused) {
-    const message = 'spec.paused is true: no backup is begun and none is deleted'
+    const message = 'spec.paused is true: no backups are started or deleted'
     return { lastMs, finding: { status: 'Unknown', reason: 'SchedulePaused', message } }
   }
   if (isHibernated(observed)) {
-    const message = `RaftCluster ${spec.clusterRef.name} has no pods: backups go on when it wakes`
+    const message = `RaftCluster ${spec.clusterRef.name} has no pods: backups resume when it wakes`
     const finding = { status: 'Unknown', reason: 'ClusterHibernated', message } as const
     return { lastMs, finding, afterMs: SLOW_POLL_MS }
   }
@@ -224,13 +224,15 @@ function findingOf(seen: {
     const message = `a backup has been due since ${timeText(lateSinceMs)}, and none has completed`
     return { status: 'False', reason: 'Overdue', message }
   }
-  return outcome ?? { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has ended yet' }
+  return (
+    outcome ?? { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has finished yet' }
+  )
 }
 
 /** While the cluster is gone its good backups are all that is left of it. */
 function expiries({ schedule, own }: Active, observed: Observed): Action[] {
   const retention = observed.cluster === undefined ? undefined : schedule.spec.retention
-  const message = `RaftBackupSchedule ${schedule.metadata.name} keeps it no longer`
+  const message = `it is past the retention of RaftBackupSchedule ${schedule.metadata.name}`
   const events = [{ type: 'Normal', reason: 'BackupExpired', message }] as const
   return expired(own, retention)
     .filter((backup) => !isRestoring(backup, observed))

@@ -203,7 +203,7 @@ function progress({ status }: RaftBackup, job: JobFacts): Verdict {
 
 function overdue({ spec, status }: RaftBackup): Verdict {
   const last = status.verdict === 'Running' ? 'raise it for a cluster of this size' : status.message
-  const message = `it did not end within spec.timeoutSeconds (${spec.timeoutSeconds}): ${last}`
+  const message = `it did not finish within spec.timeoutSeconds (${spec.timeoutSeconds}): ${last}`
   return { verdict: 'TimedOut', message }
 }
 
@@ -211,7 +211,7 @@ function overdue({ spec, status }: RaftBackup): Verdict {
 function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
   const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
   if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
-  const message = `Job ${job.name} has ended and left no result: take another backup`
+  const message = `Job ${job.name} finished without a result: take another backup`
   return failing(backup, { verdict: 'ResultLost', message }, nowMs)
 }
 

@@ -153,7 +153,10 @@ export class BackupReconciler implements Reconciler {
         if ('object' in action && isKubeError(error, 'forbidden', 'invalid', 'alreadyExists')) {
           const kind = action.type === 'createJob' ? 'Job' : 'RaftBackup'
           const { name } = action.object.metadata
-          refusals.set(refusalKey(kind, name), `${kind} ${name} cannot be made: ${saidBy(error)}`)
+          refusals.set(
+            refusalKey(kind, name),
+            `${kind} ${name} cannot be created: ${saidBy(error)}`,
+          )
         } else if ('object' in action || !isKubeError(error, 'conflict', 'notFound')) {
           failures.push(error)
         }

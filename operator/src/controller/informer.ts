@@ -218,7 +218,7 @@ export class Informer {
       }
     } catch (error) {
       if (!deadline.hasPassed) throw error
-      throw new KubeError('timeout', 'watch did not end in its time', { cause: error })
+      throw new KubeError('timeout', 'watch was not closed within its timeout', { cause: error })
     } finally {
       deadline.cancel()
     }

@@ -62,25 +62,25 @@ function codeOf(
 }
 
 const MESSAGES: Readonly<Record<KubeErrorCode, string>> = {
-  conflict: 'changed by somebody else',
+  conflict: 'the object was modified concurrently',
   alreadyExists: 'exists already',
   notFound: 'does not exist',
   forbidden: 'not allowed',
   unauthorized: 'credentials are not accepted: log in again, or renew the token',
   invalid: 'refused as invalid',
-  expired: 'position is too old',
-  throttled: 'asked to slow down',
+  expired: 'resourceVersion is too old',
+  throttled: 'rate limited by the API server',
   unavailable: 'API server failed',
   timeout: 'no answer in time',
-  aborted: 'given up',
-  notLeading: 'this process does not lead',
-  malformed: 'answer makes no sense',
+  aborted: 'request was aborted',
+  notLeading: 'this operator is not the leader',
+  malformed: 'response is malformed',
 }
 
 /** One object. */
 export function readObject(text: string): KubeObject {
   const content = parse(text)
-  if (!isKubeObject(content)) throw malformed('answer is not an object of the API')
+  if (!isKubeObject(content)) throw malformed('response is not an API object')
   return content
 }
 
@@ -89,7 +89,7 @@ export function readListPage(text: string, type: ResourceType): ListPage {
   const content = parse(text)
   const metadata = isRecord(content) ? content['metadata'] : undefined
   const items = isRecord(content) ? (content['items'] ?? []) : undefined
-  if (!isRecord(metadata) || !Array.isArray(items)) throw malformed('answer is not a list')
+  if (!isRecord(metadata) || !Array.isArray(items)) throw malformed('response is not a list')
   const resourceVersion = textOf(metadata['resourceVersion'])
   if (resourceVersion === undefined) throw malformed('list has no resourceVersion')
   const kind = { apiVersion: apiVersionOf(type), kind: type.kind }
@@ -114,7 +114,7 @@ export function readWatchEvent(line: string): WatchEvent {
     case 'ADDED':
     case 'MODIFIED':
     case 'DELETED': {
-      if (!isKubeObject(object)) throw malformed('watch event is about no object')
+      if (!isKubeObject(object)) throw malformed('watch event has an invalid object')
       return { type: EVENT_TYPES[type], object }
     }
     case 'BOOKMARK': {
@@ -137,7 +137,7 @@ function parse(text: string): unknown {
     return JSON.parse(text)
   } catch {
     // Nothing of it comes along: it may be a list of Secrets that broke off.
-    throw new KubeError('malformed', 'answer is not JSON: what answers may be no API server')
+    throw new KubeError('malformed', 'response is not JSON: the endpoint may not be an API server')
   }
 }
 

@@ -108,7 +108,8 @@ export class KubeClient implements KubeApi {
     const starting = new Deadline({ timers, timeoutMs: WATCH_START_MS, signal: options.signal })
     starting.signal.addEventListener('abort', onAbort, { once: true })
     try {
-      if (options.signal.aborted) throw new KubeError('aborted', 'given up before it was sent')
+      if (options.signal.aborted)
+        throw new KubeError('aborted', 'request was aborted before it was sent')
       const answer = await this.#open(
         { verb: 'watch', method: 'GET', url },
         { signal: ending.signal },
@@ -329,7 +330,8 @@ function isClosedConnection(error: unknown): boolean {
 
 /** What ended it: the caller, our deadline, or what went wrong. */
 function whyEnded(error: unknown, signal: AbortSignal | undefined, deadline: Deadline): unknown {
-  if (signal?.aborted === true) return new KubeError('aborted', 'given up', { cause: error })
+  if (signal?.aborted === true)
+    return new KubeError('aborted', 'request was aborted', { cause: error })
   const isConsequence = isKubeError(error, 'aborted', 'unavailable')
   if (deadline.hasPassed && isConsequence) {
     return new KubeError('timeout', 'no answer in time', { cause: error })

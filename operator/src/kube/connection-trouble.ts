@@ -15,7 +15,7 @@ export function troubleWith({ host, hostname, protocol }: URL, error: unknown): 
     case 'notYetValid':
       return `${refusal?.detail} (${host}): renew it, or set the clock`
     default:
-      return `${refusal?.detail} (${host}): name its authority in the kubeconfig (certificate-authority)`
+      return `${refusal?.detail} (${host}): name its CA in the kubeconfig (certificate-authority)`
   }
   const trouble = troubleOfDial(error)
   if (trouble !== undefined) return `${host}: ${trouble}`

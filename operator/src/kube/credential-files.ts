@@ -33,7 +33,7 @@ async function readToken(path: string): Promise<string> {
     if (token === '') throw new UnreadableFile('is empty')
     if (/[^!-~]/.test(token)) {
       throw new UnreadableFile(
-        'has a space, a line break or a sign that no token has: save the token alone, on one line',
+        'has a space, a line break or an invalid character: save the token alone, on one line',
       )
     }
     return token

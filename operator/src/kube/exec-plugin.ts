@@ -38,7 +38,7 @@ export function withExecInfo(exec: ExecOptions, cluster: Cluster & { execConfig?
 
 /** Explains a failed login. The program's standard output is never quoted: it may hold a token. */
 export function whyNoLogin(exec: ExecOptions, error: NodeJS.ErrnoException): string {
-  const program = `${exec.command}, the program to log in,`
+  const program = `${exec.command}, the credential plugin,`
   const { code } = error
   if (code === 'ENOENT') return `${program} is not found: install it, or correct exec.command`
   if (code === 'EACCES') return `${program} may not be run by this user: chmod +x it`
@@ -46,6 +46,6 @@ export function whyNoLogin(exec: ExecOptions, error: NodeJS.ErrnoException): str
   if (code === undefined && (error instanceof SyntaxError || error instanceof TypeError)) {
     return `${program} has to print an ExecCredential as JSON and nothing else: check exec.args`
   }
-  const silent = exec.terminal?.stderr ? 'failed' : 'failed without a word: run it by hand'
+  const silent = exec.terminal?.stderr ? 'failed' : 'failed without any output: run it by hand'
   return `${error.message.trim() || `${program} ${silent}`}\n${exec.installHint ?? ''}`.trim()
 }

@@ -18,7 +18,7 @@ import type {
 
 /** Throws when this process does not lead, by its own clock. */
 export function mustLead(leadership: { readonly isLeader: () => boolean }): void {
-  if (!leadership.isLeader()) throw new KubeError('notLeading', 'this process does not lead')
+  if (!leadership.isLeader()) throw new KubeError('notLeading', 'this operator is not the leader')
 }
 
 export class FencedApi implements KubeApi {

@@ -43,12 +43,12 @@ export class HttpConnections {
     const options = { method, headers: { ...headers, ...length }, agent, ...(isSecure ? tls : {}) }
     return new Promise((resolve, reject) => {
       if (signal.aborted) {
-        reject(new KubeError('aborted', 'given up before it was sent'))
+        reject(new KubeError('aborted', 'request was aborted before it was sent'))
         return
       }
       const sent = isSecure ? https.request(url, options) : http.request(url, options)
       const onAbort = () => {
-        const aborted = new KubeError('aborted', 'given up')
+        const aborted = new KubeError('aborted', 'request was aborted')
         sent.destroy(aborted)
         // A request that still waits for its proxy emits no error.
         reject(aborted)
@@ -76,7 +76,7 @@ export async function readBody(answer: HttpAnswer): Promise<string> {
     for await (const chunk of answer as AsyncIterable<Buffer>) {
       size += chunk.length
       if (size > ANSWER_BYTES_MAX) {
-        throw new KubeError('malformed', 'answer is too large', { details: { size } })
+        throw new KubeError('malformed', 'response is too large', { details: { size } })
       }
       chunks.push(chunk)
     }

@@ -53,9 +53,13 @@ const NO_CLUSTER = { name: 'none', server: '', skipTLSVerify: false }
 /** `root` is put before the path at which Kubernetes mounts the ServiceAccount. */
 export function loadServiceAccount(root = ''): Target {
   if (!process.env['KUBERNETES_SERVICE_HOST']) {
-    throw new KubeError('malformed', 'no kubeconfig is given, and this is no pod', {
-      details: { instead: 'name a kubeconfig with -kubeconfig FILE or KUBECONFIG' },
-    })
+    throw new KubeError(
+      'malformed',
+      'no kubeconfig is given, and the process is not running in a pod',
+      {
+        details: { instead: 'name a kubeconfig with -kubeconfig FILE or KUBECONFIG' },
+      },
+    )
   }
   const config = new KubeConfig()
   config.loadFromCluster(root)
@@ -164,7 +168,7 @@ function parse(text: string): Content {
   if (error) throw new UnreadableFile(whyNotYaml(text, (error.linePos?.[0].line ?? 1) - 1))
   const content: unknown = document?.toJS() ?? {}
   if (typeof content !== 'object' || content === null || Array.isArray(content)) {
-    throw new UnreadableFile('is no kubeconfig: that begins with "apiVersion: v1"')
+    throw new UnreadableFile('is not a kubeconfig, which begins with "apiVersion: v1"')
   }
   checkLists(content)
   return content
@@ -190,12 +194,14 @@ function whyNotYaml(text: string, line: number): string {
   const before = lines.slice(0, line + 1)
   const fence = before.findIndex((one) => one.trimStart().startsWith('```'))
   if (fence >= 0)
-    return `cannot be understood: line ${fence + 1} has \`\`\`, which is no YAML: remove it`
+    return `cannot be understood: line ${fence + 1} has \`\`\`, which is not YAML: remove it`
   const space = before.findIndex((one) => one.includes('\u00A0'))
   if (space >= 0) {
     return `cannot be understood: line ${space + 1} has a non-breaking space: type an ordinary one there`
   }
   const isTab = /^ *\t/.test(lines[line] ?? '')
-  const cure = isTab ? 'begins with a tab: put spaces there' : 'or the one before it is no YAML'
+  const cure = isTab
+    ? 'begins with a tab: put spaces there'
+    : 'or the one before it is not valid YAML'
   return `cannot be understood: line ${line + 1} ${cure}`
 }

@@ -113,5 +113,5 @@ export class RateLimit {
 }
 
 function aborted(): KubeError {
-  return new KubeError('aborted', 'given up before it was sent')
+  return new KubeError('aborted', 'request was aborted before it was sent')
 }

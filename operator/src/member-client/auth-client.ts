@@ -133,7 +133,7 @@ function answerOf({ type }: AuthRequest, { status, message, cause }: Reply): Aut
     if (UNKNOWN_STATUSES.has(status.code)) return { kind: 'unknown', detail }
     return { kind: 'refused', detail, ...defined({ reason: REFUSALS.get(detail) }) }
   }
-  if (message === undefined) return { kind: 'unknown', detail: 'its answer has no message' }
+  if (message === undefined) return { kind: 'unknown', detail: 'its response has no message' }
   if (type === 'status') {
     const { enabled, authRevision } = wire.decodeAuthStatusResponse(message)
     return { kind: 'done', isEnabled: enabled, revision: authRevision }

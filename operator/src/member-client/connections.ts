@@ -44,7 +44,7 @@ export function silenceOf(error: unknown): Extract<MemberAnswer, { kind: 'silent
   const { kind, cause } = RequestError.from(error, 'connecting')
   if (kind === 'timeout') return { kind: 'silent', reason: 'timeout', detail: 'no answer in time' }
   if (kind === 'tooLarge') {
-    return { kind: 'silent', reason: 'malformed', detail: 'its answer is too large' }
+    return { kind: 'silent', reason: 'malformed', detail: 'its response is too large' }
   }
   const code = codeOf(cause) ?? 'unknown'
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') {

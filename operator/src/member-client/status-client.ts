@@ -51,7 +51,7 @@ export class StatusClient implements MemberClient, ArchiverClient {
       if (problem !== undefined) return malformed(problem)
       return { kind: 'answered', report: content as ArchiveReport }
     } catch (error) {
-      return error instanceof SyntaxError ? malformed('its answer is not JSON') : silenceOf(error)
+      return error instanceof SyntaxError ? malformed('its response is not JSON') : silenceOf(error)
     }
   }
 
@@ -65,7 +65,7 @@ function readStatus(text: string): MemberAnswer {
   try {
     content = JSON.parse(text)
   } catch {
-    return malformed('its answer is not JSON')
+    return malformed('its response is not JSON')
   }
   const problem = problemOf(content, FIELDS)
   if (problem !== undefined) return malformed(problem)
@@ -169,9 +169,9 @@ const ARCHIVE_FIELDS: typeof FIELDS = {
 }
 
 function problemOf(content: unknown, fields: typeof FIELDS): string | undefined {
-  if (!isRecord(content)) return 'its answer is not an object'
+  if (!isRecord(content)) return 'its response is not an object'
   const wrong = Object.entries(fields).find(([field, check]) => !check(content[field]))
-  return wrong === undefined ? undefined : `its ${wrong[0]} makes no sense`
+  return wrong === undefined ? undefined : `its ${wrong[0]} is invalid`
 }
 
 function hasFields(item: object, fields: Readonly<Record<string, Check>>): boolean {

@@ -54,7 +54,7 @@ export function readGivenSecrets(secrets: readonly GivenSecret[], nowMs: number)
   }
   const [one, other] = authorities
   if (other !== undefined && one!.secret !== other.secret && kinds.every(isAuthority)) {
-    const problem = `it holds an authority, and so does ${other.secret}: name one of them for both`
+    const problem = `it holds a CA, and so does ${other.secret}: name one of them for both`
     return { authority: { secret: one!.secret, problem } }
   }
   return { authority: authorities.find(({ problem }) => problem !== undefined) ?? one! }
@@ -83,7 +83,7 @@ export function readGivenAuthority(
   const read = readTls(secret)
   if (read.pair === undefined) return { ...name, problem: read.problems.join('; ') }
   const { chain, keyPem } = read.pair
-  if (!chain[0].ca) return { ...name, problem: 'tls.crt is not the certificate of an authority' }
+  if (!chain[0].ca) return { ...name, problem: 'tls.crt is not a CA certificate' }
   const kind = createPrivateKey(keyPem).asymmetricKeyType
   if (kind !== 'ec' && kind !== 'rsa') {
     return { ...name, problem: 'the key is neither EC nor RSA' }
@@ -168,7 +168,7 @@ function trustsOf(certificates: readonly X509Certificate[]): readonly string[] {
 }
 
 function troubleOfTrust(ca: CredentialFile | undefined): readonly string[] {
-  if (ca === undefined) return ['ca.crt is missing, which says who signs certificates here']
+  if (ca === undefined) return ['ca.crt is missing: add the certificate of the issuing CA']
   const reason = whyWithout('certificate', ca)
   if (reason !== undefined) return [`ca.crt ${reason}`]
   const isTooLong = ca.certificates.length > AUTHORITIES_MAX
@@ -181,7 +181,7 @@ function troubleOf(
   { need, nowMs }: { readonly need: GivenNeed; readonly nowMs: number },
 ): string[] {
   const problems: string[] = []
-  if (certificate.ca) problems.push('tls.crt is the certificate of an authority, not of a member')
+  if (certificate.ca) problems.push('tls.crt is a CA certificate, not a member certificate')
   const [from, to] = [certificate.validFromDate, certificate.validToDate]
   if (to.getTime() <= nowMs) problems.push(`tls.crt expired on ${to.toISOString()}`)
   if (from.getTime() > nowMs) problems.push(`tls.crt is not valid before ${from.toISOString()}`)
@@ -196,7 +196,7 @@ function troubleOf(
     const { oid, name } = USAGES[usage]
     if (allowed?.includes(oid) !== false) continue
     const who = usage === 'server' ? 'servers' : need.use === 'peer' ? 'clients' : 'the operator'
-    problems.push(`tls.crt is not made for ${who} (extended key usage ${name})`)
+    problems.push(`tls.crt is not usable for ${who} (extended key usage ${name})`)
   }
   if (!maySignHandshakes(certificate)) {
     problems.push('tls.crt may not be used for signatures (key usage digitalSignature)')
@@ -226,7 +226,9 @@ function troubleOfChain(chain: {
   const last = [...reached].at(-1)!
   const issuer = last.issuer.replaceAll('\n', ', ')
   const what = trusted.some((anchor) => hasSigned(anchor, last)) ? 'a valid' : 'an'
-  return [`tls.crt does not lead to ${what} authority of ca.crt: nobody there is ${issuer}`]
+  return [
+    `tls.crt does not chain to ${what} issuer in ca.crt: add the current CA certificate of ${issuer}`,
+  ]
 }
 
 /** RFC 5280 4.2.1.3; a certificate without the extension may do everything. */

@@ -57,14 +57,14 @@ function faultOfUser(name: string, secret: KubeObject): string | undefined {
 function faultOfPassword(name: string, bytes: Buffer): string | undefined {
   const subject = `the password in Secret ${name}`
   if (!isUtf8(bytes) || bytes.includes(0)) {
-    return `${subject} is not UTF-8 text: use --from-literal, or encode it in base64 where it stands under data`
+    return `${subject} is not UTF-8 text: use --from-literal, or encode it in base64 if it is under data`
   }
   const text = bytes.toString('utf8')
   if (text.startsWith('\uFEFF')) {
     return `${subject} begins with a byte-order mark, which an editor has added: use --from-literal, or save the file without it`
   }
   if (/[\r\n]$/.test(text)) {
-    return `${subject} ends with a line end, as echo and editors add one: use --from-literal, or printf %s`
+    return `${subject} ends with a newline, as echo and editors add one: use --from-literal, or printf %s`
   }
   if (/[\r\n]/.test(text)) return `${subject} has several lines: keep the password alone`
   if (bytes.length <= PASSWORD_BYTES_MAX) return undefined

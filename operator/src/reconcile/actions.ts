@@ -304,7 +304,7 @@ export function describeAction(action: Action): string {
     case 'growClaim':
       return `enlarge volume claim ${action.name} to ${action.size}`
     case 'remember':
-      return `note on StatefulSet ${action.name} what only the status knows`
+      return `back up status fields in an annotation of StatefulSet ${action.name}`
     default:
       return unreachable(action)
   }
@@ -315,17 +315,17 @@ export function describeChange(change: MembershipChange): string {
     case 'add':
       return `add ${change.name} as a learner`
     case 'promote':
-      return `give ${change.names.join(' and ')} a vote`
+      return `promote ${change.names.join(' and ')}`
     case 'remove':
       return `remove ${change.name}`
     case 'replace':
-      return `put the new ${change.name} in the place of the old one`
+      return `replace the old ${change.name} with the new one`
     case 'finalize':
       return `raise the feature level to ${change.level}`
     case 'activate':
       return `activate version ${change.version} of machine ${change.name}`
     case 'transfer':
-      return `hand leadership to ${change.target}`
+      return `transfer leadership to ${change.target}`
     default:
       return unreachable(change)
   }
@@ -343,7 +343,7 @@ const RECORDED: Readonly<Record<RecordState, string>> = {
 function describeAuthChange(change: AuthChange): string {
   switch (change.type) {
     case 'putUser':
-      return `make user ${USER_NAMES[change.user]} with the role root`
+      return `create user ${USER_NAMES[change.user]} with the role root`
     case 'setRootPassword':
       return 'set the password of root'
     case 'deleteOperator':

@@ -109,19 +109,19 @@ function reverted(
   const changed = found.filter(({ path }) => !left.some((other) => other.path === path))
   if (changed.length === 0) return []
   const { name, namespace } = object.metadata
-  const set = `${title} ${name} had been changed, and was set back: ${describeDifferences(changed)}`
+  const set = `${title} ${name} was modified and has been reverted: ${describeDifferences(changed)}`
   const command = `kubectl get ${resource.resource} ${name} -n ${namespace} -o yaml --show-managed-fields`
   const again =
-    `${set}. It is changed again each time, and is left like that for five minutes: ` +
-    `find out who does it (${command}), and end that`
+    `${set}. It keeps being modified, so the operator leaves it for five minutes: find the writer ` +
+    `(${command}) and stop it`
   const base = { type: 'Warning', reason: 'DriftReverted', action: 'Apply' } as const
   return [{ ...base, message: isLast ? again : set, occasion: isLast ? `${title} again` : title }]
 }
 
 function overridden({ title, object }: Apply, left: readonly Difference[]): PlannedEvent {
   const message =
-    `${title} ${object.metadata.name} is stored otherwise than it was written: ${describeDifferences(left)}. ` +
-    'An admission policy or webhook of this Kubernetes cluster changes it; nothing waits for it'
+    `${title} ${object.metadata.name} differs from what the operator wrote: ` +
+    `${describeDifferences(left)}. An admission policy or webhook mutates it; this blocks nothing`
   const base = { type: 'Warning', reason: 'FieldsOverridden', action: 'Apply' } as const
   return { ...base, message, occasion: title }
 }

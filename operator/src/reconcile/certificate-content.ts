@@ -92,13 +92,13 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
     return { data: newAuthority(whose, nowMs, given), annotations }
   }
   if (order.kind === 'givenLeaf' || order.kind === 'givenTrust') {
-    if (given === undefined) throw new KubeError('conflict', 'the given certificate is gone')
+    if (given === undefined) throw new KubeError('conflict', 'the provided certificate is missing')
     const leaf = order.kind === 'givenLeaf' ? leafOf(given) : {}
     const annotations = { ...since, ...markOf(order.given.secret) }
     return { data: { ...leaf, ...givenTrustOf(given, beside) }, annotations }
   }
   if (authority === undefined || readAuthority(authority) === undefined) {
-    throw new KubeError('conflict', 'the authority of the cluster is gone')
+    throw new KubeError('conflict', "the cluster's CA is missing")
   }
   switch (order.kind) {
     case 'nextAuthority': {
@@ -136,19 +136,19 @@ const UNMARKED = { [TAKEN_FROM_ANNOTATION]: null } as const
 export function eventsOf({ order, secret, why, over }: CertificateAction): readonly PlannedEvent[] {
   const base = { type: 'Normal', action: 'WriteCertificate' } as const
   if ((order.kind === 'leaf' || order.kind === 'redateAuthority') && over !== undefined) {
-    const message = `the certificate in Secret ${secret} was made anew: ${why}`
+    const message = `the certificate in Secret ${secret} was reissued: ${why}`
     return [{ ...base, reason: 'CertificateRenewed', message, occasion: secret }]
   }
   if (order.kind === 'givenLeaf' && over !== undefined) {
-    const message = `Secret ${secret} has another certificate: ${why}`
+    const message = `Secret ${secret} has a new certificate: ${why}`
     return [{ ...base, reason: 'CertificateRenewed', message, occasion: secret }]
   }
   if (order.kind === 'nextAuthority') {
-    const message = `another authority, because ${why}: it becomes trusted beside the one before`
+    const message = `rotating the CA because ${why}: both the old and the new CA are trusted for now`
     return [{ ...base, reason: 'CARotationStarted', message }]
   }
   if (order.kind === 'forgetPrevious') {
-    const message = 'the new authority alone is trusted from now on'
+    const message = 'only the new CA is trusted from now on'
     return [{ ...base, reason: 'CARotated', message }]
   }
   return []

@@ -28,7 +28,7 @@ export async function lookAtRequest(
     // Absent is the object or its kind: only a list tells which.
     if (live === undefined) await api.list(CERTIFICATES, { namespace, limit: 1, signal })
     if (live !== undefined && !belongsTo(live, cluster.metadata)) {
-      const problem = `Certificate ${requestName(name)} belongs to somebody else`
+      const problem = `Certificate ${requestName(name)} does not belong to this RaftCluster`
       return { problem, isBlocked: true }
     }
     const problem = await troubleOf(cluster, live, look)
@@ -42,7 +42,7 @@ export async function lookAtRequest(
     }
     if (!isKubeError(error, 'forbidden')) throw error
     const problem =
-      "the operator may not use cert-manager: rbac.certManager of the operator's chart"
+      "the operator may not use cert-manager: set rbac.certManager in the operator's chart"
     return { problem, isBlocked: true }
   }
 }
@@ -81,7 +81,7 @@ async function troubleOf(
   const issuer = await issuerTrouble(cluster, look)
   if (issuer !== undefined) return issuer
   if (live === undefined) return undefined
-  const said = readinessOf(live)?.message ?? 'cert-manager has not looked at it yet'
+  const said = readinessOf(live)?.message ?? 'cert-manager has not processed it yet'
   return `Certificate ${live.metadata.name} is not ready: ${said}`
 }
 
@@ -97,7 +97,7 @@ async function issuerTrouble(
     if (issuer === undefined) return `there is no ${kind} ${name}`
     const ready = readinessOf(issuer)
     if (ready?.status === 'True') return undefined
-    return `${kind} ${name} is not ready: ${ready?.message ?? 'nobody has looked at it yet'}`
+    return `${kind} ${name} is not ready: ${ready?.message ?? 'it has no status yet'}`
   } catch (error) {
     // An operator of some namespaces may not look at what is in none: the Certificate says enough.
     if (isKubeError(error, 'forbidden')) return undefined

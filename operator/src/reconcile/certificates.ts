@@ -126,7 +126,7 @@ export class Certificates {
     )
     const found = { cluster, authority, given, basis, nowMs: clock.wallMs() }
     if (isOutdated(action, found)) {
-      throw new KubeError('conflict', 'the certificates are others by now')
+      throw new KubeError('conflict', 'the certificates have changed in the meantime')
     }
     const written = contentOf(action, found)
     if (action.over === undefined) await this.#create(action.secret, written, { cluster, signal })

@@ -48,7 +48,7 @@ async function addUnused(
 }
 
 function eventOf({ change, leader }: Change): PlannedEvent {
-  const message = `${leader} was asked to ${describeChange(change)}, and did`
+  const message = `${leader} completed the request to ${describeChange(change)}`
   const base = { type: 'Normal', action: 'ChangeMembership', message } as const
   switch (change.type) {
     case 'add':

@@ -109,7 +109,7 @@ async function create(
     await api.create(resource, object, { signal })
   } catch (error) {
     if (!isKubeError(error, 'notFound')) throw error
-    const serverMessage = `the API server does not know ${resource.kind}: install the definitions of this release`
+    const serverMessage = `the API server does not know ${resource.kind}: install the CRDs of this release`
     throw new KubeError('invalid', 'the kind is not installed', { serverMessage })
   }
 }

@@ -113,7 +113,10 @@ function answerOf(pod: PodFacts, answer: MemberAnswer): Answer {
     if (answer.status.name === pod.name) {
       return { kind: 'answered', report: reportOf(answer.status) }
     }
-    return { kind: 'gone', silence: `at its address ${answer.status.name} answers` }
+    return {
+      kind: 'gone',
+      silence: `another member, ${answer.status.name}, responds at its address`,
+    }
   }
   const isGone = answer.reason === 'refused' || answer.reason === 'failed'
   return { kind: isGone ? 'gone' : 'silent', silence: SILENCES[answer.reason](answer.detail) }

@@ -207,7 +207,7 @@ function exitText(state: RawState | undefined): string | undefined {
   const last = thrown ?? lines.at(-1)
   const how = state.reason === undefined || state.reason === 'Error' ? '' : ` (${state.reason})`
   const why = last === undefined || last === '' ? '' : `: ${lastWords(last)}`
-  return `it ended with exit code ${state.exitCode ?? '?'}${how}${why}`
+  return `it exited with code ${state.exitCode ?? '?'}${how}${why}`
 }
 
 /** A member says in JSON why it ends (lib/termination-message.ts); anything else is the last line of a log. */
@@ -218,7 +218,7 @@ function lastWords(line: string): string {
     const more = Object.entries(details ?? {}).map(
       ([key, value]) => `${key} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
     )
-    return `${[detail ?? 'it says no more', ...more].join(', ')} (${code})`
+    return `${[detail ?? 'no details are available', ...more].join(', ')} (${code})`
   } catch {
     // No JSON, or cut off.
     return line

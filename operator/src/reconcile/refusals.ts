@@ -45,7 +45,7 @@ function hintFor(action: Action, error: KubeError, said: string): string | undef
     return 'the webhook does not answer: have it repaired, or its configuration deleted'
   }
   if (isKubeError(error, 'forbidden') && /cannot \w+ resource/.test(said)) {
-    return 'the operator lacks this right: install its chart again, with the rbac values that the spec needs'
+    return 'the operator lacks this permission: install its chart again, with the rbac values that the spec needs'
   }
   if (/exceeded quota/.test(said)) {
     return 'raise the ResourceQuota of the namespace, or ask for less in spec.resources or spec.storage'
@@ -70,5 +70,5 @@ function immutableHint(action: Action): string {
   const isAuthority = action.type === 'writeCertificate' && action.secret.endsWith('-ca')
   return isAuthority
     ? 'it is marked immutable: put a copy without that mark in its place'
-    : 'it is marked immutable: delete it, and it is made anew'
+    : 'it is marked immutable: delete it, and the operator recreates it'
 }

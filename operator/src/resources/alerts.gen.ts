@@ -27,8 +27,8 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "severity": "warning"
         },
         "annotations": {
-          "summary": "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} survives no further failure",
-          "description": "As many voters are healthy as a majority needs, and no more. The next loss stops writes.",
+          "summary": "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot tolerate another failure",
+          "description": "Only a bare majority of the voters is healthy. One more failure stops writes.",
           "runbook_url": "docs/alerts.md#raftbasequorummarginzero"
         }
       },
@@ -40,7 +40,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "severity": "warning"
         },
         "annotations": {
-          "summary": "A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} takes no part",
+          "summary": "A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is not participating",
           "description": "For five minutes a member has not answered, or is parked. `kubectl describe raftclusters -A` says which and why.",
           "runbook_url": "docs/alerts.md#raftbasememberdown"
         }
@@ -66,7 +66,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "severity": "warning"
         },
         "annotations": {
-          "summary": "An operation on RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not get on",
+          "summary": "An operation on RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is stalled",
           "description": "One step takes longer than its deadline. The condition Progressing says which and why.",
           "runbook_url": "docs/alerts.md#raftbaseoperationstalled"
         }
@@ -80,7 +80,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "Certificates of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot be renewed",
-          "description": "What is in force goes on until it expires. The condition TLSReady says what is in the way.",
+          "description": "The current certificates work until they expire. The condition TLSReady names the cause.",
           "runbook_url": "docs/alerts.md#raftbasecertificatesnotrenewed"
         }
       },
@@ -93,7 +93,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is about to expire",
-          "description": "Less than a tenth of its life is left. Connections cannot be opened any more once it is over.",
+          "description": "Less than a tenth of its lifetime is left. New connections fail once it expires.",
           "runbook_url": "docs/alerts.md#raftbaseclustercertificateexpiring"
         }
       },
@@ -106,7 +106,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "The newest backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has failed",
-          "description": "The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the cure.",
+          "description": "The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the remedy.",
           "runbook_url": "docs/alerts.md#raftbasebackupfailed"
         }
       },
@@ -119,7 +119,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "A scheduled backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late",
-          "description": "A run was missed, or has not completed in its time. `kubectl get raftbackups -A` says what it waits for.",
+          "description": "A run was missed, or has not completed in time. `kubectl get raftbackups -A` says what it waits for.",
           "runbook_url": "docs/alerts.md#raftbasebackuplate"
         }
       },
@@ -176,7 +176,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }} changes its leader often",
-          "description": "{{ $value | humanize }} times in ten minutes. Disks, CPU or links are too slow for its timeouts.",
+          "description": "The leader changed {{ $value | humanize }} times in ten minutes. Disks, CPU or network are too slow for its timeouts.",
           "runbook_url": "docs/alerts.md#raftbaseleaderflapping"
         }
       },
@@ -189,7 +189,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "No member of RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }} knows a leader",
-          "description": "As the members themselves say, whatever the operator sees. Writes have stopped.",
+          "description": "The members' own metrics report no leader. Writes have stopped.",
           "runbook_url": "docs/alerts.md#raftbasenoleader"
         }
       },
@@ -201,7 +201,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "severity": "critical"
         },
         "annotations": {
-          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state than its peers",
+          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} has diverged from its peers",
           "description": "A member in the minority has stopped serving. Without a majority, writes have stopped.",
           "runbook_url": "docs/alerts.md#raftbasestatediverged"
         }
@@ -214,8 +214,8 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "severity": "critical"
         },
         "annotations": {
-          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} refuses writes for want of space",
-          "description": "Its disk is full, or the state has reached its quota. Reads go on.",
+          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} rejects writes for lack of space",
+          "description": "Its disk is full, or the state has reached its quota. Reads still work.",
           "runbook_url": "docs/alerts.md#raftbasenospace"
         }
       },
@@ -228,7 +228,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "The volume or the quota of member {{ $labels.namespace }}/{{ $labels.pod }} is nearly used up",
-          "description": "{{ $value | humanizePercentage }} of it is left. At the end writes are refused.",
+          "description": "{{ $value | humanizePercentage }} of it is left. Writes are rejected when it runs out.",
           "runbook_url": "docs/alerts.md#raftbasestoragenearfull"
         }
       },
@@ -241,7 +241,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         },
         "annotations": {
           "summary": "The disk of member {{ $labels.namespace }}/{{ $labels.pod }} is slow",
-          "description": "One flush in a hundred takes more than {{ $value | humanizeDuration }}.",
+          "description": "The 99th percentile of fsync latency is {{ $value | humanizeDuration }}.",
           "runbook_url": "docs/alerts.md#raftbasediskfsyncslow"
         }
       },

@@ -50,7 +50,7 @@ test('each command of the plugin does its work through the API server', async ()
     { what: 'status to say well', timeoutMs: 60_000 },
     async () => {
       const ran = await plugin.run(`status ${IN}`)
-      return ran.stdout.includes(' is well: ') ? ran : { notYet: ran }
+      return ran.stdout.includes(' is healthy: ') ? ran : { notYet: ran }
     },
   )
   console.info(screen)

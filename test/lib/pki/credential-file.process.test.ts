@@ -94,7 +94,7 @@ describe('what is damaged is named, and never left out in silence', () => {
     ],
     ['characters of something else', BOTH.replace('MII', 'M…I'), /damaged part/],
     ['long dashes', lines(first.certificate, ' ').replaceAll('-----', '—'), /five hyphens/],
-    ['DER that was cut', new X509Certificate(own.certificate).raw.subarray(0, 200), /cut short/],
+    ['DER that was cut', new X509Certificate(own.certificate).raw.subarray(0, 200), /truncated/],
   ])('%s', (_, file, reason) => {
     expect(read(file).reasons).toEqual([expect.stringMatching(reason)])
   })

@@ -94,16 +94,14 @@ test('what others will not believe is said by file, with dates and what to do', 
   const sound = { ...pairFiles(own), crl: revocationList(ca, []) }
   expect(weak(sound)).toEqual([])
   expect(weak(sound, Date.now() + 25 * HOUR_MS)).toEqual([
-    expect.stringMatching(
-      /^tls.crt expired on .*Z \(it is .*Z here\): put a new one in its place$/,
-    ),
-    expect.stringMatching(/^ca.crt has the authority CN=test authority, which expired on /),
+    expect.stringMatching(/^tls.crt expired on .*Z \(it is .*Z here\): renew it$/),
+    expect.stringMatching(/^ca.crt has the CA CN=test authority, which expired on /),
     expect.stringMatching(/^crl was to be replaced by /),
   ])
   const [early] = weak(sound, Date.now() - 2 * HOUR_MS)
   expect(early).toMatch(/^tls.crt is not valid before .*: set the clock of this machine, or wait$/)
   expect(weak(pairFiles(leaf(ca, { usages: ['server'] })))).toEqual([
-    expect.stringContaining('tls.crt is not made for clientAuth'),
+    expect.stringContaining('tls.crt is not valid for clientAuth'),
   ])
   expect(weak(pairFiles(leaf(authority('other'))))).toEqual([
     expect.stringContaining('the authority CN=other, which is not in ca.crt'),

@@ -132,5 +132,5 @@ test('a base that is damaged or cut short throws, and closing interrupts the sea
     }),
   )
   await expect(taking).rejects.toMatchObject({ code: 'INTERRUPTED' })
-  expect(reasons).toEqual([expect.stringMatching(/checksum|validate/), 'snapshot is cut short'])
+  expect(reasons).toEqual([expect.stringMatching(/checksum|validate/), 'snapshot is truncated'])
 })

@@ -46,7 +46,7 @@ test.each<[string, (bytes: Buffer) => Buffer | string, string, string]>([
     'BACKUP_DAMAGED',
     'digest differs',
   ],
-  ['that is cut short', (bytes) => bytes.subarray(0, -1), 'BACKUP_DAMAGED', 'cut short'],
+  ['that is cut short', (bytes) => bytes.subarray(0, -1), 'BACKUP_DAMAGED', 'truncated'],
   ['that is empty', () => '', 'BACKUP_DAMAGED', 'is empty'],
   ['that is compressed', (bytes) => gzipSync(bytes), 'BACKUP_DAMAGED', 'gunzip'],
   ['that is a page', () => '<html>Please sign in</html>', 'BACKUP_DAMAGED', 'Please sign in'],

@@ -60,7 +60,7 @@ test('a file of somebody else is neither replaced nor deleted', async () => {
   writeFileSync(file, snapshot.bytes)
   expect(await take()).toMatchObject(refused('BACKUP_EXISTS'))
   const deleted = await backup('delete', file, `--id=${ID}`, `--sha256=${snapshot.sha256}`)
-  expect(deleted).toMatchObject(refused('BACKUP_FOREIGN', 'has no mark'))
+  expect(deleted).toMatchObject(refused('BACKUP_FOREIGN', 'is not marked as'))
   expect(beside()).toEqual(['b.snap'])
 })
 
@@ -166,17 +166,17 @@ test.skipIf(!canMountSmallDisks())('a full volume is named as such', async () =>
 
 test.each([
   [['take', 'FILE'], '-id: is missing'],
-  [['take', 'FILE', '--id=../../x/y'], 'is no id'],
+  [['take', 'FILE', '--id=../../x/y'], 'is not a valid id'],
   [['take', 's3://bucket', `--id=${ID}`], 'names only a bucket'],
   [['take', 's3://bucket/a//b', `--id=${ID}`], 'has an empty part'],
-  [['take', 's3://bucket/daily/', `--id=${ID}`], 'names a folder'],
+  [['take', 's3://bucket/daily/', `--id=${ID}`], 'names a directory'],
   [['take', 'gs://bucket/a', `--id=${ID}`], 'begins with gs://'],
   [['take', 'http://127.0.0.1/a?token=hidden', `--id=${ID}`], 'can only be read'],
   [['take', 'FILE', `--id=${ID}`, '--s3-encryption=AES256'], 'cannot encrypt a file'],
   [['take', 'FILE', `--id=${ID}`, '--s3-kms-key-id=k'], 'needs -s3-encryption aws:kms'],
   [['verify'], 'RAFTBASE_BACKUP_LOCATION is not set'],
-  [['verify', 'FILE', '--sha256=abc'], 'is no SHA-256'],
-  [['verify', 'FILE', '--s3-endpoint=ftp://127.0.0.1'], 'is no http or https address'],
+  [['verify', 'FILE', '--sha256=abc'], 'is not a SHA-256 checksum'],
+  [['verify', 'FILE', '--s3-endpoint=ftp://127.0.0.1'], 'is not an http or https address'],
 ])('%j is a malformed command line: %s', async (argv, reason) => {
   const outcome = await backup(...argv.map((word) => (word === 'FILE' ? file : word)))
   expect(outcome).toMatchObject({ ...refused('CONFIG_INVALID', reason), exitCode: 2 })

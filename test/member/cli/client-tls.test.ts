@@ -55,16 +55,16 @@ test.each([
   [
     leaf(ca, time(-2 * HOUR_MS)),
     'ca',
-    /has expired by the clock of this machine \(2.*set the clock/,
+    /has expired by the clock of this machine \(2.*correct the clock/,
   ],
   [
     leaf(ca, time(HOUR_MS)),
     'ca',
-    /is not valid yet by the clock of this machine \(2.*set the clock/,
+    /is not valid yet by the clock of this machine \(2.*correct this clock/,
   ],
   [leaf(ca, { hosts: ['db.example'] }), 'ca', /is for DNS:db.example, not for 127.0.0.1: use an/],
-  [leaf(ca, { usages: ['client'] }), 'ca', /is not made for servers \(extended key usage/],
-  [own, 'other', /not signed by an authority in the file of -cacert: name the file/],
+  [leaf(ca, { usages: ['client'] }), 'ca', /is not valid for servers \(extended key usage/],
+  [own, 'other', /not signed by a CA in the file of -cacert: add the issuing CA/],
   // Let in: what answers is no member.
   [own, 'both', /does not answer as a member does/],
 ])('a certificate of the member that is wrong is explained (%#)', async (pair, trusted, said) => {
@@ -75,7 +75,7 @@ test.each([
 
 test('an authority that nobody named is asked for', async () => {
   expect(await statusOf(secure(own), 'https')).toContain(
-    'name the file of the one that has signed it (-cacert)',
+    "pass the issuing CA's certificate with -cacert",
   )
 })
 
@@ -86,7 +86,10 @@ test('http where https is spoken, and the reverse, is said with the other URL', 
 
 test('a file that never ends is refused, and not read to the end', async () => {
   const { code, stderr } = await command('status', '--cacert=/dev/zero')
-  expect([code, stderr]).toEqual([2, expect.stringContaining('-cacert: is too large to be what')])
+  expect([code, stderr]).toEqual([
+    2,
+    expect.stringContaining('-cacert: is too large for this kind of file'),
+  ])
 })
 
 test.each([
@@ -94,7 +97,7 @@ test.each([
   [['--cacert=own.key'], ['-cacert: has a private key, but no certificate']],
   [
     ['--cert=own.key', '--key=own.crt'],
-    ['-cert: has the key, and the other one the certificate: exchange the two'],
+    ['-cert: has the key, and the other file has the certificate: swap the two'],
   ],
   [['--cert=own.crt', '--key=other.key'], ['-key: is not the key of ']],
   [['--cert=own.crt'], ['-cert: needs -key as well']],

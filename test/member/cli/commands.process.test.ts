@@ -79,12 +79,12 @@ describe('a malformed command line ends with 2 and one line', () => {
     [['snapshot', 'status'], 'raftbase snapshot: "status" is not a command; did you mean verify?'],
     [
       ['snapshot', 'save', '/backup/$(date +%F).snap'],
-      'raftbase snapshot save: FILE: has $(date +%F), which nothing has replaced: write the path itself (given "/backup/$(date +%F).snap")',
+      'raftbase snapshot save: FILE: has $(date +%F), which was not expanded: write the path itself (given "/backup/$(date +%F).snap")',
     ],
     [['snapshot', 'verify', ''], 'raftbase snapshot verify: FILE: is empty (given "")'],
     [
       ['status', '--cacert=~/ca.crt'],
-      'raftbase status: -cacert: has ~, which only a shell replaces: write the path itself (given "~/ca.crt"); accepted: a PEM file',
+      'raftbase status: -cacert: has ~, which only a shell expands: write the path itself (given "~/ca.crt"); accepted: a PEM file',
     ],
     [['help', 'membr'], 'raftbase: "membr" is not a command; did you mean member?'],
     [['member', 'remove'], 'raftbase member remove: MEMBER: is missing'],
@@ -109,7 +109,7 @@ describe('a malformed command line ends with 2 and one line', () => {
     ],
     [
       ['completion', 'tcsh'],
-      'raftbase completion: SHELL: is not one of them (given "tcsh"); accepted: bash, zsh, fish',
+      'raftbase completion: SHELL: is not an accepted value (given "tcsh"); accepted: bash, zsh, fish',
     ],
     [['version', 'x'], 'raftbase version: "x": is one argument too many'],
     [['-nmae', 'n1'], 'raftbase: -nmae: flag provided but not defined; did you mean -name?'],
@@ -120,7 +120,7 @@ describe('a malformed command line ends with 2 and one line', () => {
     [['-name'], 'raftbase: -name: flag needs an argument'],
     [
       ['--endpoints', 'http://a:1', 'endpoint', 'health'],
-      'raftbase: -endpoints: is a flag of commands, which stand before it: see raftbase --help',
+      'raftbase: -endpoints: is a flag of a command, so put the command first: see raftbase --help',
     ],
     [
       ['txn'],
@@ -128,7 +128,7 @@ describe('a malformed command line ends with 2 and one line', () => {
     ],
     [
       ['--endpoints', 'http://a:1', 'member', 'list'],
-      'raftbase: "member": is a command, and commands stand before their flags: raftbase member …',
+      'raftbase: "member": is a command, and commands come before their flags: raftbase member …',
     ],
     [
       ['dev', '--members', '4'],
@@ -233,7 +233,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
       null,
       `${gone.url}: connection refused`,
       `${first.url} belongs to another member`,
-      'has not told its API address',
+      'has not published its API address',
     ])
   })
 
@@ -315,7 +315,7 @@ test('a working directory that was removed is told in one line', async () => {
   expect(ended).toEqual({
     code: 1,
     stdout: '',
-    stderr: expect.stringMatching(/^raftbase: the directory in which .* was removed: .*\n$/),
+    stderr: expect.stringMatching(/^raftbase: the working directory .* was removed: .*\n$/),
   })
 })
 

@@ -162,7 +162,7 @@ test('with --tls everything is encrypted, and it shows how to connect', async ()
   expect(answer.stdout.match(/ ok /g)).toHaveLength(3)
   const refused = await run('status', `--endpoints=${url}`, `--cacert=${ca}`)
   expect(refused).toMatchObject({ code: 1, stdout: '' })
-  expect(refused.stderr).toContain('a client certificate is required and none was shown')
+  expect(refused.stderr).toContain('a client certificate is required and none was presented')
   dev.child.kill('SIGINT')
   expect(await dev.ended).toBe(0)
 })
@@ -174,7 +174,7 @@ test('when the leader is killed it says so, and shows the new one in a new table
   const table = await dev.table(2)
   expect(table[first]).toBe('down')
   expect(Object.values(table).toSorted()).toEqual(['down', 'follower', 'leader'])
-  expect(dev.stderr).toContain(`${first}  ended by itself (signal SIGKILL)`)
+  expect(dev.stderr).toContain(`${first}  exited unexpectedly (signal SIGKILL)`)
   dev.child.kill('SIGTERM')
   expect(await dev.ended).toBe(0)
   expect(dev.stdout).toContain('stopped 2 members')
@@ -210,7 +210,7 @@ describe('one member', () => {
     await killMember(dev, 'n1')
     expect(await dev.ended).toBe(1)
     expect(dev.stderr).toBe(
-      'n1  ended by itself (signal SIGKILL)\nraftbase dev: no member is left\n',
+      'n1  exited unexpectedly (signal SIGKILL)\nraftbase dev: no member is left\n',
     )
   })
 })

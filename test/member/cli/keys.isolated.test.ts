@@ -55,7 +55,7 @@ describe('a write', () => {
     const { code, stderr } = await putAt(first.url, second.url)
     expect([code, stderr]).toEqual([
       1,
-      expect.stringMatching(/read the key before you write it again.*\(OUTCOME_UNKNOWN\)\n$/),
+      expect.stringMatching(/read the key before you retry.*\(OUTCOME_UNKNOWN\)\n$/),
     ])
     expect([first.asked.length, second.asked.length]).toEqual([1, 0])
   })

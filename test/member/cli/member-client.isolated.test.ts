@@ -31,7 +31,7 @@ test('a member that has taken the request has all the time it was given for the 
 test('an answer that is far too large is given up', async () => {
   const { url } = await fakeMember(() => ({ json: { a: 'x'.repeat(1024 * 1024) } }))
   const request = { method: 'GET', apiUrl: url, path: '/' } as const
-  await expect(client().request(request)).rejects.toThrow('the answer is too large')
+  await expect(client().request(request)).rejects.toThrow('the response is too large')
 })
 
 test('a download lasts as long as something comes every thirty seconds', async () => {
@@ -58,6 +58,6 @@ test('a download lasts as long as something comes every thirty seconds', async (
   }
   const last = pieces.next()
   vi.advanceTimersByTime(30_000)
-  await expect(last).rejects.toThrow('nothing more came')
+  await expect(last).rejects.toThrow('the response stalled')
   expect(vi.getTimerCount()).toBe(0)
 })

@@ -327,7 +327,7 @@ describe('leader transfer', () => {
     const member = await cluster(() => done)
     const { stderr } = await command('leader', 'transfer', D, '--endpoint', member.url)
     expect(stderr).toContain(
-      `${D} is a learner and has no vote; give it one first: raftbase member promote`,
+      `${D} is a learner and has no vote; promote it first: raftbase member promote`,
     )
     expect(changes(member)).toEqual([])
   })

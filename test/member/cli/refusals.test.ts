@@ -31,17 +31,17 @@ describe('a refusal says what it means and what to do', () => {
     [
       'NOT_READY',
       { member: N2, match: 0, lastIndex: 9 },
-      'n2 has nothing of the log yet: start it, then ask again with --wait',
+      'n2 has not received any log entries yet: start it, then retry with --wait',
     ],
     [
       'MEMBERSHIP_CONFLICT',
       { epoch: 4, expectedEpoch: 1 },
-      'the membership has changed: it is that of epoch 4, not 1; look at "raftbase member list", then decide anew',
+      'the membership has changed: its epoch is 4, not 1; check "raftbase member list" before you retry',
     ],
     [
       'MEMBERSHIP_UNSAFE',
       { voters: 2, answering: 1, silent: [N2], instead: 'bring n2 back first' },
-      'only 1 of 2 voters would answer then, which is no majority; bring n2 back first',
+      'only 1 of 2 voters would be reachable, which is not a majority; bring n2 back first',
     ],
     [
       'INVALID_ARGUMENT',
@@ -50,8 +50,8 @@ describe('a refusal says what it means and what to do', () => {
     ],
     [
       'SNAPSHOT_CORRUPT',
-      { detail: 'snapshot is cut short', file: '/b.snap', offset: 500 },
-      '/b.snap is damaged (snapshot is cut short at byte 500): copy it again, byte for byte',
+      { detail: 'snapshot is truncated', file: '/b.snap', offset: 500 },
+      '/b.snap is damaged (snapshot is truncated at byte 500): copy it again, byte for byte',
     ],
     [
       'NOT_FOUND',
@@ -88,9 +88,9 @@ test.each([
   [
     'what a download without --fail leaves',
     Buffer.from('{"code":"NO_LEADER"}\n'),
-    'is no snapshot but text, perhaps the answer of a server: {"code":"NO_LEADER"}',
+    'is not a snapshot but text, perhaps a server\'s error response: {"code":"NO_LEADER"}',
   ],
-  ['any other file', Buffer.from('hello'), 'is no snapshot of raftbase'],
+  ['any other file', Buffer.from('hello'), 'is not a raftbase snapshot'],
 ])('in place of a snapshot, %s is told by what it is', (_, head, kind) => {
   expect(kindOf(head)).toBe(kind)
 })

@@ -78,7 +78,7 @@ test('a flush that does not return is named, and does not keep the process from 
   })
   const [code, signal] = (await once(child, 'exit')) as [number | null, string | null]
   expect([code, signal]).toEqual([null, 'SIGKILL'])
-  expect(stderr).toContain('a flush did not return')
+  expect(stderr).toContain('an fsync did not return')
   const message = JSON.parse(readFileSync(file, 'utf8')) as { code: string }
   expect(message.code).toBe('DISK_FAILED')
 })

@@ -81,7 +81,7 @@ test.each([
   [{ user: 'shop' }, /password of connect takes text, together with user/],
   [{ password: 'x' }, /user of connect takes text that is not empty, together with password/],
   [{ username: 'shop' }, /did you mean user/],
-  [{ endpoints: 'http://shop:hidden@h:2379' }, /^(?!.*hidden).*as user and password/],
+  [{ endpoints: 'http://shop:hidden@h:2379' }, /^(?!.*hidden).*in the user and password options/],
 ])('connect refuses %j', (options, message) => {
   expect(() => connect({ endpoints: 'h:2379', ...options })).toThrow(message)
 })

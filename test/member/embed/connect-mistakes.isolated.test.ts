@@ -38,7 +38,7 @@ test.each<[string, unknown, RegExp]>([
   [
     'both exchanged',
     { cert: own.key, key: own.certificate },
-    /^tls\.cert has the key, and the other one the certificate/,
+    /^tls\.cert has the key, and the other file has the certificate/,
   ],
   [
     'the key of another',
@@ -97,7 +97,7 @@ test('several endpoints may stand in one text, in the quotes of an env file too'
 test('a port that is not the client URL is told from it', async () => {
   const at = await listening(createHttpServer((_, response) => response.end()))
   expect(await troubleWith({ endpoints: at })).toBe(
-    `http://${at} cannot be used: what answers there is no client URL: give that of a member (-client-url, port 2379 by default)`,
+    `http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
   )
 })
 
@@ -164,8 +164,8 @@ test('the REST API with certificates is told from the client URL', async () => {
 })
 
 test.each<[string, Server, ClientTls, RegExp]>([
-  ['that nobody named', secure(), {}, /by an authority that Node\.js trusts: give .* as tls\.ca$/],
-  ['that is another', secure(), { ca: other.certificate }, /by an authority in tls\.ca: give the/],
+  ['that nobody named', secure(), {}, /by a CA that Node\.js trusts: give .* as tls\.ca$/],
+  ['that is another', secure(), { ca: other.certificate }, /by a CA in tls\.ca: give the/],
   [
     'of another host',
     secure(leaf(ca, { hosts: ['db.example'] })),

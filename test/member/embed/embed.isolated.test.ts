@@ -113,7 +113,7 @@ test('what is wrong with the settings is said by their names, before anything st
   const refused = startMember(options)
   await expect(refused).rejects.toThrow(RaftbaseError)
   await expect(refused).rejects.toMatchObject({ code: 'CONFIG_INVALID' })
-  await expect(refused).rejects.toThrow(/heartbeat is no setting.*name .*clientUrl /)
+  await expect(refused).rejects.toThrow(/heartbeat is not a known setting.*name .*clientUrl /)
 })
 
 test('a program that stands still for three seconds costs its member no leadership', async () => {

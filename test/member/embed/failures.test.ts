@@ -13,10 +13,10 @@ test.each<[Status, string, string]>([
   [failed('NO_LEADER'), 'NO_LEADER', 'the members have no leader: a majority has to be up'],
   [failed('TIMEOUT'), 'TIMEOUT', 'no answer came in time'],
   [failed('OUTCOME_UNKNOWN'), 'OUTCOME_UNKNOWN', 'no answer came in time'],
-  [failed('OVERLOADED'), 'OVERLOADED', 'the member has more to do than it can'],
+  [failed('OVERLOADED'), 'OVERLOADED', 'the member is overloaded: retry later'],
   [refusalStatus('noSpace'), 'NO_SPACE', 'delete keys that are not needed, or raise'],
   [refusalStatus('compacted'), 'REVISION_COMPACTED', 'the revision has been compacted'],
-  [refusalStatus('leaseNotFound'), 'NOT_FOUND', 'there is no such lease'],
+  [refusalStatus('leaseNotFound'), 'NOT_FOUND', 'the lease does not exist'],
   [refusalStatus('keyNotProvided'), 'INVALID_ARGUMENT', 'key is not provided'],
 ])('%j is %s: %s', (status, code, words) => {
   const error = errorOf({ status })

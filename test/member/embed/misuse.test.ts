@@ -102,7 +102,7 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     'an async apply',
     (cluster) => cluster.machine({ ...definition, apply: async () => 0 }),
     { field: 'apply' },
-    /apply of machine takes a function that returns its result, and no promise/,
+    /apply of machine takes a synchronous function/,
   ],
   [
     'a machine without a name',
@@ -129,12 +129,15 @@ test.each([
 })
 
 test.each([
-  [{ 'peer-url': 'http://127.0.0.1:1' }, /^peer-url is no setting: did you mean peerUrl\?$/],
+  [
+    { 'peer-url': 'http://127.0.0.1:1' },
+    /^peer-url is not a known setting: did you mean peerUrl\?$/,
+  ],
   [{ listenClientUrls: 'http://127.0.0.1:1' }, /did you mean clientUrl\?/],
   [{ datadir: './data' }, /did you mean dataDir\?/],
   [{ dataDir: 5 }, /^dataDir has a value of the wrong type \(accepted: a directory/],
   [{ autoTls: 'yes' }, /^autoTls has a value of the wrong type \(accepted: true or false\)/],
-  [{ config: 'raftbase.json' }, /^config is for a member with a process of its own$/],
+  [{ config: 'raftbase.json' }, /^config applies only to a standalone member$/],
   [{ preVote: true }, /^preVote is a setting of etcd that raftbase does not support yet$/],
   [{ clientUrl: 'http://0.0.0.0:1' }, /advertiseClientUrl is required when clientUrl is set/],
   [{ initialCluster: { n2: 'http://127.0.0.1:1' } }, /name has to be one of them .*\{ n1: /],
@@ -163,14 +166,16 @@ test('a transaction that has ended takes nothing more', async () => {
     late = transaction.get('b').then(() => transaction.put('b', '2'))
     late.catch(() => undefined)
   })
-  await expect(late).rejects.toThrow(/the transaction has ended: await what its function begins/)
+  await expect(late).rejects.toThrow(
+    /the transaction has ended: await all of its operations before its function/,
+  )
   expect((await kv.get('b')).value).toBeUndefined()
 })
 
 test('an apply that returns a promise all the same ends its machine, and nobody is told a result', async () => {
   const { member } = await emptied()
   const machine = await member.machine({ ...definition, apply: () => Promise.resolve(1) })
-  await expect(machine.propose(1)).rejects.toThrow(/apply has returned a promise/)
+  await expect(machine.propose(1)).rejects.toThrow(/apply returned a promise/)
   await expect(machine.closed).rejects.toMatchObject({
     code: 'INTERNAL',
     details: { field: 'apply' },

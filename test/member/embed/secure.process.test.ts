@@ -18,7 +18,7 @@ test('with its certificate it reads and writes, without one it is told that by t
   const refused = stranger.kv.put('a', '2', { timeoutMs: 3000 })
   await expect(refused).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   await expect(refused).rejects.toThrow(
-    /https:.* cannot be used: a client certificate is required and none was shown$/,
+    /https:.* cannot be used: a client certificate is required and none was presented$/,
   )
   await expect(connected({}).kv.get('a', { timeoutMs: 3000 })).rejects.toMatchObject({
     code: 'PEER_UNREACHABLE',

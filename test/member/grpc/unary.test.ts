@@ -116,7 +116,7 @@ const raise = (error: Error) => (): never => {
 }
 const INTERNAL = {
   code: 13,
-  message: 'the member met a failure of its own; its log says more',
+  message: 'internal error in the member; see its log',
 }
 
 test.each<[string, Parameters<typeof scene>[1], Parameters<typeof scene>[2], object, unknown[]]>([

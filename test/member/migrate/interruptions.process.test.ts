@@ -216,7 +216,7 @@ test(
   'what others write to the target stops the switch, and is undone only with --overwrite',
   async () => {
     const [source, target] = await seeded(OTHER, 'raftbase')
-    const refusal = /the key "key\/00007" of the target is not as the source has it.*--overwrite/
+    const refusal = /the key "key\/00007" of the target differs from the source.*--overwrite/
     await expect(
       run(
         source,

@@ -34,7 +34,7 @@ test(
     }
     await eventually('a renewal', hasRisen, PATIENTLY)
     await client.revoke(1n)
-    await expect(kept.confirm()).rejects.toThrow('a lease ran out in the target')
+    await expect(kept.confirm()).rejects.toThrow('a lease expired in the target')
     await client.grant({ ID: 1n, TTL: 900n })
     await expect(kept.grant()).rejects.toThrow('"etcdctl lease revoke 1" against the target')
   },

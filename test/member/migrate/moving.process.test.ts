@@ -55,7 +55,7 @@ async function moveUnderFaults(source: Server, target: Server): Promise<void> {
   await first.kill()
 
   const second = startMigrate(source, target)
-  await second.says('going on with the copy')
+  await second.says('resuming the copy')
   await second.says('ready for --switch')
   await source.restart()
   await arrives(source, target, 'after a restart of the source')

@@ -86,7 +86,7 @@ test(
     await follower.says('ready for --switch')
     expect(await follower.kill('SIGTERM')).toMatchObject({
       code: 0,
-      stdout: 'stopped: the same command goes on from here\n',
+      stdout: 'stopped: run the same command to resume\n',
     })
     await expectRefused(other, target, 'the target holds an unfinished copy of the cluster')
     await expectRefused(target, source, 'check the order of --from and --to')

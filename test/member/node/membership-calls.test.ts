@@ -96,7 +96,7 @@ test('a learner that nobody has heard what it is of is not promoted: all must kn
   const promote = { type: 'promote', ids: [id] } as const
   await expect(ask(cluster, promote)).rejects.toMatchObject({
     code: 'NOT_READY',
-    message: 'the learner has not told the cluster yet what it is',
+    message: 'the learner has not published its attributes to the cluster yet',
     details: { member: id },
   })
   cluster.network.lose(() => false)
@@ -165,7 +165,7 @@ test('the leader of two hands over before it is removed', async () => {
   await expect(ask(cluster, { type: 'remove', id: cluster.leader.id })).rejects.toEqual(
     code('MEMBERSHIP_UNSAFE', {
       reason: 'confChangeInvalid',
-      instead: expect.stringContaining('hand leadership to another voter first'),
+      instead: expect.stringContaining('transfer leadership to another voter first'),
     }),
   )
 })

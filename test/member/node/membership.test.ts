@@ -81,7 +81,7 @@ test('members stay away as soon as the file says that their cluster is being rec
       membershipFile: { phase: 'Recovering' },
       dataDirectory: {
         state: 'Valid',
-        detail: 'the cluster is being recovered; nobody takes part meanwhile',
+        detail: 'the cluster is being recovered; all members are fenced until then',
       },
     })
     expect(member.host.notReadyReason()).toBe('parked')

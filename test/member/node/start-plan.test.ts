@@ -129,10 +129,10 @@ describe('without a membership file', () => {
   })
 
   test.each<[Partial<ConfiguredStart>, string]>([
-    [{ name: 'b' }, 'belongs to another member: it is of a: start it with -name a'],
+    [{ name: 'b' }, 'belongs to another member: it belongs to a: start it with -name a'],
     [
       { name: 'b', initialCluster: [{ name: 'b', peerUrls: ['http://a:2380'] }] },
-      'belongs to another member: it is of a: start it with -name a',
+      'belongs to another member: it belongs to a: start it with -name a',
     ],
     [{ token: 'u' }, 'belongs to another cluster: start it with -initial-cluster-token t'],
     [

@@ -200,8 +200,12 @@ describe.each([true, false])('with a snapshot: %s', (hasSnapshot) => {
 })
 
 test.each<readonly [string, object, string]>([
-  ['no order', {}, 'nobody takes part'],
-  ['an order for another member', { recovery: { ...ORDER, survivor: 'a' } }, 'nobody takes part'],
+  ['no order', {}, 'all members are fenced until then'],
+  [
+    'an order for another member',
+    { recovery: { ...ORDER, survivor: 'a' } },
+    'all members are fenced until then',
+  ],
   [
     'an order from before the log went on',
     { recovery: { ...ORDER, lastIndex: 4 } },

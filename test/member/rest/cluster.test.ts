@@ -288,7 +288,7 @@ describe('POST /cluster/leader', () => {
     const refused = await transfer('{\n"target": n2}')
     expect([refused.statusCode, refused.json<Record<string, unknown>>()['detail']]).toEqual([
       400,
-      'the body of the request is not JSON: line 2 has n2 where a value belongs: a text stands in "quotes"',
+      'the body of the request is not JSON: line 2 has n2 where a value is expected: put strings in "quotes"',
     ])
   })
 

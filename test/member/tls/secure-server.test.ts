@@ -81,5 +81,5 @@ test('a refused web client gets the reason as an answer over HTTP/2 too', async 
   const request = session.request({ ':path': '/metrics' })
   const [[headers], [body]] = await Promise.all([once(request, 'response'), once(request, 'data')])
   expect(headers).toMatchObject({ ':status': 403, 'content-type': 'application/problem+json' })
-  expect(String(body)).toBe('a client certificate is required and none was shown')
+  expect(String(body)).toBe('a client certificate is required and none was presented')
 })

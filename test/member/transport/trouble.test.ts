@@ -42,7 +42,7 @@ test.each([
     message: 'peer connection refused',
     fields: {
       url,
-      detail: expect.stringMatching(/^what answers there is no member's peer URL .*2380/),
+      detail: expect.stringMatching(/^the endpoint is not a member's peer URL .*2380/),
     },
   })
   expect(a.transport.peerStatus(b.id).problem).toContain('(-peer-url, port 2380 by default)')

@@ -93,7 +93,7 @@ Nothing was changed. To make exactly these changes:
   expect(await revisionOf(site.client)).toBe(from)
 
   const done = await runOffered(shown.stdout, '--yes')
-  expect(done).toMatchObject({ code: 0, stdout: expect.stringContaining('this undo back:') })
+  expect(done).toMatchObject({ code: 0, stdout: expect.stringContaining('reverse this undo:') })
   expect(await site.values('a/')).toEqual(before)
   expect(await site.values('a0')).toEqual({ '': 'new' })
   expect(await runOffered(done.stdout, '--yes')).toMatchObject({ code: 0 })

@@ -328,11 +328,11 @@ describe('files', () => {
     await symlink(join(directory, 'not', 'mounted'), link)
     await writeFile(join(directory, 'file'), '')
     const expected = [
-      [link, 'leads nowhere'],
-      [join(link, 'n1'), 'leads nowhere'],
+      [link, 'dangling link'],
+      [join(link, 'n1'), 'dangling link'],
       [join(directory, 'file', 'n1'), 'is a file'],
       // Node.js tries for ever there.
-      ...(process.platform === 'linux' ? [['/proc/n1/data', 'nothing can be made in /proc']] : []),
+      ...(process.platform === 'linux' ? [['/proc/n1/data', 'cannot create files in /proc']] : []),
     ]
     for (const [path, reason] of expected) {
       await expect(fs.makeDirectory(path!)).rejects.toThrow(reason)

@@ -109,7 +109,7 @@ describe('a snapshot file', () => {
   test('that goes on for ever is refused as soon as it is too long', () => {
     const decoder = new PortableSnapshotDecoder()
     decoder.push(FILE)
-    expect(() => decoder.push(Buffer.alloc(1))).toThrow('bytes behind its end')
+    expect(() => decoder.push(Buffer.alloc(1))).toThrow('trailing bytes')
   })
 
   test('is handed on piece by piece, each when the one before has been taken', async () => {
@@ -188,7 +188,9 @@ describe('saving one', () => {
         expect(filesOf(fs), `operation ${number}`).toEqual(isWhole ? [FILE.toString()] : before)
         if (failure !== undefined && isWhole) told.push(failure.message)
       }
-      expect(told).toEqual(['the file is whole, but its name may not outlast a loss of power'])
+      expect(told).toEqual([
+        'the file is complete, but its directory entry may not survive a power failure',
+      ])
     },
   )
 

@@ -148,13 +148,13 @@ describe('in a pod', () => {
       'unavailable',
       'DEPTH_ZERO_SELF_SIGNED_CERT',
     ])
-    expect(failure.details['why']).toMatch(/authority .*it has signed itself .*certificate-auth/)
+    expect(failure.details['why']).toMatch(/authority .*it is self-signed .*certificate-auth/)
     expect(api.seen).toEqual([])
   })
 
   test('outside a pod, and with files missing, it says what is missing', async () => {
     const outside = await failureOf(open(1, ''))
-    expect(outside.message).toBe('no kubeconfig is given, and this is no pod')
+    expect(outside.message).toBe('no kubeconfig is given, and the process is not running in a pod')
     const bare = await failureOf(open(1))
     expect(bare.details).toEqual({
       path: join(folder, 'ca.crt'),
@@ -384,10 +384,10 @@ describe('a kubeconfig', () => {
   })
 
   test.each([
-    [['./absent'], /absent, the program to log in, is not found: install it/],
-    [['./kubeconfig'], /kubeconfig, the program to log in, may not be run .*chmod/],
-    [['false'], /^false, the program to log in, failed without a word/],
-    [['echo', 'secret'], /^echo, the program to log in, has to print an ExecCredential/],
+    [['./absent'], /absent, the credential plugin, is not found: install it/],
+    [['./kubeconfig'], /kubeconfig, the credential plugin, may not be run .*chmod/],
+    [['false'], /^false, the credential plugin, failed without any output/],
+    [['echo', 'secret'], /^echo, the credential plugin, has to print an ExecCredential/],
     [['echo', '{"token":"secret"}'], /has to print an ExecCredential/],
   ])('the program %j is named with what is wrong', async ([command, ...args], reason) => {
     writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { exec: { command, args } } }] }))

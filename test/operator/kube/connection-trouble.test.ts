@@ -24,7 +24,7 @@ test.each<[string, string, object, string | undefined]>([
     'a wrong clock',
     'https://10.0.0.1:6443',
     { code: 'CERT_NOT_YET_VALID' },
-    'the certificate, or one above it, is not valid yet by the clock here (10.0.0.1:6443): renew it, or set the clock',
+    'the certificate, or one in its chain, is not valid yet according to the local clock (10.0.0.1:6443): renew it, or set the clock',
   ],
   [
     'https where there is none',

@@ -87,17 +87,17 @@ describe('the status of a member', () => {
   })
 
   test.each<[string, unknown]>([
-    ['its answer is not JSON', '<html>'],
-    ['its answer is not an object', '[]'],
-    ['its name makes no sense', { ...STATUS, name: 7 }],
-    ['its state makes no sense', { ...STATUS, state: 'dancing' }],
-    ['its role makes no sense', { ...STATUS, role: 'emperor' }],
-    ['its term makes no sense', { ...STATUS, term: -1 }],
-    ['its term makes no sense', { ...STATUS, term: 2 ** 60 }],
-    ['its members makes no sense', { ...STATUS, members: [{ id: 'a' }] }],
-    ['its peers makes no sense', { ...STATUS, peers: 'none' }],
-    ['its configFile makes no sense', { ...STATUS, configFile: { epoch: '7' } }],
-    ['its dataDirectory makes no sense', { ...STATUS, dataDirectory: 'Valid' }],
+    ['its response is not JSON', '<html>'],
+    ['its response is not an object', '[]'],
+    ['its name is invalid', { ...STATUS, name: 7 }],
+    ['its state is invalid', { ...STATUS, state: 'dancing' }],
+    ['its role is invalid', { ...STATUS, role: 'emperor' }],
+    ['its term is invalid', { ...STATUS, term: -1 }],
+    ['its term is invalid', { ...STATUS, term: 2 ** 60 }],
+    ['its members is invalid', { ...STATUS, members: [{ id: 'a' }] }],
+    ['its peers is invalid', { ...STATUS, peers: 'none' }],
+    ['its configFile is invalid', { ...STATUS, configFile: { epoch: '7' } }],
+    ['its dataDirectory is invalid', { ...STATUS, dataDirectory: 'Valid' }],
   ])('that %s is silence', async (detail, body) => {
     handler = (_request, response) =>
       response.end(typeof body === 'string' ? body : JSON.stringify(body))
@@ -120,7 +120,7 @@ describe('the status of a member', () => {
       more()
     }
     const answer = await newClient().status(baseUrl(), { signal })
-    expect(answer).toMatchObject({ reason: 'malformed', detail: 'its answer is too large' })
+    expect(answer).toMatchObject({ reason: 'malformed', detail: 'its response is too large' })
     await eventually('the connection is closed', () => sockets.size === 0)
   })
 

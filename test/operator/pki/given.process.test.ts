@@ -98,17 +98,17 @@ describe('a Secret with a certificate of members', () => {
     [
       'is signed by nobody there',
       () => givenData(memberLeaf(OTHER), [CA]),
-      /does not lead to an authority of ca\.crt.*CN=other/,
+      /does not chain to an issuer in ca\.crt.*CN=other/,
     ],
     [
       'is for servers alone',
       () => givenData(memberLeaf(CA, { usages: ['server'] }), [CA]),
-      /not made for clients \(extended key usage clientAuth\)/,
+      /not usable for clients \(extended key usage clientAuth\)/,
     ],
     [
       'is for clients alone',
       () => givenData(memberLeaf(CA, { usages: ['client'] }), [CA]),
-      /not made for servers \(extended key usage serverAuth\)/,
+      /not usable for servers \(extended key usage serverAuth\)/,
     ],
     [
       'has expired',
@@ -147,7 +147,7 @@ describe('a Secret with a certificate of members', () => {
       }
       const without = givenData(leaf, trusted(root))
       expect(judge(without)).toMatch(
-        /does not lead to an authority of ca\.crt: nobody there is CN=middle/,
+        /does not chain to an issuer in ca\.crt: add the current CA certificate of CN=middle/,
       )
       expect(await meet(without)).not.toEqual([])
     },
@@ -166,12 +166,16 @@ describe('a Secret with a certificate of members', () => {
       { 'tls.key': encode(OTHER.key) },
       /tls\.key is not the key of tls\.crt: use the key/,
     ],
-    ['nobody to trust', { 'ca.crt': undefined }, /^ca\.crt is missing, which says who signs/],
+    [
+      'nobody to trust',
+      { 'ca.crt': undefined },
+      /^ca\.crt is missing: add the certificate of the issuing CA/,
+    ],
     ['nothing in ca.crt', { 'ca.crt': encode('x') }, /^ca\.crt has no certificate \(PEM or DER\)$/],
     [
       'half a list',
       { 'ca.crt': encode(`${CA.certificate}-----BEGIN CERTIFICATE-----\n`) },
-      /^ca\.crt is cut short: BEGIN CERTIFICATE in line \d+ stands alone/,
+      /^ca\.crt is truncated: BEGIN CERTIFICATE in line \d+ is unmatched/,
     ],
     ['too many', { 'ca.crt': encode(CA.certificate.repeat(65)) }, /more than 64 certificates/],
   ])('with %s says so by the field', (_, changed, problem) => {
@@ -206,7 +210,7 @@ describe('a Secret with a certificate of members', () => {
     [
       'both exchanged',
       ({ certificate, key }) => ({ 'tls.crt': encode(key), 'tls.key': encode(certificate) }),
-      /^tls\.crt has the key, and the other one the certificate: exchange the two$/,
+      /^tls\.crt has the key, and the other file has the certificate: swap the two$/,
     ],
     [
       'the key of the authority',
@@ -214,7 +218,7 @@ describe('a Secret with a certificate of members', () => {
         'tls.crt': encode(certificate + CA.certificate),
         'tls.key': encode(CA.key),
       }),
-      /^tls\.key is the key of the authority CN=company, not of the certificate/,
+      /^tls\.key is the key of the CA CN=company, not of the certificate/,
     ],
   ])('with %s says what to do', (_, changed, problem) => {
     const pair = memberLeaf(CA)
@@ -254,7 +258,7 @@ describe('names', () => {
 
   test('a server needs to be a client only where the operator has to show something', () => {
     const data = givenData(memberLeaf(CA, { usages: ['server'] }), [CA])
-    expect(judge(data, needOf('server'))).toMatch(/not made for the operator .*clientAuth/)
+    expect(judge(data, needOf('server'))).toMatch(/not usable for the operator .*clientAuth/)
     const open = needOf('server', { client: { ...GIVEN, mode: 'Server' } })
     expect(judge(data, open)).toBeUndefined()
   })
@@ -272,7 +276,7 @@ describe('two Secrets', () => {
       Date.now(),
     )
     expect(read.leaves?.peer?.problem).toBeUndefined()
-    expect(read.leaves?.server?.problem).toMatch(/does not lead to/)
+    expect(read.leaves?.server?.problem).toMatch(/does not chain to/)
   })
 
   test('of which one holds an authority are no pair', () => {
@@ -281,7 +285,7 @@ describe('two Secrets', () => {
       { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
     ]
     expect(readGivenSecrets(secrets, Date.now()).leaves?.server?.problem).toMatch(
-      /tls\.crt is the certificate of an authority, not of a member/,
+      /tls\.crt is a CA certificate, not a member certificate/,
     )
   })
 
@@ -292,7 +296,7 @@ describe('two Secrets', () => {
     ]
     const { authority, leaves } = readGivenSecrets(secrets, Date.now())
     expect(leaves).toBeUndefined()
-    expect(authority.problem).toMatch(/it holds an authority, and so does servers/)
+    expect(authority.problem).toMatch(/it holds a CA, and so does servers/)
   })
 })
 
@@ -307,5 +311,5 @@ test('an authority whose time is over signs nothing', () => {
     ],
     LONG.notAfterMs + 60_000,
   )
-  expect(leaves?.peer?.problem).toMatch(/does not lead to a valid authority of ca\.crt/)
+  expect(leaves?.peer?.problem).toMatch(/does not chain to a valid issuer in ca\.crt/)
 })

@@ -90,7 +90,7 @@ describe('a write', () => {
     const written = passes.map(({ why }) => why !== undefined)
     expect(written).toEqual([true, true, true, false, false, false])
     expect(passes[2]!.told).toEqual([
-      expect.stringMatching(/changed again each time.*--show-managed-fields/),
+      expect.stringMatching(/keeps being modified.*--show-managed-fields/),
     ])
     scene.nowMs += 5 * 60_000
     expect(scene.pass().why).toBe('drift')

@@ -46,7 +46,7 @@ describe('cert-manager', () => {
     scene.nowMs += 3000
     expect(await scene.condition()).toBe(
       'False IssuerNotReady: Certificate demo-authority is not ready: ' +
-        'cert-manager has not looked at it yet',
+        'cert-manager has not processed it yet',
     )
   })
 
@@ -61,7 +61,7 @@ describe('cert-manager', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
     const second = issue(scene)
     expect((await scene.settle())[0]).toBe(
-      'write nextAuthority into Secret demo-ca: Secret demo-authority has another one',
+      'write nextAuthority into Secret demo-ca: Secret demo-authority has changed',
     )
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([first, second].map(fingerprint))
   })
@@ -114,7 +114,7 @@ describe('cert-manager', () => {
     scene.secrets.others.set('certificates/demo-authority', foreign)
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe(
-      'False IssuerNotReady: Certificate demo-authority belongs to somebody else',
+      'False IssuerNotReady: Certificate demo-authority does not belong to this RaftCluster',
     )
   })
 })

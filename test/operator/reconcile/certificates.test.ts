@@ -114,11 +114,13 @@ describe('renewal', () => {
     scene.nowMs += 2 * DAY_MS
     const done = await scene.settle()
     expect(done).toHaveLength(4)
-    expect(done[0]).toBe('write leaf into Secret demo-peer-tls: two thirds of its life are over')
+    expect(done[0]).toBe(
+      'write leaf into Secret demo-peer-tls: two thirds of its lifetime have passed',
+    )
     expect(scene.events).toEqual(Array(4).fill('CertificateRenewed'))
     expect(scene.secrets.pem('demo-peer-tls', 'tls.key')).not.toBe(before)
     expect(await scene.condition()).toMatch(
-      /^False NotInForce: not in force yet at demo-0, demo-1, demo-2/,
+      /^False NotInForce: not loaded yet by demo-0, demo-1, demo-2/,
     )
     scene.deliver()
     expect(await scene.condition()).toMatch(/^True Issued/)
@@ -135,7 +137,7 @@ describe('renewal', () => {
     scene.nowMs += 60_000
     expect(await scene.settle()).toEqual([
       'write leaf into Secret demo-peer-tls: no certificate with its key',
-      'write trust into Secret demo-server-tls: others are trusted now',
+      'write trust into Secret demo-server-tls: the trusted CAs have changed',
       'write leaf into Secret demo-client-tls: there is none',
     ])
   })
@@ -155,7 +157,7 @@ describe('renewal', () => {
     scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata: mine, data: {} })
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe(
-      'False NameConflict: Secrets under our names belong to others: demo-peer-tls',
+      'False NameConflict: Secrets with names that this RaftCluster needs do not belong to it: demo-peer-tls',
     )
   })
 
@@ -198,7 +200,7 @@ describe('exchanging the authority', () => {
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     scene.nowMs += 60_000
     const begun = await scene.settle()
-    expect(begun[0]).toBe('write nextAuthority into Secret demo-ca: the user wants another one')
+    expect(begun[0]).toBe('write nextAuthority into Secret demo-ca: a different CA was requested')
     expect(begun.slice(1)).toHaveLength(4)
     const next = fingerprint(scene.secrets.certificate('demo-ca', 'next.crt'))
     // Both are trusted; the old one still signs, and nothing goes on before members have said so.
@@ -206,12 +208,12 @@ describe('exchanging the authority', () => {
     scene.nowMs += PHASE_MS
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(
-      /^False RotationInProgress: the new authority becomes trusted.*waiting for demo-0, demo-1, demo-2/,
+      /^False RotationInProgress: the new CA is being added to.*waiting for demo-0, demo-1, demo-2/,
     )
     scene.deliver()
     const reissued = await scene.settle()
     expect(reissued[0]).toBe(
-      'write promoteAuthority into Secret demo-ca: every member trusts the next one',
+      'write promoteAuthority into Secret demo-ca: every member trusts the new CA',
     )
     expect(reissued.slice(1)).toHaveLength(4)
     const authority = scene.secrets.certificate('demo-ca')
@@ -224,7 +226,7 @@ describe('exchanging the authority', () => {
     scene.nowMs += PHASE_MS
     const over = await scene.settle()
     expect(over[0]).toBe(
-      'write forgetPrevious into Secret demo-ca: nobody shows a certificate of the one before',
+      'write forgetPrevious into Secret demo-ca: no member presents a certificate from the previous CA',
     )
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([next])
     scene.deliver()
@@ -280,14 +282,14 @@ describe('exchanging the authority', () => {
     expect(scene.events).toContain('CARotated')
     scene.stuck.add(1)
     scene.deliver()
-    expect(await scene.condition()).toMatch(/^False NotInForce: not in force yet at demo-1/)
+    expect(await scene.condition()).toMatch(/^False NotInForce: not loaded yet by demo-1/)
   })
 
   test('is due by itself at two thirds of its life', async () => {
     const scene = await Scene.issued()
     scene.nowMs += 1220 * DAY_MS
     expect((await scene.settle())[0]).toBe(
-      'write nextAuthority into Secret demo-ca: two thirds of its life are over',
+      'write nextAuthority into Secret demo-ca: two thirds of its lifetime have passed',
     )
   })
 
@@ -367,7 +369,7 @@ describe('an authority that is given', () => {
     const given = give(scene, authority('company'))
     scene.spec = { tls: TLS }
     scene.nowMs -= 59_000
-    expect((await scene.settle())[0]).toMatch(/^write nextAuthority .* has another one$/)
+    expect((await scene.settle())[0]).toMatch(/^write nextAuthority .* has changed$/)
     expect(scene.secrets.trusts('demo-peer-tls')).toContain(fingerprint(given))
   })
 
@@ -378,7 +380,7 @@ describe('an authority that is given', () => {
     scene.deliver()
     const second = give(scene, authority('company'))
     expect((await scene.settle())[0]).toBe(
-      'write nextAuthority into Secret demo-ca: Secret company has another one',
+      'write nextAuthority into Secret demo-ca: Secret company has changed',
     )
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([first, second].map(fingerprint))
     expect(scene.secrets.certificate('demo-peer-tls').verify(first.publicKey)).toBe(true)

@@ -90,7 +90,7 @@ describe('a new cluster', () => {
       scene.secrets.pem('company', 'tls.key'),
     )
     expect([...scene.secrets.objects.keys()].toSorted()).toEqual(['company', ...COPIES].toSorted())
-    expect(await scene.condition()).toMatch(/^True Issued: every certificate is good until 2046/)
+    expect(await scene.condition()).toMatch(/^True Issued: every certificate is valid until 2046/)
   })
 
   test('with pods that know nothing of it, and a plan without a key', async () => {
@@ -122,12 +122,12 @@ describe('a Secret that changes', () => {
     scene.stuck.add(1)
     const sha256 = give(scene, memberLeaf(authority), [authority])
     expect(await scene.settle()).toEqual(
-      COPIES.map((name) => `write givenLeaf into Secret ${name}: Secret company has another one`),
+      COPIES.map((name) => `write givenLeaf into Secret ${name}: Secret company has changed`),
     )
     expect(shown(scene)).toEqual([sha256, sha256, sha256])
     expect(scene.events).toEqual(Array(3).fill('CertificateRenewed'))
     scene.deliver()
-    expect(await scene.condition()).toBe('False NotInForce: not in force yet at demo-1')
+    expect(await scene.condition()).toBe('False NotInForce: not loaded yet by demo-1')
   })
 
   test('to another authority goes in phases, each said by every member', async () => {
@@ -139,13 +139,13 @@ describe('a Secret that changes', () => {
     expect(await scene.settle()).toEqual(
       COPIES.map(
         (name) =>
-          `write givenTrust into Secret ${name}: whom Secret company names becomes trusted too`,
+          `write givenTrust into Secret ${name}: adding the CAs of Secret company to the trust bundle`,
       ),
     )
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(first), sha(second)])
     expect(shown(scene)).toEqual(before)
     expect(await scene.condition()).toMatch(
-      /^False RotationInProgress: whom Secret company names.*waiting for demo-0, demo-1, demo-2$/,
+      /^False RotationInProgress: the CAs of Secret company are being trusted.*waiting for demo-0, demo-1, demo-2$/,
     )
     scene.deliver()
     expect(await scene.settle()).toHaveLength(3)
@@ -153,13 +153,13 @@ describe('a Secret that changes', () => {
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(first), sha(second)])
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(
-      /^False RotationInProgress: the certificate of Secret company is handed out; waiting for demo-0/,
+      /^False RotationInProgress: the certificate of Secret company is being distributed; waiting for demo-0/,
     )
     scene.deliver()
     expect(await scene.settle()).toEqual(
       COPIES.map(
         (name) =>
-          `write givenTrust into Secret ${name}: nobody shows a certificate of those before`,
+          `write givenTrust into Secret ${name}: no member presents a certificate from the previous CAs`,
       ),
     )
     expect(scene.secrets.trusts('demo-operator-tls')).toEqual([sha(second)])
@@ -270,10 +270,9 @@ describe('a Secret with a fault', () => {
     expect(await scene.settle()).toEqual([])
     expect(shown(scene)).toEqual(before)
     expect(await scene.condition()).toBe(
-      'False CertificateInvalid: Secret company: tls.crt is not made for clients (extended key ' +
+      'False CertificateInvalid: Secret company: tls.crt is not usable for clients (extended key ' +
         'usage clientAuth); tls.crt is not valid for *.demo-peer.prod.svc.cluster.local, ' +
-        '*.demo-peer.prod.svc, demo-client.prod.svc, demo-client.prod.svc.cluster.local; tls.crt is ' +
-        'not made for the operator (extended key usage clientAuth)',
+        '*.demo-peer.prod.svc, demo-client.prod.svc, demo-client.prod.svc.cluster.local; tls.crt is not usable for the operator (extended key usage clientAuth)',
     )
     const { events } = plan(await scene.observe())
     expect(events.map(({ reason }) => reason)).toContain('CertificateInvalid')
@@ -303,7 +302,7 @@ describe('a Secret with a fault', () => {
     scene.nowMs += 61 * DAY_MS
     expect(await scene.settle()).toEqual(
       ['peer', 'server', 'client', 'operator'].map(
-        (use) => `write leaf into Secret demo-${use}-tls: two thirds of its life are over`,
+        (use) => `write leaf into Secret demo-${use}-tls: two thirds of its lifetime have passed`,
       ),
     )
   })
@@ -360,12 +359,11 @@ describe('clients that are to be asked who they are', () => {
     const waiting = await asking(scene)
     expect(waiting.isApplied).toBe(false)
     expect(waiting.said).toBe(
-      'ModeDeferred: spec.tls.client.mode Mutual waits until Secret outer has a certificate with ' +
-        'which members let the operator in',
+      'ModeDeferred: spec.tls.client.mode Mutual waits until Secret outer has a certificate that the members accept from the operator',
     )
     expect(waiting.events.map(({ reason }) => reason)).toContain('SpecDeferred')
     expect(await scene.condition()).toMatch(
-      /^False CertificateInvalid: Secret outer: .*not made for the operator/,
+      /^False CertificateInvalid: Secret outer: .*not usable for the operator/,
     )
     // One of another authority even, whom members that ask nobody trust in nothing.
     const peer = { certificate: shown(scene)[0]!, trusts: [sha(inner)] }
@@ -411,9 +409,9 @@ describe('another source', () => {
     scene.spec = { tls: OWN }
     const back = await settleCarefully(scene)
     expect(back.filter((line) => line.includes('demo-peer-tls'))).toEqual([
-      'write trust into Secret demo-peer-tls: the authority of the cluster becomes trusted too',
-      'write leaf into Secret demo-peer-tls: another authority signs now',
-      'write trust into Secret demo-peer-tls: nobody shows a certificate that was given',
+      "write trust into Secret demo-peer-tls: adding the cluster's CA to the trust bundle",
+      'write leaf into Secret demo-peer-tls: the signing CA has changed',
+      'write trust into Secret demo-peer-tls: no member presents a provided certificate',
     ])
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([own])
     expect(scene.secrets.objects.get('demo-peer-tls')?.metadata.annotations).not.toHaveProperty(
@@ -446,7 +444,7 @@ describe('another source', () => {
     scene.nowMs += DAY_MS
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(
-      /^False RotationInProgress: certificates of the cluster's authority/,
+      /^False RotationInProgress: certificates from the cluster's CA are replacing/,
     )
   })
 })

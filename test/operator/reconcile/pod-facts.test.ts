@@ -89,7 +89,7 @@ describe('a pod', () => {
         hasStarted: true,
         restarts: 7,
         reason: 'CrashLoopBackOff',
-        message: "it ended with exit code 1: it is n2's, path /data (DATA_DIR_FOREIGN)",
+        message: "it exited with code 1: it is n2's, path /data (DATA_DIR_FOREIGN)",
       },
     ],
     [
@@ -99,7 +99,7 @@ describe('a pod', () => {
         container: 'terminated',
         hasStarted: true,
         reason: 'OOMKilled',
-        message: 'it ended with exit code 137 (OOMKilled)',
+        message: 'it exited with code 137 (OOMKilled)',
         killedForMemoryAt: '2026-03-01T08:59:00Z',
       },
     ],

@@ -95,7 +95,7 @@ test('a failing init container is the reason why its member does not run', () =>
     containerStatuses: [{ name: 'member', state: { waiting: { reason: 'PodInitializing' } } }],
   }
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'demo-0', uid: 'a' }, status }
-  const text = 'container setup is not ready: it ended with exit code 7'
+  const text = 'container setup is not ready: it exited with code 7'
   expect(readPod('demo', leanPod(pod))).toMatchObject({
     reason: 'CrashLoopBackOff',
     message: `init ${text}`,

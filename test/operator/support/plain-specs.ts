@@ -146,12 +146,20 @@ export const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     { podMetadata: { labels: { 'controller-revision-hash': 'x' } } },
     /podMetadata\.labels must not contain/,
   ],
-  ['a label value with spaces', { podMetadata: { labels: { team: 'a b' } } }, /that is no label/],
-  ['a label key with spaces', { podMetadata: { labels: { 'my team': 'a' } } }, /that is no label/],
+  [
+    'a label value with spaces',
+    { podMetadata: { labels: { team: 'a b' } } },
+    /invalid key or value/,
+  ],
+  [
+    'a label key with spaces',
+    { podMetadata: { labels: { 'my team': 'a' } } },
+    /invalid key or value/,
+  ],
   [
     'an annotation of ours',
     { podMetadata: { annotations: { 'raftbase.io/cluster-uid': 'x' } } },
-    /podMetadata\.annotations has a key/,
+    /podMetadata\.annotations has an invalid key/,
   ],
   [
     'an unknown Service type',
@@ -171,7 +179,7 @@ export const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   [
     'what is no label on a PrometheusRule',
     { monitoring: { prometheusRule: { labels: { team: 'a b' } } } },
-    /a key or a value that is no label/,
+    /an invalid key or value/,
   ],
   ['an unknown budget', { disruption: { pdb: 'Maybe' } }, /Unsupported value/],
 ]

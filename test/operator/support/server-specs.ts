@@ -14,7 +14,7 @@ const RETENTION =
   /spec\.server\.autoCompaction\.retention must be a time from 1s to 87600h, such as 1h30m, with mode Periodic, or a number of revisions from 1 to 1000000000000000 with mode Revision/
 const RANGE = /spec\.server\.quotaBackendBytes must be a quantity from 1Mi to 64Gi/
 const MEMORY =
-  /spec\.server\.quotaBackendBytes must be less than the memory limit: what members keep is in memory/
+  /spec\.server\.quotaBackendBytes must be less than the memory limit: members keep all data in memory/
 
 export const SERVER_ACCEPTED: readonly (readonly [string, Json])[] = [
   ['history of an hour', kept('Periodic', '1h')],

@@ -10,7 +10,7 @@ const ASKED_OF_ALL = {
   source: 'CertManager',
   issuerRef: { name: 'company', kind: 'ClusterIssuer' },
 }
-const ONE_SOURCE = /peer and client have one authority, and so the same source/
+const ONE_SOURCE = /peer and client share one CA, so they must have the same source/
 const FIXED = /spec\.tls\.peer is part of every peer URL and cannot be added or removed later/
 
 export const TLS_ACCEPTED: readonly (readonly [string, Json])[] = [
@@ -31,12 +31,12 @@ export const TLS_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   [
     'cert-manager without an issuer',
     { tls: { peer: { source: 'CertManager' } } },
-    /issuerRef goes/,
+    /issuerRef is required/,
   ],
   [
     'an issuer of nobody',
     { tls: { peer: { ...OWN, issuerRef: { name: 'a' } } } },
-    /issuerRef goes/,
+    /issuerRef is required/,
   ],
   [
     'an issuer without a name',
@@ -48,7 +48,11 @@ export const TLS_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     { tls: { peer: { source: 'CertManager', issuerRef: { name: 'a', kind: 'Vault' } } } },
     /Unsupported value/,
   ],
-  ['a Secret that is not named', { tls: { client: { source: 'Secret' } } }, /secretRef goes/],
+  [
+    'a Secret that is not named',
+    { tls: { client: { source: 'Secret' } } },
+    /secretRef is required/,
+  ],
   ['two sources', { tls: { peer: OWN, client: ASKED } }, ONE_SOURCE],
   ['two issuers', { tls: { peer: ASKED, client: ASKED_OF_ALL } }, ONE_SOURCE],
   ['a life of days', { tls: { peer: { ...OWN, duration: '90d' } } }, /number of hours/],

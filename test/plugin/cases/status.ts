@@ -34,7 +34,7 @@ export function statusCases(scene: Scene): void {
     const screen = await succeeds(scene, 'status -n plain')
     const lines = screen.split('\n')
     expect(lines[0]).toBe(
-      'demo in namespace plain is well: it serves, and survives the loss of 1 member',
+      'demo in namespace plain is healthy: it serves, and survives the loss of 1 member',
     )
     expect(screen).toMatch(/^Data: +\d+ keys?, revision \d+/m)
     expect(screen.match(/^demo-\d +(Leader|Follower) +Healthy +\d+ /gm)).toHaveLength(3)
@@ -55,7 +55,7 @@ export function statusCases(scene: Scene): void {
   test('gives its verdict to a user who may only read RaftClusters', async () => {
     await scene.allow('reader', 'plain', [READS_CLUSTERS])
     const screen = await succeeds(scene, 'status -n plain --as reader')
-    expect(screen).toMatch(/is well.*demo-2 .*not asked directly: pods is forbidden/s)
+    expect(screen).toMatch(/is healthy.*demo-2 .*not asked directly: pods is forbidden/s)
   })
 
   test('does not believe a status that no operator has confirmed', async () => {

@@ -49,7 +49,7 @@ function failTemporary(cause: unknown): never {
   const code = codeOf(cause)
   const isFull = code === 'ENOSPC' || code === 'EDQUOT'
   const detail = `a file of etcd needs a temporary copy, and ${tmpdir()} ${whyUnwritable(code)}`
-  const cure = 'set TMPDIR to a writable directory with room for the file'
+  const cure = 'set TMPDIR to a writable directory with space for the file'
   throw new BackupFailure(isFull ? 'NO_SPACE' : 'CONFIG_INVALID', detail, { cure, cause })
 }
 

@@ -150,7 +150,8 @@ class DevCluster {
     if (!this.#stopping) {
       const how = signal === null ? `exit code ${code}` : `signal ${signal}`
       const why = lastError === undefined ? '' : `: ${renderLogLine(lastError)}`
-      const what = code === null && signal === null ? 'cannot start' : `ended by itself (${how})`
+      const what =
+        code === null && signal === null ? 'cannot start' : `exited unexpectedly (${how})`
       printError(`${member.name}  ${what}${why}\n`)
     }
     if (this.#members.running.length === 0) this.#allEnded.resolve(undefined)
@@ -248,7 +249,7 @@ function howToConnect({ authority, client }: DevCertificates, apiUrl: string): s
 
 function howToLook(apiUrl: string): string {
   const command = `raftbase status --endpoints ${apiUrl} --user NAME:PASSWORD`
-  return `authentication is on, so members tell only users who leads: ${command}\nconsole: ${apiUrl}/console/\n`
+  return `authentication is on, so log in to see the leader: ${command}\nconsole: ${apiUrl}/console/\n`
 }
 
 function complain(what: string): number {

@@ -189,7 +189,7 @@ export class Checkpoints {
     }
     const machine = this.#options.storage.layout.name
     const details = { machine, afterCommand: this.#agreedCount, untilCommand: own.commandCount }
-    const message = `the state of the machine ${machine} came to differ from another program's after command ${details.afterCommand} and up to command ${details.untilCommand}: make initial and apply deterministic, then open the machine again`
+    const message = `the state of the machine ${machine} diverged from another program's after command ${details.afterCommand} and up to command ${details.untilCommand}: make initial and apply deterministic, then open the machine again`
     throw new RaftbaseError('MACHINE_DIVERGED', message, { details })
   }
 

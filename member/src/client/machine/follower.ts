@@ -82,7 +82,10 @@ export class Follower {
   async arrival(revision: number, timeoutMs = 0): Promise<void> {
     const hasArrived = (): boolean => this.#seenRevision >= revision
     if (await this.waiters.until(hasArrived, Math.max(ARRIVAL_MS, timeoutMs))) return
-    throw new RaftbaseError('OUTCOME_UNKNOWN', 'what was committed has not arrived here in time')
+    throw new RaftbaseError(
+      'OUTCOME_UNKNOWN',
+      'timed out waiting for committed commands to reach this program',
+    )
   }
 
   async #follow(): Promise<never> {

@@ -140,7 +140,7 @@ class ViewHandler implements ProxyHandler<object> {
 
 function refuseChange(): never {
   const message =
-    'look of read must not change the state: copy the part first (toSorted in place of sort), or propose a command'
+    'the callback of read must not change the state: copy the part first (toSorted in place of sort), or propose a command'
   throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'look' } })
 }
 

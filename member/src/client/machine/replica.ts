@@ -198,7 +198,7 @@ export class Replica<State, Command, Result> {
     // The promise goes on by itself, and its rejection must not end the program.
     value.then(undefined, () => undefined)
     const message =
-      'apply has returned a promise, and what comes later has no place in the order of commands: let it return its result'
+      'apply returned a promise: make it synchronous, because commands are applied in a fixed order'
     throw new RaftbaseError('INTERNAL', message, {
       details: { field: 'apply', machine: this.#definition.name },
     })
@@ -272,7 +272,7 @@ export class Replica<State, Command, Result> {
   /** The code is INTERNAL because commands that are under way may have been applied. */
   #cannotSnapshot(cause: unknown): RaftbaseError {
     const known = cause instanceof RaftbaseError ? cause : undefined
-    const reason = known?.message ?? 'let snapshot return JSON, and throw nothing'
+    const reason = known?.message ?? 'snapshot must return JSON and must not throw'
     const details = { ...known?.details, field: 'snapshot', machine: this.#definition.name }
     return new RaftbaseError('INTERNAL', `the state cannot be copied for a snapshot: ${reason}`, {
       details,

@@ -82,7 +82,7 @@ export class Builder implements Visitor {
   #place(value: unknown): void {
     const frame = this.#frames.at(-1)
     if (frame === undefined) {
-      if (this.#root !== undefined) throw new RangeError('it goes on after its end')
+      if (this.#root !== undefined) throw new RangeError('it has trailing bytes')
       this.#root = { value }
       return
     }

@@ -78,8 +78,8 @@ export class Dashboard {
   /** What was known stays, and is marked as old. `why`: the member's own words, if it said any. */
   showSilence(why: string | undefined): void {
     const { name, nowMs } = this.#state
-    const old = `What you see is from ${formatTime(nowMs, nowMs)}; the other members may be well.`
-    const detail = [why, old, 'This page comes back by itself.'].join(' ').trim()
+    const old = `What you see is from ${formatTime(nowMs, nowMs)}; the other members may be healthy.`
+    const detail = [why, old, 'This page reconnects automatically.'].join(' ').trim()
     this.#isAnswered = false
     this.element.classList.add('old')
     this.#showVerdict({ tone: 'bad', title: `${name} does not answer`, detail })

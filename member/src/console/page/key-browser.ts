@@ -7,8 +7,7 @@ import { formatBytes } from './format.ts'
 import { KeyEditor } from './key-editor.ts'
 
 const KEY_LENGTH_MAX = 120
-const MAY_BE_OLD =
-  'The member is not ready. These are the keys as it has them, and they may be old.'
+const MAY_BE_OLD = 'The member is not ready. These keys come from its local state and may be stale.'
 
 export class KeyBrowser {
   readonly element: HTMLElement

@@ -207,7 +207,7 @@ export class KeyEditor {
       return this.#say('warn', `Saved, but it cannot be read back. ${asFailure(error).message}`)
     }
     if (!sheet.field.holds(value))
-      return this.#say('warn', 'Saved, but for what you have typed since.')
+      return this.#say('warn', 'Saved, except for what you have typed since.')
     this.#show(key, stored)
     if (stored !== undefined && areEqual(stored.value, value)) this.#say('good', 'Saved.')
     else this.#say('warn', 'Saved. The key is shown as the member has it now, which is different.')

@@ -21,7 +21,7 @@ export class LoginForm {
       onLogin({ user: this.#user.value, password: this.#password.value })
       this.#password.value = ''
     }
-    const warning = 'This page is not served over https: the password crosses the network as it is.'
+    const warning = 'This page is not served over https: the password is sent unencrypted.'
     this.element = form(
       { class: 'card login' },
       submit,

@@ -8,7 +8,7 @@ import { diskShare, LAG_MAX, NEARLY_FULL, quotaShare } from './verdict.ts'
 
 const COLUMNS = ['Member', 'Role', 'Lag', 'Requests', 'Disk', 'Quota'] as const
 const ROLES = { leader: 'Leader', follower: 'Follower', learner: 'Learner' } as const
-const NOT_FINALIZED = 'Members tell each other their figures once the upgrade is finalized.'
+const NOT_FINALIZED = 'Members share their statistics once the upgrade is finalized.'
 
 export function membersCard(state: ConsoleState, rates: Rates): HTMLElement {
   const headings = COLUMNS.map((name) => html('th', { scope: 'col' }, name))

@@ -90,7 +90,7 @@ export class ValueField {
     if (file === undefined) return
     if (file.size > FILE_BYTES_MAX) {
       return this.#options.onProblem(
-        `The file has ${formatBytes(file.size)}, more than a member takes.`,
+        `The file has ${formatBytes(file.size)}, more than a member accepts.`,
       )
     }
     try {

@@ -103,7 +103,7 @@ function symptomsOf(state: ConsoleState) {
       full &&
       bad(
         'No space',
-        `The disk is full or the quota is reached on ${namesOf(full)}. ${compact}, or give the members more room.`,
+        `The disk is full or the quota is reached on ${namesOf(full)}. ${compact}, or give the members more space.`,
       ),
     memberDown: lost && warn(`${are(lost)} unreachable`, marginOf(state)),
     memberNotReady: ofReadiness(state),
@@ -140,7 +140,7 @@ function marginOf(state: ConsoleState): string {
   if (voters.length === 1) return `${leads}, as the only voter.`
   const spare = faultToleranceOf({ voters: voters.length, healthy: reached.length })
   if (spare <= 0) return `${leads}. Writes stop if another voter fails.`
-  return `${leads}. Writes go on if ${counted(spare, 'voter fails', 'voters fail')}.`
+  return `${leads}. Writes continue if ${counted(spare, 'voter fails', 'voters fail')}.`
 }
 
 function votersOf({ members }: ConsoleState) {

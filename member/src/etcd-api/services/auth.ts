@@ -21,7 +21,7 @@ const HASH_LENGTH_MAX = 1024
 const EVERY_KEY = { type: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array(1) } as const
 
 const PASSWORD_TOO_LONG = status('unknown', 'bcrypt: password length exceeds 72 bytes')
-const NO_HASH = status('invalidArgument', 'hashedPassword is not a hash of bcrypt in base64')
+const NO_HASH = status('invalidArgument', 'hashedPassword is not a base64-encoded bcrypt hash')
 const NO_PERMISSION = status('invalidArgument', 'etcdserver: permission not given')
 const NEEDS_LEVEL = status(
   'failedPrecondition',

@@ -273,6 +273,6 @@ export class ClusterChanges {
 }
 
 function unknownOutcome(cause?: RaftbaseError): RaftbaseError {
-  const message = 'the change of the membership may have been made'
+  const message = 'the membership change may or may not have been applied'
   return new RaftbaseError('OUTCOME_UNKNOWN', message, { cause })
 }

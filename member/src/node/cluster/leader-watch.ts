@@ -22,7 +22,7 @@ export class LeaderWatch {
     return new Promise((resolve, reject) => {
       const timer = this.#timers.after(timeoutMs, () => {
         this.#listeners.delete(listener)
-        reject(new RaftbaseError('TIMEOUT', 'the target did not take over in time'))
+        reject(new RaftbaseError('TIMEOUT', 'the leadership transfer timed out'))
       })
       const listener = (leader: MemberId): void => {
         timer.cancel()

@@ -161,7 +161,7 @@ export class Membership {
         // Done would be untrue, and whoever starts a member there would not be found.
         throw new RaftbaseError(
           'MEMBERSHIP_CONFLICT',
-          'this member is there under other peer URLs',
+          'this member already exists with different peer URLs',
           {
             details: {
               member: change.id,
@@ -188,9 +188,13 @@ export class Membership {
   #mustBeCurrent(expectedEpoch: number | undefined): void {
     const { membershipEpoch, confState } = this.#options.stateMachine()
     if (expectedEpoch !== undefined && expectedEpoch !== membershipEpoch) {
-      throw new RaftbaseError('MEMBERSHIP_CONFLICT', 'the membership is another one by now', {
-        details: { expectedEpoch, epoch: membershipEpoch },
-      })
+      throw new RaftbaseError(
+        'MEMBERSHIP_CONFLICT',
+        'the membership has changed since the expected epoch',
+        {
+          details: { expectedEpoch, epoch: membershipEpoch },
+        },
+      )
     }
     if (confState.votersOutgoing.length === 0) return
     throw refusal('confChangePending', { epoch: membershipEpoch })
@@ -201,14 +205,14 @@ export class Membership {
     switch (change.type) {
       case 'addLearner':
         if (removed.has(change.id)) {
-          throw new RaftbaseError('MEMBER_REMOVED', 'an id of a removed member is not used again', {
+          throw new RaftbaseError('MEMBER_REMOVED', 'the id of a removed member cannot be reused', {
             details: { member: change.id },
           })
         }
         if (members.size >= CLUSTER_MEMBERS_MAX) {
           throw new RaftbaseError(
             'MEMBERSHIP_UNSAFE',
-            'the cluster has as many members as it can',
+            'the cluster has reached the maximum number of members',
             {
               details: { instead: `remove a member first: there are ${members.size}` },
             },
@@ -286,7 +290,7 @@ export class Membership {
     }
     // Only this lets everybody know, for ever, that its disk may not come back blank: it will have voted.
     if ((members.get(id)?.version ?? '') === '') {
-      const message = 'the learner has not told the cluster yet what it is'
+      const message = 'the learner has not published its attributes to the cluster yet'
       throw new RaftbaseError('NOT_READY', message, { details: { member: id } })
     }
   }
@@ -316,7 +320,7 @@ export class Membership {
     }
     throw new RaftbaseError(
       'MEMBERSHIP_UNSAFE',
-      'the change would leave no majority that answers',
+      'the change would leave the cluster without a reachable majority',
       { details },
     )
   }
@@ -332,13 +336,13 @@ export class Membership {
 }
 
 const ANOTHER_LEADER_FIRST =
-  'hand leadership to another voter first, then ask that one to remove this member'
+  'transfer leadership to another voter first, then ask that one to remove this member'
 
 /** In which order the same can be had safely: a fragment for a person. `silent` are voters that would stay. */
 function safeOrder(silent: readonly string[]): string {
   if (silent.length === 0) return 'add another member and promote it first'
   const names = silent.join(', ')
-  return `bring ${names} back first, or give up a dead one by replacing or removing it, then ask again`
+  return `bring ${names} back first, or replace or remove a failed member, then retry`
 }
 
 /** The members that it says are there. */
@@ -358,28 +362,40 @@ function recordOf({ id, name, peerUrls }: MembershipChange & { type: 'addLearner
 }
 
 function invalid(field: string, accepted: string): RaftbaseError {
-  return new RaftbaseError('INVALID_ARGUMENT', 'not a change of this membership', {
-    details: { field, accepted },
-  })
+  return new RaftbaseError(
+    'INVALID_ARGUMENT',
+    'the change is not valid for the current membership',
+    {
+      details: { field, accepted },
+    },
+  )
 }
 
 function refusal(reason: ProposeRefusal, known: { readonly epoch: Index }): RaftbaseError {
   const details = { reason, ...known }
   switch (reason) {
     case 'notLeader':
-      return new RaftbaseError('NOT_LEADER', 'this member does not lead', { details })
+      return new RaftbaseError('NOT_LEADER', 'this member is not the leader', { details })
     case 'transferring':
-      return new RaftbaseError('NOT_READY', 'leadership is being handed over', { details })
+      return new RaftbaseError('NOT_READY', 'a leadership transfer is in progress', { details })
     case 'notReady':
-      return new RaftbaseError('NOT_READY', 'the leader is too new', { details })
-    case 'overloaded':
-      return new RaftbaseError('OVERLOADED', 'too much is waiting', { details })
-    case 'confChangePending':
-      return new RaftbaseError('MEMBERSHIP_CONFLICT', 'another change is under way', { details })
-    case 'confChangeInvalid':
-      return new RaftbaseError('MEMBERSHIP_UNSAFE', 'the change cannot follow this membership', {
+      return new RaftbaseError('NOT_READY', 'the leader was only just elected: retry shortly', {
         details,
       })
+    case 'overloaded':
+      return new RaftbaseError('OVERLOADED', 'too many proposals are pending', { details })
+    case 'confChangePending':
+      return new RaftbaseError('MEMBERSHIP_CONFLICT', 'another membership change is in progress', {
+        details,
+      })
+    case 'confChangeInvalid':
+      return new RaftbaseError(
+        'MEMBERSHIP_UNSAFE',
+        'the change cannot be applied to the current membership',
+        {
+          details,
+        },
+      )
     default:
       return unreachable(reason)
   }

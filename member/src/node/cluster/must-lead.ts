@@ -14,5 +14,5 @@ export function mustLead({ id, driver }: { readonly id: MemberId; readonly drive
       'there is no leader: a majority of the voters has to answer',
     )
   }
-  throw new RaftbaseError('NOT_LEADER', 'this member does not lead', { details: { leader } })
+  throw new RaftbaseError('NOT_LEADER', 'this member is not the leader', { details: { leader } })
 }

@@ -25,13 +25,13 @@ export async function transferLeader(
   const peer = driver.raft.status().progress.find((one) => one.id === chosen)
   if (peer?.recentlyActive === false) {
     // Tried all the same, it would hold every write up for an election timeout.
-    throw new RaftbaseError('NOT_READY', 'the member that is to lead does not answer', {
+    throw new RaftbaseError('NOT_READY', 'the target of the leadership transfer does not respond', {
       details: { reason: 'silent', member: chosen },
     })
   }
   const result = driver.transferLeader(chosen)
   if (!result.accepted) {
-    throw new RaftbaseError('INVALID_ARGUMENT', 'leadership cannot go to that member', {
+    throw new RaftbaseError('INVALID_ARGUMENT', 'leadership cannot be transferred to that member', {
       details: { field: 'target', target: chosen, reason: result.reason },
     })
   }

@@ -443,7 +443,7 @@ export class Driver implements TransportHandler {
     if (verdict.kind === 'hung') {
       const { stalledMs } = verdict
       const details = { stalledMs }
-      return this.#fail(new RaftbaseError('DISK_FAILED', 'a flush did not return', { details }))
+      return this.#fail(new RaftbaseError('DISK_FAILED', 'an fsync did not return', { details }))
     }
     const { target, reason } = verdict
     this.#options.log.warn(

@@ -45,7 +45,7 @@ export class CostlyReads {
   /** Runs `work` to its end, or tells `reader` why not. */
   add(work: Slices<void>, reader: CostlyReader): void {
     if (this.#waiting.length >= WAITING_MAX) {
-      reader.failed(new RaftbaseError('OVERLOADED', 'too many costly reads wait'))
+      reader.failed(new RaftbaseError('OVERLOADED', 'too many expensive reads are queued'))
       return
     }
     this.#waiting.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
@@ -105,5 +105,5 @@ function step(read: Read): boolean {
 
 function giveUp({ work, reader }: Read): void {
   work.return()
-  reader.failed(new RaftbaseError('TIMEOUT', 'a costly read was not done in time'))
+  reader.failed(new RaftbaseError('TIMEOUT', 'an expensive read timed out'))
 }

@@ -110,7 +110,7 @@ export class Leases {
     if (this.#waiting.size >= QUESTIONS_MAX) {
       const details = { waiting: this.#waiting.size }
       question.failed(
-        new RaftbaseError('OVERLOADED', 'too many questions about leases wait', { details }),
+        new RaftbaseError('OVERLOADED', 'too many lease requests are queued', { details }),
       )
       return
     }
@@ -245,7 +245,9 @@ export class Leases {
     for (const question of this.#waiting.values()) {
       if (question.deadlineMs <= nowMs) {
         this.#waiting.delete(question.number)
-        question.failed(new RaftbaseError('TIMEOUT', 'no leader told about the lease in time'))
+        question.failed(
+          new RaftbaseError('TIMEOUT', 'the lease request timed out waiting for the leader'),
+        )
       } else if (
         question.askedAtMs === undefined ||
         this.#revoked.has(question.lease) ||

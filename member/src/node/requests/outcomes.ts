@@ -31,22 +31,31 @@ const AUTH_REFUSALS = {
   userNotFound: ['PERMISSION_DENIED', 'there is no such user'],
   rootUserMissing: ['INVALID_ARGUMENT', 'there is no user root'],
   rootRoleMissing: ['INVALID_ARGUMENT', 'the user root does not have the role root'],
-  userExists: ['INVALID_ARGUMENT', 'there is a user of this name'],
+  userExists: ['INVALID_ARGUMENT', 'the user already exists'],
   roleEmpty: ['INVALID_ARGUMENT', 'the name of the role is empty'],
-  roleExists: ['INVALID_ARGUMENT', 'there is a role of this name'],
+  roleExists: ['INVALID_ARGUMENT', 'the role already exists'],
   roleNotFound: ['INVALID_ARGUMENT', 'there is no such role'],
   roleNotGranted: ['INVALID_ARGUMENT', 'the user does not have the role'],
   permissionNotGranted: ['INVALID_ARGUMENT', 'the role does not have the permission'],
-  invalidAuthChange: ['INVALID_ARGUMENT', 'root must keep its rights, and a range must have a key'],
-  authFull: ['NO_SPACE', 'the cluster has as many users, roles and permissions as it can hold'],
+  invalidAuthChange: [
+    'INVALID_ARGUMENT',
+    'root must keep its permissions, and a range must have a key',
+  ],
+  authFull: ['NO_SPACE', 'the cluster has reached its limit on users, roles and permissions'],
 } as const satisfies Record<AuthRefusal, readonly [ErrorCode, string]>
 
 const REFUSALS = {
   ...AUTH_REFUSALS,
   keyNotProvided: ['INVALID_ARGUMENT', 'the key is missing'],
   invalidSortOption: ['INVALID_ARGUMENT', 'the sort option is not known'],
-  valueProvided: ['INVALID_ARGUMENT', 'a value is given, and the one that is there is to be kept'],
-  leaseProvided: ['INVALID_ARGUMENT', 'a lease is given, and the one that is there is to be kept'],
+  valueProvided: [
+    'INVALID_ARGUMENT',
+    'the request gives a value but also asks to keep the current one',
+  ],
+  leaseProvided: [
+    'INVALID_ARGUMENT',
+    'the request gives a lease but also asks to keep the current one',
+  ],
   keyNotFound: ['INVALID_ARGUMENT', 'there is no such key whose value or lease could be kept'],
   tooManyOps: ['INVALID_ARGUMENT', 'the transaction has too many operations'],
   duplicateKey: ['INVALID_ARGUMENT', 'the transaction writes one key twice'],
@@ -55,18 +64,18 @@ const REFUSALS = {
   leaseNotFound: ['INVALID_ARGUMENT', 'there is no such lease'],
   noSpace: [
     'NO_SPACE',
-    'the store has no room for the write: delete keys that are not needed, or raise -quota-backend-bytes',
+    'the store has no space for the write: delete keys that are not needed, or raise -quota-backend-bytes',
   ],
   tooLarge: ['REQUEST_TOO_LARGE', 'a key or a value is larger than any store can hold'],
   unsupported: [
     'INTERNAL',
     'the request needs a feature level that the cluster has not been raised to',
   ],
-  levelTooHigh: ['LEVEL_UNSUPPORTED', 'a member does not understand the level'],
-  epochDiffers: ['MEMBERSHIP_CONFLICT', 'the membership is another one by now'],
+  levelTooHigh: ['LEVEL_UNSUPPORTED', 'a member does not support the feature level'],
+  epochDiffers: ['MEMBERSHIP_CONFLICT', 'the membership has changed since the expected epoch'],
   memberNotFound: ['MEMBER_REMOVED', 'the member does not belong to the cluster'],
-  leaseExists: ['INVALID_ARGUMENT', 'there is a lease with this id'],
-  tooManyLeases: ['OVERLOADED', 'the cluster has as many leases as it can hold'],
+  leaseExists: ['INVALID_ARGUMENT', 'a lease with this id already exists'],
+  tooManyLeases: ['OVERLOADED', 'the cluster has reached the maximum number of leases'],
   corrupt: [
     'CLUSTER_CORRUPT',
     'the alarm CORRUPT is raised: replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`',
@@ -75,7 +84,7 @@ const REFUSALS = {
     'NO_SPACE',
     'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
   ],
-  tooManyAlarms: ['OVERLOADED', 'the cluster has as many alarms as it can hold'],
+  tooManyAlarms: ['OVERLOADED', 'the cluster has reached the maximum number of alarms'],
 } as const satisfies Record<ApplyRefusal, readonly [ErrorCode, string]>
 
 export function putResult({ outcome }: ApplyResult): PutResult {
@@ -128,7 +137,7 @@ export function authError(reason: AuthRefusal): RaftbaseError {
 /** The highest that all members understand. One that waits to be added does not know who they are. */
 export function commonLevel({ members, commonLevel: level }: StateMachine): number {
   if (members.size > 0) return level
-  throw new RaftbaseError('NOT_READY', 'this member has not heard yet who belongs to the cluster')
+  throw new RaftbaseError('NOT_READY', "this member has not received the cluster's membership yet")
 }
 
 /** Says who is in the way: `stateMachine` is as the request has left it. */
@@ -139,15 +148,19 @@ export function finalizeResult(
 ): FinalizeResult {
   if (outcome.type === 'refused' && outcome.reason === 'levelTooHigh') {
     const old = [...members.values()].filter((member) => member.level < level)
-    throw new RaftbaseError('LEVEL_UNSUPPORTED', 'a member does not understand the level', {
+    throw new RaftbaseError('LEVEL_UNSUPPORTED', 'a member does not support the feature level', {
       details: { level, epoch, members: old.map(({ id, name }) => (name === '' ? id : name)) },
     })
   }
   if (outcome.type === 'refused' && outcome.reason === 'epochDiffers') {
     const details = { epoch }
-    throw new RaftbaseError('MEMBERSHIP_CONFLICT', 'the membership is another one by now', {
-      details,
-    })
+    throw new RaftbaseError(
+      'MEMBERSHIP_CONFLICT',
+      'the membership has changed since the expected epoch',
+      {
+        details,
+      },
+    )
   }
   return { level: finalizedLevel({ outcome }), epoch }
 }
@@ -212,7 +225,7 @@ export function overloaded(): RaftbaseError {
 export function noSpace(): RaftbaseError {
   return new RaftbaseError(
     'NO_SPACE',
-    "no space on the leader's disk: free some there, or enlarge the volume; writes then go on by themselves",
+    "no space on the leader's disk: free some there, or enlarge the volume; writes then resume automatically",
   )
 }
 

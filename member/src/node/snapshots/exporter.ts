@@ -135,7 +135,9 @@ export class Exporter {
       if (isShared || pin.bytes + store.usedBytes <= (settings?.exportedBytesMax ?? Infinity))
         continue
       throw new RaftbaseError('OVERLOADED', 'too many clients read the whole state', {
-        details: { reason: 'the memory limit has no room until an older snapshot has been read' },
+        details: {
+          reason: 'not enough memory for another snapshot until an earlier one has been read',
+        },
       })
     }
   }

@@ -93,7 +93,10 @@ export class SnapshotBuilder {
     const stateMachine = this.#restorer.finish()
     const { meta } = file.header
     if (stateMachine.appliedIndex !== meta.index || stateMachine.appliedTerm !== meta.term) {
-      throw new RaftbaseError('SNAPSHOT_CORRUPT', 'snapshot is of another position than its state')
+      throw new RaftbaseError(
+        'SNAPSHOT_CORRUPT',
+        "the snapshot's log position does not match its state",
+      )
     }
     if (stateMachine.level > FEATURE_LEVEL) {
       throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {

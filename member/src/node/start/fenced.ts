@@ -54,7 +54,7 @@ export async function stayFenced(options: {
   } catch (error) {
     if (!hasCode(error, 'NO_SPACE')) throw error
     const { code } = error as RaftbaseError
-    const detail = 'the recovery needs room for one more snapshot on this volume: make it larger'
+    const detail = 'the recovery needs space for one more snapshot on this volume: make it larger'
     return { status: { ...status, code, detail }, identity }
   }
 }

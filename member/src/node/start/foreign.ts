@@ -42,12 +42,12 @@ export function whose(differences: readonly string[]): 'member' | 'cluster' {
 /** What to type, of the first thing that differs: with it the others may be right. */
 function cureOf(there: Identity, here: Identity): string {
   if (there.name !== here.name) {
-    return `it is of ${there.name}: start it with -name ${there.name}, or give ${here.name} a -data-dir of its own`
+    return `it belongs to ${there.name}: start it with -name ${there.name}, or give ${here.name} a -data-dir of its own`
   }
   if (there.token !== here.token) {
     return `start it with -initial-cluster-token ${there.token}, or give this member a -data-dir of its own`
   }
-  return 'if it is the right one, start it with -initial-cluster-state existing, and it goes by its data'
+  return 'if it is the right one, start it with -initial-cluster-state existing to use the stored membership'
 }
 
 /**

@@ -37,6 +37,6 @@ export function olderThanAcknowledged(details: {
   readonly ownTerm?: number
 }): RaftbaseError {
   const message =
-    'the data directory holds less than this member has acknowledged: an earlier copy was put back, or the disk lost what was flushed; the member has to be replaced under a new id'
+    'the data directory holds less than this member has acknowledged: an earlier copy was put back, or the disk lost fsynced writes; the member has to be replaced under a new id'
   return new RaftbaseError('WAL_CORRUPT', message, { details })
 }

@@ -179,7 +179,7 @@ function start(
 
 const UNEQUAL = 'member count is unequal'
 const PRINTED_LIST =
-  'give -initial-cluster as "etcdctl member add" has printed it, with all of today\'s members'
+  'give -initial-cluster as "etcdctl member add" has printed it, with all current members'
 
 /** By URLs alone, in etcd's words. */
 function listDifferenceOf(

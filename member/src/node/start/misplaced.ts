@@ -26,7 +26,7 @@ export async function refuseMisplaced(
     const verdicts = STORE_PLACES.map((place) => isOf(fs, join(directory, place), identity))
     if (!(await Promise.all(verdicts)).includes(true)) continue
     const { name } = identity
-    const message = `data directory is blank, and the data of ${name} is in ${directory}: start it with -data-dir ${directory}, or move that elsewhere to begin anew`
+    const message = `data directory is blank, and the data of ${name} is in ${directory}: start it with -data-dir ${directory}, or move that elsewhere to start empty`
     throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: path } })
   }
 }

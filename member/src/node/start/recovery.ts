@@ -181,9 +181,13 @@ export async function record(directory: DataDirectory, lives: Lives): Promise<vo
 
 export function refuseUsed(directory: DataDirectory, isUsed: boolean): void {
   if (isUsed) {
-    throw new RaftbaseError('METADATA_CORRUPT', 'log and snapshots lie there without an identity', {
-      details: { directory: directory.path },
-    })
+    throw new RaftbaseError(
+      'METADATA_CORRUPT',
+      'the data directory has a log or snapshots but no identity file',
+      {
+        details: { directory: directory.path },
+      },
+    )
   }
 }
 

@@ -89,7 +89,11 @@ export function planStart(
     // The log is the authority; without a file nobody fences it.
     if (identity?.name === configured.name) return resume(identity)
     if (identity !== undefined) {
-      return park('ForeignCluster', `the data directory is of ${identity.name}`, 'DATA_DIR_FOREIGN')
+      return park(
+        'ForeignCluster',
+        `the data directory belongs to ${identity.name}`,
+        'DATA_DIR_FOREIGN',
+      )
     }
     return park('Fresh', `the membership file cannot be used: ${problem ?? 'it is not there'}`)
   }
@@ -220,7 +224,7 @@ function planUsed(options: {
   if (own !== undefined && own.incarnation > identity.incarnation) {
     const { incarnation } = identity
     return parkTombstoned(
-      `this data is of incarnation ${incarnation}, which incarnation ${own.incarnation} has replaced`,
+      `this data belongs to incarnation ${incarnation}, which incarnation ${own.incarnation} has replaced`,
     )
   }
   return resume(identity, peersIn(document, configured.name))
@@ -234,14 +238,14 @@ export function unanswered(answers: number, needed: number): DataDirectoryStatus
 
 const FILE_FACTS: readonly Fact[] = ['name', 'token', 'clusterId']
 
-const RECOVERING_TEXT = 'the cluster is being recovered; nobody takes part meanwhile'
+const RECOVERING_TEXT = 'the cluster is being recovered; all members are fenced until then'
 
 export const FENCED: DataDirectoryStatus = { state: 'Valid', detail: RECOVERING_TEXT }
 
 /** Clients write to the new cluster only once the file names it: until then another survivor may still be chosen. */
 export const RECOVERED: DataDirectoryStatus = {
   state: 'Valid',
-  detail: 'this member has made a new cluster of itself, which starts in phase Running',
+  detail: 'this member has been recovered as a new cluster, which starts in phase Running',
 }
 
 /** As etcd says it. */
@@ -296,7 +300,7 @@ function park(state: DataDirectoryStatus['state'], detail: string, code?: ErrorC
 }
 
 function parkForeign(differences: readonly string[]): StartPlan {
-  const detail = `the data directory is of another ${whose(differences)}: ${differences.join('; ')}`
+  const detail = `the data directory belongs to another ${whose(differences)}: ${differences.join('; ')}`
   return park('ForeignCluster', detail, 'DATA_DIR_FOREIGN')
 }
 

@@ -21,21 +21,21 @@ import { invalid } from '../validation.ts'
 
 const GET_CLUSTER = {
   operationId: 'getCluster',
-  summary: 'Ids, term, leader and revision',
+  summary: 'Get the ids, term, leader and revision',
   querystring: NO_QUERY,
   response: { 200: json('Cluster', 'The cluster as this member sees it.') },
 }
 
 const GET_NODES = {
   operationId: 'getNodes',
-  summary: 'Every member as this one sees it',
+  summary: 'List the members known to this member',
   querystring: NO_QUERY,
   response: { 200: json('Nodes', 'The members, by name.') },
 }
 
 const TRANSFER = {
   operationId: 'transferLeader',
-  summary: 'Hand leadership over; answered once the new leader is confirmed. Leader only',
+  summary: 'Transfer leadership and wait for the new leader (leader only)',
   querystring: CHANGE_QUERY,
   body: TransferRequestSchema,
   response: { 200: json('TransferResult', 'The new leader.'), ...CHANGE_PROBLEMS },
@@ -43,11 +43,14 @@ const TRANSFER = {
 
 const FINALIZE = {
   operationId: 'finalize',
-  summary: 'Raise the feature level of the cluster, after which no older version can take part',
+  summary: "Raise the cluster's feature level, which rules out a rollback to an older version",
   querystring: CHANGE_QUERY,
   body: FinalizeRequestSchema,
   response: {
-    200: json('FinalizeResult', 'It is so high, or was higher already. Safe to repeat.'),
+    200: json(
+      'FinalizeResult',
+      'The cluster is at this level or higher. The request is idempotent.',
+    ),
     ...CHANGE_PROBLEMS,
     ...problems(507),
   },
@@ -55,11 +58,14 @@ const FINALIZE = {
 
 const ACTIVATE_MACHINE = {
   operationId: 'activateMachine',
-  summary: "Put new rules of a state machine in force, through this member's program",
+  summary: "Activate new rules of a state machine through this member's program",
   querystring: CHANGE_QUERY,
   body: ActivateMachineRequestSchema,
   response: {
-    200: json('ActivateMachineResult', 'These rules or newer ones are in force. Safe to repeat.'),
+    200: json(
+      'ActivateMachineResult',
+      'These rules or newer ones are active. The request is idempotent.',
+    ),
     ...CHANGE_PROBLEMS,
     ...problems(507),
   },
@@ -153,9 +159,13 @@ function leaderFields(node: MemberNode, leader: string) {
 function mustBeEpoch(node: MemberNode, expectedEpoch: number | undefined): void {
   const { membershipEpoch: epoch } = node.status()
   if (expectedEpoch === undefined || expectedEpoch === epoch) return
-  throw new RaftbaseError('MEMBERSHIP_CONFLICT', 'the membership is another one by now', {
-    details: { expectedEpoch, epoch },
-  })
+  throw new RaftbaseError(
+    'MEMBERSHIP_CONFLICT',
+    'the membership has changed since the expected epoch',
+    {
+      details: { expectedEpoch, epoch },
+    },
+  )
 }
 
 /** Tells the client which member to ask instead. */

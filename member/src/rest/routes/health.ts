@@ -41,22 +41,23 @@ export async function healthRoutes(app: TypedApp, services: Services): Promise<v
   }
   serve('/healthz', getHealth, {
     operationId: 'getHealth',
-    summary: 'Whether the process answers; says nothing about the cluster',
+    summary: 'Check that the process responds, regardless of the state of the cluster',
     response: OK,
   })
   serve('/startupz', getStartup, {
     operationId: 'getStartup',
-    summary: 'Whether the start is over: the member takes part, or is parked for a known reason',
+    summary:
+      'Check that startup has finished: the member is participating, or is parked for a known reason',
     response: OK_OR_NOT_READY,
   })
   serve('/livez', getLiveness, {
     operationId: 'getLiveness',
-    summary: 'Whether the process works; never depends on quorum, disk or load',
+    summary: 'Check liveness, regardless of quorum, disk or load',
     response: OK_OR_NOT_READY,
   })
   serve('/readyz', getReadiness, {
     operationId: 'getReadiness',
-    summary: 'Whether this member can serve linearizable requests',
+    summary: 'Check that this member can serve linearizable requests',
     response: OK_OR_NOT_READY,
   })
   serve('/metrics', getMetrics, {
@@ -74,7 +75,7 @@ export function getHealth(): Answer {
 export function getStartup(services: ProbeServices): Answer {
   const { startupPhase } = services.node.status()
   if (startupPhase === 'complete' || startupPhase === 'parked') return textAnswer('ok')
-  return notReady('the start is not over', startupPhase)
+  return notReady('startup has not finished', startupPhase)
 }
 
 /** Never looks at quorum, disk or load: an answer says that the event loop turns, and the tick that the core gets its time. */
@@ -83,9 +84,7 @@ export async function getLiveness(services: ProbeServices): Promise<Answer> {
   if (isTickStale(node))
     await new Promise<void>((resolve) => void timers.after(SECOND_LOOK_MS, resolve))
   if (node.status().state === 'failed') return notReady('the member has failed', 'failed')
-  return isTickStale(node)
-    ? notReady('the core is not given its time', 'stalled')
-    : textAnswer('ok')
+  return isTickStale(node) ? notReady('the Raft loop is stalled', 'stalled') : textAnswer('ok')
 }
 
 export function getReadiness(services: ProbeServices): Answer {
@@ -97,7 +96,9 @@ export function getReadiness(services: ProbeServices): Answer {
 export function getApplicationReadiness(services: ProbeServices): Answer {
   const { node, application } = services
   const problem =
-    application === undefined ? 'the member runs in no program' : application.report().notReady
+    application === undefined
+      ? 'the member is not embedded in a program'
+      : application.report().notReady
   if (problem === undefined || !node.isReady()) return getReadiness(services)
   return notReady(problem, 'application')
 }

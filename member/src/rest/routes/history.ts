@@ -28,7 +28,7 @@ const GET_HISTORY = {
   querystring: query({
     revision: positiveInteger('Versions after this revision are left out.'),
     limit: Type.Integer({
-      ...positiveInteger('The most versions of a page.', LIMIT_MAX),
+      ...positiveInteger('The maximum number of versions per page.', LIMIT_MAX),
       default: LIMIT_DEFAULT,
     }),
     consistency,

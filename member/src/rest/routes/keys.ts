@@ -19,7 +19,7 @@ const LIMIT_MAX = 1_000
 
 const PREFIX = Type.String({
   default: '',
-  description: 'What the keys begin with; every key unless given.',
+  description: 'The key prefix. The default is all keys.',
 })
 
 const GET_KEYS = {
@@ -27,32 +27,34 @@ const GET_KEYS = {
   summary: 'List the keys below a prefix, with their values',
   querystring: query({
     prefix: PREFIX,
-    after: Type.String({ description: 'Only keys behind this one: `next` of the list before.' }),
+    after: Type.String({
+      description: 'Return only keys after this one. Pass `next` from the previous page.',
+    }),
     limit: Type.Integer({
-      ...positiveInteger('So many keys at most.', LIMIT_MAX),
+      ...positiveInteger('The maximum number of keys to return.', LIMIT_MAX),
       default: LIMIT_DEFAULT,
     }),
     ...READ_PARAMETERS,
   }),
   response: {
-    200: json('KeyList', 'At most so many as `limit` says, and 4 MiB.'),
+    200: json('KeyList', 'A page of at most `limit` keys and 4 MiB.'),
     ...problems(410, 500),
   },
 }
 
 const WATCH_KEYS = {
   operationId: 'watchKeys',
-  summary: 'Changes of the keys below a prefix, as server-sent events, each once and in order',
+  summary: 'Watch a prefix: each change is delivered once and in order, as a server-sent event',
   querystring: query({
     prefix: PREFIX,
     since: positiveInteger(
-      'Changes after this revision; from now on unless given. `Last-Event-ID` counts more.',
+      'Send changes after this revision. The default is the current one. `Last-Event-ID` takes precedence.',
     ),
   }),
   response: {
     200: events(
       'KeyEntry',
-      'Events named `put`, with a KeyEntry as data, and `delete`, with key and `modRevision` of one. `compacted` ends the stream: read anew. The id is the revision, for `Last-Event-ID` or `since`.',
+      'A `put` event carries a KeyEntry, and a `delete` event carries the key and `modRevision`. A `compacted` event closes the stream: list the keys again. The event id is the revision, for use in `Last-Event-ID` or `since`.',
     ),
     ...problems(410),
   },

@@ -39,11 +39,18 @@ const GET_KEY = {
       ...content('application/octet-stream', BINARY, 'The value as it was put.'),
       headers: {
         ETag: Type.String({
-          description: 'Of this value, put at this revision; the same from every member.',
+          description:
+            'The entity tag of this version of the value. It is the same on every member.',
         }),
-        'Raftbase-Revision': Type.Integer({ description: 'Of the state when the value was read.' }),
-        'Raftbase-Create-Revision': Type.Integer({ description: 'At which the key was created.' }),
-        'Raftbase-Mod-Revision': Type.Integer({ description: 'At which the value was put.' }),
+        'Raftbase-Revision': Type.Integer({
+          description: 'The revision of the store at the time of the read.',
+        }),
+        'Raftbase-Create-Revision': Type.Integer({
+          description: 'The revision at which the key was created.',
+        }),
+        'Raftbase-Mod-Revision': Type.Integer({
+          description: 'The revision at which the value was written.',
+        }),
         'Raftbase-Version': Type.Integer({ description: 'Puts since the key was created.' }),
         'Raftbase-Lease': Type.String({
           description: 'Id of the lease of the key, in hex; absent without one.',
@@ -57,12 +64,12 @@ const GET_KEY = {
 
 const PUT_KEY = {
   operationId: 'putKey',
-  summary: 'Write a value: the body as it is, whatever its type',
+  summary: 'Write the request body as the value, regardless of its content type',
   params: KEY_PARAMS,
   querystring: query({ timeout }),
   consumes: ['*/*'],
   response: {
-    200: json('PutResult', 'Written, flushed by a majority.'),
+    200: json('PutResult', 'The write is committed: a majority has fsynced it.'),
     ...problems(412, 413, 500, 507),
   },
 }
@@ -73,7 +80,7 @@ const DELETE_KEY = {
   params: KEY_PARAMS,
   querystring: query({ timeout }),
   response: {
-    200: json('DeleteResult', 'Deleted, or there was none.'),
+    200: json('DeleteResult', 'The key was deleted or did not exist.'),
     ...problems(412, 413, 500, 507),
   },
 }
@@ -218,7 +225,7 @@ async function conditionOf(
 }
 
 function notAccepted(field: string, accepted: string): RaftbaseError {
-  return new RaftbaseError('INVALID_ARGUMENT', 'the write does not take this condition', {
+  return new RaftbaseError('INVALID_ARGUMENT', 'the write does not support this condition', {
     details: { field, accepted },
   })
 }

@@ -28,7 +28,7 @@ const GET_LOG = {
     200: {
       ...content('application/octet-stream', BINARY, 'The page, as docs/log-feed.md describes it.'),
       headers: {
-        'Raftbase-Is-Leader': Type.Boolean({ description: 'Whether this member leads.' }),
+        'Raftbase-Is-Leader': Type.Boolean({ description: 'Whether this member is the leader.' }),
       },
     },
     ...problems(409, 500),

@@ -17,23 +17,27 @@ import { BINARY, consistency, content, json, problems, query, timeout } from './
 
 const GET_SNAPSHOT = {
   operationId: 'getSnapshot',
-  summary: 'The whole state as a file, for `raftbase snapshot restore`',
+  summary: 'Download a snapshot for `raftbase snapshot restore`',
   querystring: query({ consistency, timeout }),
   response: {
     200: {
       ...content(
         'application/octet-stream',
         BINARY,
-        'The file; complete only if its end is, which says its SHA-256.',
+        'The snapshot file. A complete file ends with its SHA-256.',
       ),
       headers: {
-        'Raftbase-Snapshot-Format': Type.Integer({ description: 'Version of the file.' }),
-        'Raftbase-Cluster-Id': Type.String({ description: 'Of the cluster it is of.' }),
-        'Raftbase-Revision': Type.Integer({ description: 'Of the state in it.' }),
-        'Raftbase-Raft-Index': Type.Integer({
-          description: 'Log position that the state stands for.',
+        'Raftbase-Snapshot-Format': Type.Integer({
+          description: 'The format version of the file.',
         }),
-        'Raftbase-Raft-Term': Type.Integer({ description: 'Of the log entry at that position.' }),
+        'Raftbase-Cluster-Id': Type.String({ description: 'The id of the source cluster.' }),
+        'Raftbase-Revision': Type.Integer({ description: 'The revision of the snapshot.' }),
+        'Raftbase-Raft-Index': Type.Integer({
+          description: 'The log index of the snapshot.',
+        }),
+        'Raftbase-Raft-Term': Type.Integer({
+          description: 'The term of the log entry at that index.',
+        }),
         'Raftbase-Member-Count': Type.Integer({
           description: 'Members of the cluster at that position, learners included.',
         }),
@@ -44,11 +48,14 @@ const GET_SNAPSHOT = {
 
 const COMPACT = {
   operationId: 'compact',
-  summary: 'Forget history: earlier revisions cannot be read any more',
+  summary: 'Compact the history, so that earlier revisions can no longer be read',
   querystring: query({ timeout }),
   body: CompactionRequestSchema,
   response: {
-    200: json('CompactionResult', 'In force on every member; their memory comes back by and by.'),
+    200: json(
+      'CompactionResult',
+      'The compaction applies to every member. Memory is freed in the background.',
+    ),
     ...problems(410, 413, 500, 507),
   },
 }

@@ -38,18 +38,18 @@ const MEMBER_PARAMS = Type.Object({
 
 const LIST = {
   operationId: 'getMembers',
-  summary: 'The configuration: who has a vote, who learns, and the epoch of the newest change',
+  summary: 'Get the voters, the learners and the membership epoch',
   querystring: NO_QUERY,
-  response: { 200: json('Membership', 'As this member has it.') },
+  response: { 200: json('Membership', 'The membership as known to this member.') },
 }
 
 const ADD = {
   operationId: 'addMember',
-  summary: 'Add a learner. Leader only, as all changes; safe to repeat',
+  summary: 'Add a learner (idempotent; leader only, like all membership changes)',
   querystring: CHANGE_QUERY,
   body: AddMemberRequestSchema,
   response: {
-    200: json('Membership', 'Added, or it was a member already; `id` is its id.'),
+    200: json('Membership', 'The member was added or already existed. `id` is its id.'),
     ...CHANGE_PROBLEMS,
   },
 }
@@ -59,30 +59,36 @@ const REMOVE = {
   summary: 'Remove a member; its id is never used again',
   params: MEMBER_PARAMS,
   querystring: CHANGE_QUERY,
-  response: { 200: json('Membership', 'Removed, or it was no member.'), ...CHANGE_PROBLEMS },
+  response: {
+    200: json('Membership', 'The member was removed or did not exist.'),
+    ...CHANGE_PROBLEMS,
+  },
 }
 
 const UPDATE = {
   operationId: 'updateMember',
-  summary: 'Change where the other members reach a member',
+  summary: 'Change the peer URLs of a member',
   params: MEMBER_PARAMS,
   querystring: CHANGE_QUERY,
   body: UpdateRequestSchema,
-  response: { 200: json('Membership', 'They dial it there from now on.'), ...CHANGE_PROBLEMS },
+  response: {
+    200: json('Membership', 'The other members now connect to the new URLs.'),
+    ...CHANGE_PROBLEMS,
+  },
 }
 
 const PROMOTE = {
   operationId: 'promoteMember',
-  summary: 'Give a learner that has caught up a vote',
+  summary: 'Promote a learner that has caught up',
   params: MEMBER_PARAMS,
   querystring: CHANGE_QUERY,
   body: PromoteRequestSchema,
-  response: { 200: json('Membership', 'It has a vote.'), ...CHANGE_PROBLEMS },
+  response: { 200: json('Membership', 'The member is a voter.'), ...CHANGE_PROBLEMS },
 }
 
 const REPLACE = {
   operationId: 'replaceMember',
-  summary: 'A learner that has caught up takes the place of a voter, in one change',
+  summary: 'Replace a voter with a learner that has caught up, in one change',
   params: MEMBER_PARAMS,
   querystring: CHANGE_QUERY,
   body: ReplaceRequestSchema,
@@ -150,7 +156,7 @@ async function change(
       }
       throw new RaftbaseError(
         'MEMBERSHIP_CONFLICT',
-        'an id of a removed member is not used again',
+        'the id of a removed member cannot be reused',
         {
           details,
           cause: error,

@@ -28,7 +28,7 @@ export function handleNotFound(app: FastifyInstance): void {
     const accepted = methodsAt(app, path).join(', ')
     if (accepted === '') throw noSuchPath(path, meantBy(app, path, [...templates]))
     reply.header('allow', accepted)
-    const message = 'this path does not take the method of the request'
+    const message = 'this path does not support the method of the request'
     throw new RaftbaseError('METHOD_NOT_ALLOWED', message, { details: { accepted } })
   })
 }

@@ -13,8 +13,15 @@ const API_VERSION = '1.4.0'
 
 const SECURITY_SCHEMES = {
   password: { type: 'http', scheme: 'basic', description: 'Name and password of a user.' },
-  token: { type: 'http', scheme: 'bearer', description: 'From Authenticate on the client URL.' },
-  certificate: { type: 'mutualTLS', description: 'Its common name is the user.' },
+  token: {
+    type: 'http',
+    scheme: 'bearer',
+    description: 'A token from the Authenticate call of the etcd API.',
+  },
+  certificate: {
+    type: 'mutualTLS',
+    description: 'The common name of the client certificate is the user name.',
+  },
 }
 
 /** The empty one is for a cluster whose authentication is off. */
@@ -24,9 +31,9 @@ const NEEDS: Readonly<Record<AccessRule['needs'], string>> = {
   nothing: 'no credentials',
   user: 'any user',
   root: 'the role root',
-  readKey: 'the right to read the key',
-  writeKey: 'the right to write the key, and with a condition to read it',
-  readPrefix: 'the right to read every key with the prefix',
+  readKey: 'permission to read the key',
+  writeKey: 'permission to write the key, and to read it if the write is conditional',
+  readPrefix: 'permission to read every key with the prefix',
 }
 
 const OPERATOR_SHOWS = {

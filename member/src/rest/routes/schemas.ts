@@ -68,10 +68,10 @@ const PROBLEM_TITLES: Readonly<Record<number, string>> = {
   404: 'There is no such key.',
   409: 'Not the leader, a stale epoch, or a change that is not safe now; the problem says which.',
   410: 'The revision was compacted.',
-  412: 'The key is not as If-Match or If-None-Match wants it; not applied.',
+  412: 'The If-Match or If-None-Match condition failed; not applied.',
   413: 'Key or body are too large.',
   500: 'The member failed; the outcome is unknown.',
-  503: 'Not now; not applied. Try again.',
+  503: 'The member is temporarily unavailable; not applied. Try again.',
   504: 'The deadline passed; `outcome` says whether it may have been applied.',
   507: 'The space quota is used up; not applied.',
 }
@@ -87,13 +87,13 @@ export const timeout = Type.String({
 
 export const consistency = Type.Enum(['linearizable', 'serializable'], {
   default: 'linearizable',
-  description: 'serializable: from the state of this member as it is, which may be old.',
+  description: "A serializable read uses this member's local state, which may be stale.",
   'x-accepted': 'linearizable, serializable',
 })
 
 export const READ_PARAMETERS = {
   consistency,
-  revision: positiveInteger('As it was at this revision.'),
+  revision: positiveInteger('Read as of this revision.'),
   timeout,
 }
 
@@ -105,7 +105,7 @@ export const CHANGE_QUERY = query({
     minimum: 0,
     maximum: Number.MAX_SAFE_INTEGER,
     description:
-      'The membership that is meant: refused with 409 when another change came in between.',
+      'The expected membership epoch. The request is rejected with 409 if the epoch differs.',
     'x-accepted': 'a whole number from 0',
   }),
   timeout,

@@ -11,9 +11,9 @@ import { StatusStreams } from '../status-stream.ts'
 
 const GET_STATUS = {
   operationId: 'getStatus',
-  summary: 'Everything about this member; never waits for the cluster',
+  summary: 'Get the status of this member, without waiting for the cluster',
   querystring: NO_QUERY,
-  response: { 200: json('Status', 'Its status.') },
+  response: { 200: json('Status', 'The status of the member.') },
 }
 
 const WATCH_STATUS = {
@@ -23,7 +23,7 @@ const WATCH_STATUS = {
   response: {
     200: events(
       'StatusEvent',
-      'Events named `status`; the data of each is a StatusEvent. Comments in between.',
+      'Each `status` event carries a StatusEvent. The stream also contains comment lines.',
     ),
   },
 }

@@ -28,12 +28,12 @@ const GET_USAGE = {
       'x-accepted': 'base64',
     }),
     limit: Type.Integer({
-      ...positiveInteger('The most rows of each list.', LIMIT_MAX),
+      ...positiveInteger('The maximum number of rows in each list.', LIMIT_MAX),
       default: LIMIT_DEFAULT,
     }),
     timeout,
   }),
-  response: { 200: json('Usage', 'The answer needs no quorum.'), ...problems(500) },
+  response: { 200: json('Usage', 'The usage report, which needs no quorum.'), ...problems(500) },
 }
 
 export async function usageRoutes(app: TypedApp, { node, view }: Services): Promise<void> {

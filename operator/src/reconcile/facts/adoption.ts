@@ -48,7 +48,9 @@ export function whyNothingToAdopt(observed: Observed): string | undefined {
     )
   }
   const found = claims.map(({ name, clusterUid, isTerminating }) =>
-    isTerminating ? `${name} is being deleted` : `${name} is of ${clusterUid ?? 'no RaftCluster'}`,
+    isTerminating
+      ? `${name} is being deleted`
+      : `${name} belongs to ${clusterUid ?? 'no RaftCluster'}`,
   )
   return `spec.bootstrap.adopt needs the volumes of one cluster, and ${found.join(', ')}: delete those that do not belong to it`
 }
@@ -109,7 +111,8 @@ export function whyNotAdopted(
   const other = recorded?.members.find(({ name, peerUrl }) => peerUrl !== urlOf(name))
   if (other === undefined) return undefined
   const message =
-    `${other.name} was left by an earlier RaftCluster as ${other.peerUrl}, and this one would call ` +
-    `it ${urlOf(other.name)}: make it anew with the spec.tls.peer and spec.clusterDomain of before`
+    `${other.name} was left by an earlier RaftCluster as ${other.peerUrl}, and this one would call it ` +
+    `${urlOf(other.name)}: recreate the RaftCluster with the previous spec.tls.peer and ` +
+    'spec.clusterDomain'
   return { reason: 'ClusterIdMismatch', message }
 }

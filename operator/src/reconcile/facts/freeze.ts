@@ -41,7 +41,7 @@ export function freezeOf(
     if (stranger !== undefined) {
       return {
         reason: 'UnknownVoter',
-        message: `${name} counts a voter ${stranger.name} (${stranger.id}) that is not of this cluster`,
+        message: `${name} counts a voter ${stranger.name} (${stranger.id}) that does not belong to this cluster`,
       }
     }
   }

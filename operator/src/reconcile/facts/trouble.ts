@@ -53,8 +53,8 @@ function nodeTrouble(observed: Observed, found: Circumstances): Trouble | undefi
   const { unreachableSeconds } = observed.cluster.spec.selfHeal
   if (secondsSince(node.since ?? observed.now, observed) < unreachableSeconds) return undefined
   const message =
-    `its node ${node.name} has not been ready since ${node.since}: bring it back or, if it is ` +
-    `off for certain and for good, delete it (\`kubectl delete node ${node.name}\`)`
+    `its node ${node.name} has not been ready since ${node.since}: bring it back or, if it is certain ` +
+    `to stay powered off, delete it (\`kubectl delete node ${node.name}\`)`
   return { reason, message }
 }
 
@@ -85,13 +85,13 @@ function podTrouble(observed: Observed, found: Circumstances): Trouble | undefin
 
 /** A pod ends by its node: without one it stays for ever. */
 function endingText(observed: Observed, pod: PodFacts): string {
-  const message = withNode(observed, pod, 'its pod is ending')
+  const message = withNode(observed, pod, 'its pod is terminating')
   const { endsBy, node } = pod
   if (nodeOf(observed, pod) !== undefined || node === undefined) return message
   if (!hasOutlivedItsEnd(observed, pod)) return message
   return (
-    `its pod should have ended by ${endsBy}, and its node ${node} has not done it: see whether the node is ` +
-    `there (\`kubectl get node ${node}\`)`
+    `its pod should have terminated by ${endsBy}, but its node ${node} has not confirmed that: check ` +
+    `the node (\`kubectl get node ${node}\`)`
   )
 }
 
@@ -156,7 +156,7 @@ function ownTrouble(observed: Observed, found: Circumstances): Trouble | undefin
   if (state === 'parked') {
     return {
       reason: dataDirectory.state,
-      message: dataDirectory.detail ?? 'it does not take part',
+      message: dataDirectory.detail ?? 'it is not participating in the cluster',
     }
   }
   if (state !== 'running') {
@@ -178,15 +178,15 @@ const START_MEMBER_HINT =
 const STATE_TEXTS: Readonly<Record<string, string>> = {
   starting: 'it is starting',
   recovering: 'it is reading its log',
-  stopping: 'its process is ending',
-  failed: 'its process has failed and is ending: see its log',
+  stopping: 'its process is exiting',
+  failed: 'its process has failed and is exiting: see its log',
 }
 
 const NOT_READY_TEXTS: Readonly<Record<string, string>> = {
   learner: 'it has no vote yet',
   noLeader: 'it finds no leader',
   catchingUp: 'it is catching up with the log',
-  unconfirmed: 'no majority has confirmed a read of it for some seconds',
+  unconfirmed: 'it has not completed a linearizable read for several seconds',
 }
 
 /**

@@ -21,7 +21,7 @@ export function backupWaitOf({ cluster, observed }: Facts): BackupWait | undefin
   if (backup !== undefined && isGood(backup)) return undefined
   const what = application === undefined ? `spec.version ${version}` : `image ${application.image}`
   const waits = `${what} waits for RaftBackup ${upgradeBackupName(cluster)}`
-  const without = 'set spec.update.backupBefore to Never to go on without one'
+  const without = 'set spec.update.backupBefore to Never to continue without one'
   if (backup?.status.phase !== 'Failed') {
     const why = backup?.status.message === undefined ? '' : ` (${backup.status.message})`
     return { reason: 'BackupPending', message: `${waits}${why}; ${without}` }

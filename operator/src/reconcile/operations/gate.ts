@@ -35,12 +35,12 @@ export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | unde
   const alarm = corruptAlarmOf(leader)
   if (alarm !== undefined) return blocker('Frozen', alarm)
   if (!leader.isFresh || !leader.healthy || !isRosterCurrent) {
-    const message = `${leader.name} leads and has not confirmed a read in this pass`
+    const message = `the leader ${leader.name} has not confirmed a read in this reconcile`
     return blocker('LeaderNotConfirmed', message)
   }
   const others = views.filter(({ name, isVoter }) => isVoter && name !== subject)
   const ending = others.find(({ pod }) => pod?.isTerminating === true)
-  if (ending !== undefined) return blocker('MemberEnding', `${ending.name} is ending`)
+  if (ending !== undefined) return blocker('MemberEnding', `${ending.name} is terminating`)
   const staying = views.filter(({ name }) => voters.includes(name) && name !== subject)
   const healthy = staying.filter(isServing).length
   const quorum = quorumOf(voters.length)

@@ -84,12 +84,13 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
     state === 'ForeignCluster' && facts.cluster.status.recovery?.phase === 'Growing'
   const isOld =
     claim.uid === operation.volume || isUnusable || isOfLostCluster || SPOILED.has(state ?? '')
-  if (!isLeft && !isOld) return waiting(step, 'waiting for its pod to say what it found', name)
+  if (!isLeft && !isOld)
+    return waiting(step, 'waiting for its pod to report the state of its volume', name)
   // What the leader has not confirmed in this pass is no reason to delete anything.
-  if (!facts.isRosterCurrent) return waiting(step, 'waiting for a leader that is confirmed', name)
+  if (!facts.isRosterCurrent) return waiting(step, 'waiting for a confirmed leader', name)
   const alarm = corruptAlarmOf(facts.electorate.leader?.member)
   if (alarm !== undefined) return waiting(step, alarm, name)
-  const message = `${claim.name} is of a member that is none any more, and is deleted`
+  const message = `deleting ${claim.name}, which belongs to a removed member`
   const action = { type: 'deleteClaim', name: claim.name, uid: claim.uid } as const
   return acting(step, message, name, action)
 }
@@ -102,7 +103,7 @@ function removePod(pod: PodFacts | undefined, name: string): Advance {
   }
   const reason = 'it gets a new volume'
   const action = { type: 'replacePod', name, uid: pod.uid, reason } as const
-  return acting(step, `its pod ends, because ${reason}`, name, action)
+  return acting(step, `stopping its pod because ${reason}`, name, action)
 }
 
 export function addLearner(facts: Facts, name: string): Advance {
@@ -121,7 +122,7 @@ export function addLearner(facts: Facts, name: string): Advance {
   } as const
   return asking(facts, {
     step: 'AddLearner',
-    message: `${name} is added without a vote`,
+    message: `adding ${name} as a learner`,
     member: name,
     change,
   })
@@ -151,7 +152,7 @@ function follow(
     return drop(facts, learner, `it has not caught up within the deadline: ${behind}`)
   }
   if (report.membershipFile?.listed === 'Voter') return undefined
-  const message = 'waiting until it has read that it gets a vote'
+  const message = 'waiting for it to read its promotion from the membership file'
   return waiting('Announce', message, name)
 }
 
@@ -175,10 +176,11 @@ function silence(view: MemberView | undefined, ordinal: number, facts: Facts): s
 function lagOf({ electorate }: Facts, { raftId }: RosterEntry): string | undefined {
   const leader = electorate.leader?.member.report
   const peer = leader?.peers.find(({ id }) => id === raftId)
-  if (leader?.committed === undefined || peer === undefined) return 'its leader has not met it yet'
+  if (leader?.committed === undefined || peer === undefined)
+    return 'the leader has not contacted it yet'
   if (peer.progress === 'snapshot') return 'it is being sent a snapshot'
   const lag = leader.committed - (peer.match ?? 0)
-  if (peer.active === false) return 'its leader does not hear of it'
+  if (peer.active === false) return 'it does not respond to the leader'
   return lag > CAUGHT_UP_ENTRIES || peer.progress === 'probe'
     ? `it has to catch up ${rounded(lag)} entries`
     : undefined
@@ -193,7 +195,7 @@ function rounded(lag: number): string {
 function drop(facts: Facts, { name, raftId }: RosterEntry, why: string): Advance {
   return asking(facts, {
     step: 'DropLearner',
-    message: `${name} is removed and added anew: ${why}`,
+    message: `removing ${name} to add it again: ${why}`,
     member: name,
     change: { type: 'remove', name, id: raftId },
   })

@@ -117,11 +117,11 @@ function judge(
   const why = whyLeftOver(facts) ?? (known.isHeld ? whyHeld(facts) : whyRefused(facts, request))
   if (why === undefined) {
     const survivor = chosenOf(facts, request)!
-    const message = `every member is told to stay out; ${survivor.name} is going to survive`
+    const message = `fencing all members; the survivor is ${survivor.name}`
     const record = { ...base, ...positionOf(survivor), message, previousClusterId: clusterId }
     return { record: { ...record, phase: 'Fencing' }, clusterId }
   }
-  const refusal = `spec.recovery ${requestId} is refused: ${why}. A request is judged once: another one needs a new requestId`
+  const refusal = `spec.recovery ${requestId} is refused: ${why}. A request is evaluated once: another one needs a new requestId`
   if (before?.phase !== 'Rewriting' && before?.phase !== 'Growing') {
     return { record: { ...base, phase: 'Refused', message: refusal }, refusal }
   }
@@ -157,7 +157,7 @@ function whyRefused(facts: Facts, request: RecoverySpec): string | undefined {
     return 'the status did not say that the majority is lost'
   const survivor = chosenOf(facts, request)
   if (survivor === undefined) {
-    const who = isNamed(request) ? `${request.survivor} tells of no` : 'no member tells of any'
+    const who = isNamed(request) ? `${request.survivor} reports no` : 'no member reports any'
     return `${who} data of this cluster; see status.survivors, or restore a backup into a new RaftCluster`
   }
   const { knownFeatureLevel = 0, version } = survivor.report ?? {}
@@ -194,7 +194,7 @@ function positionOf({ name, report, entry }: MemberView) {
 function fence(facts: Facts, record: RecoveryStatus, request: RecoverySpec): RecoveryStatus {
   const waitsFor = (what: string): RecoveryStatus => ({ ...record, message: `waiting ${what}` })
   const moving = facts.views.find(({ report }) => report !== undefined && isUnsettled(report))
-  if (moving !== undefined) return waitsFor(`until ${moving.name} stays out and has read its log`)
+  if (moving !== undefined) return waitsFor(`until ${moving.name} is fenced and has read its log`)
   const best = chosenOf(facts, request)
   const position = best?.isFresh === true ? positionOf(best) : undefined
   const lead =
@@ -202,7 +202,7 @@ function fence(facts: Facts, record: RecoveryStatus, request: RecoverySpec): Rec
   if (position === undefined || (position.survivor !== record.survivor && lead! < 0)) {
     return waitsFor(`for ${record.survivor} to answer; another survivor needs a new requestId`)
   }
-  const message = `${position.survivor} makes a new cluster of its log up to index ${position.index}`
+  const message = `${position.survivor} is creating a new cluster from its log up to index ${position.index}`
   return { ...record, ...position, phase: 'Rewriting', message }
 }
 
@@ -219,7 +219,7 @@ function isUnsettled({
 }
 
 function cancel({ observed }: Facts, record: RecoveryStatus): RecoveryStatus {
-  const message = 'spec.recovery was taken back before anything was changed'
+  const message = 'spec.recovery was withdrawn before anything was changed'
   return { ...record, phase: 'Cancelled', message, completedAt: observed.now }
 }
 
@@ -234,8 +234,8 @@ function rewrite(facts: Facts, record: RecoveryStatus): Recovery {
   }
   const isAtWork = view?.report !== undefined && view.report.dataDirectory.code === undefined
   const message = isAtWork
-    ? `${survivor} makes a new cluster of its log up to index ${record.index}`
-    : `${survivor} does not get on (${view?.message ?? 'it has no pod'}); another try needs a new requestId`
+    ? `${survivor} is creating a new cluster from its log up to index ${record.index}`
+    : `${survivor} is not making progress (${view?.message ?? 'it has no pod'}); another try needs a new requestId`
   return { record: { ...record, message } }
 }
 
@@ -243,7 +243,7 @@ function grow(facts: Facts, record: RecoveryStatus): RecoveryStatus {
   const { cluster, observed, electorate, isRosterCurrent } = facts
   const { replicas } = cluster.spec
   if (!isRosterCurrent || !electorate.serves) return record
-  const made = `${record.survivor} has made a new cluster of its log up to index ${record.index}`
+  const made = `${record.survivor} has created a new cluster from its log up to index ${record.index}`
   if (replicas === 0 || scaleNeeded(facts, replicas) !== undefined) {
     return { ...record, message: `${made}, and serves; the others join on new volumes` }
   }

@@ -140,8 +140,8 @@ export function restampHint(known: Known & { readonly observed: Observed }): str
   }
   const { name, namespace } = cluster.metadata
   return (
-    'to have them made anew, one after the other: ' +
-    `\`kubectl annotate raftcluster ${name} -n ${namespace} --overwrite ${RESTAMP_ANNOTATION}=${newest}\``
+    `to recreate them one at a time: \`kubectl annotate raftcluster ${name} -n ${namespace} ` +
+    `--overwrite ${RESTAMP_ANNOTATION}=${newest}\``
   )
 }
 

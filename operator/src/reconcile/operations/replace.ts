@@ -145,7 +145,7 @@ function swap(
   if (against !== undefined) return denied(step, against, member.name)
   return asking(facts, {
     step,
-    message: `the new ${member.name} takes the place of the lost one`,
+    message: `the new ${member.name} replaces the lost one`,
     member: member.name,
     change: {
       type: 'replace',

@@ -68,7 +68,7 @@ export function planUnboundClaims(model: Facts): StepResult {
   const claim = observed.claims.find((one) => waitsInVain(model, one))
   if (claim === undefined || !isFresh || !mayMove(model)) return NOTHING
   const pod = observed.pods.find(({ ordinal }) => ordinal === claim.ordinal)
-  const reason = 'its volume claim is made anew for spec.storage'
+  const reason = 'its volume claim is recreated for spec.storage'
   const actions: Action[] = claim.isTerminating
     ? []
     : [{ type: 'deleteClaim', name: claim.name, uid: claim.uid }]
@@ -120,7 +120,7 @@ export const advanceResize: Advancing = (facts, operation) => {
   if (isGone || isRecreationNeeded(facts)) {
     return waiting(
       'RecreateStatefulSet',
-      'the StatefulSet is made anew for spec.storage; its pods go on',
+      'recreating the StatefulSet for spec.storage; its pods keep running',
     )
   }
   const [moving] = missingOf(facts, operation.toReplicas ?? 0)
@@ -133,7 +133,7 @@ export const advanceResize: Advancing = (facts, operation) => {
   const next = isOtherDue ? undefined : nextToDisturb(facts)
   if (next === undefined) return DONE
   if (needsNewVolume(facts, next)) return moveOut(facts, next)
-  return disturb(facts, next, next.pod!, 'its file system grows only when it is mounted anew')
+  return disturb(facts, next, next.pod!, 'its file system grows only when it is remounted')
 }
 
 /** A volume is deleted only when its member is in the membership no more. */

@@ -106,7 +106,7 @@ export function whyDeferred(known: {
   }
   if (rollbackVersion === undefined || rollbackVersion === live) return undefined
   return (
-    `spec.version ${version} waits: ${live} is not final yet, and may still be taken back to ` +
+    `spec.version ${version} waits: ${live} is not final yet, and may still be rolled back to ` +
     rollbackVersion
   )
 }

@@ -41,12 +41,12 @@ export const advanceRollout: Advancing = (facts) => {
   const unwell = notReady(facts, next)
   if (unwell !== undefined) return unwell
   if (next?.pod === undefined) return DONE
-  return disturb(facts, next, next.pod, 'it takes the new template')
+  return disturb(facts, next, next.pod, 'it needs the new template')
 }
 
 /** Why its pod is still there, which can be that its node is gone. */
 function troubleNamed({ views }: Facts, pod: PodFacts): string {
-  return views.find(({ name }) => name === pod.name)?.message ?? 'its pod is ending'
+  return views.find(({ name }) => name === pod.name)?.message ?? 'its pod is terminating'
 }
 
 /**
@@ -69,7 +69,7 @@ function withoutLeader(facts: Facts, outdated: readonly MemberView[]): Advance |
   if (behind !== undefined) {
     return waiting('WaitReady', behind.message ?? 'it does not run yet', behind.name)
   }
-  return roll(next.pod, 'no leader is there to ask, and it serves nobody as it is')
+  return roll(next.pod, 'there is no leader, and it is not serving clients anyway')
 }
 
 /**
@@ -148,5 +148,5 @@ export function disturb(facts: Facts, member: MemberView, pod: PodFacts, reason:
 
 function roll({ name, uid }: PodFacts, reason: string): Advance {
   const action = { type: 'replacePod', name, uid, reason, isRollout: true } as const
-  return acting('RollPod', `its pod is made anew: ${reason}`, name, action)
+  return acting('RollPod', `recreating its pod: ${reason}`, name, action)
 }

@@ -60,7 +60,7 @@ export function promote(facts: Facts, learners: readonly RosterEntry[]): Advance
   if (against !== undefined) return denied(step, against, names[0])
   return asking(facts, {
     step,
-    message: `${names.join(' and ')} ${names.length === 1 ? 'gets its vote' : 'get their votes'}`,
+    message: `${names.join(' and ')} ${names.length === 1 ? 'is being promoted' : 'are being promoted'}`,
     member: names[0]!,
     change: { type: 'promote', names, ids: learners.map(({ raftId }) => raftId) },
   })
@@ -101,7 +101,7 @@ function leftBehind(facts: Facts, target: number): Advance | undefined {
   if (pod !== undefined || (replicasOf(statefulSet) ?? 0) > below) {
     const view = views.find(({ name }) => name === pod?.name)
     const message = view?.pod?.isTerminating === true ? view.message : undefined
-    return waiting('StopPod', message ?? 'waiting for its pod to end', pod?.name)
+    return waiting('StopPod', message ?? 'waiting for its pod to terminate', pod?.name)
   }
   if (cluster.spec.storage.whenScaled !== 'Delete') return undefined
   const claim = observed.claims.findLast(
@@ -111,10 +111,10 @@ function leftBehind(facts: Facts, target: number): Advance | undefined {
   if (claim === undefined) return undefined
   // The operation is not over before that: nothing would delete it later.
   if (!isRosterCurrent) {
-    const message = 'waiting for a leader that says that its member is gone'
+    const message = 'waiting for a leader to confirm that the member was removed'
     return waiting('DeleteVolume', message, claim.name)
   }
-  const message = `${claim.name} goes with its member (spec.storage.whenScaled)`
+  const message = `${claim.name} is deleted with its member (spec.storage.whenScaled)`
   if (claim.isTerminating) return waiting('DeleteVolume', message, claim.name)
   const action = { type: 'deleteClaim', name: claim.name, uid: claim.uid } as const
   return acting('DeleteVolume', message, claim.name, action)
@@ -125,7 +125,7 @@ const ORDINALS_MAX = 64
 function removeLearner(facts: Facts, { name, raftId }: RosterEntry): Advance {
   return asking(facts, {
     step: 'RemoveMember',
-    message: `${name} has no vote and is removed`,
+    message: `removing the learner ${name}`,
     member: name,
     change: { type: 'remove', name, id: raftId },
   })
@@ -168,10 +168,10 @@ export function handOver(
         Number(isBest(right)) - Number(isBest(left)) ||
         (right.report?.applied ?? 0) - (left.report?.applied ?? 0),
     )[0]
-  if (heir === undefined) return waiting(step, 'nobody else can lead', name)
+  if (heir === undefined) return waiting(step, 'no other member can become the leader', name)
   return asking(facts, {
     step,
-    message: `${heir.name} takes over from ${name}`,
+    message: `transferring leadership from ${name} to ${heir.name}`,
     member: name,
     change: { type: 'transfer', target: heir.name },
   })

@@ -26,7 +26,7 @@ function isStopped({ observed, statefulSet }: Facts): boolean {
 
 export const advanceHibernate: Advancing = (facts) => {
   if (isStopped(facts)) return DONE
-  return waiting('StopMembers', 'waiting for every member to end; the volumes stay')
+  return waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
 }
 
 export const advanceWake: Advancing = (facts, operation) => {

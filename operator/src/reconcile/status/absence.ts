@@ -23,8 +23,8 @@ export function absenceOf({
   if (!isAsleep) return undefined
   const back =
     hibernatedReplicas === undefined
-      ? 'nothing is made until it is more'
-      : `the data is kept, and ${hibernatedReplicas} comes back with it`
+      ? 'nothing is created until it is raised'
+      : `the data is kept; set it to ${hibernatedReplicas} to resume`
   return { reason: 'Hibernated', message: `spec.replicas is 0: ${back}` }
 }
 

@@ -84,6 +84,6 @@ export function releaseEvents(model: Model): readonly PlannedEvent[] {
   }
   const proven = model.versions.releases?.proven
   if (proven === undefined || isSameJson(proven, before?.proven ?? proven)) return []
-  const message = `${describeRelease(proven)} has proved itself, and its new rules are activated`
+  const message = `${describeRelease(proven)} has stayed healthy, and its new rules are activated`
   return [{ type: 'Normal', reason: 'UpgradeFinalized', action: 'Finalize', message }]
 }

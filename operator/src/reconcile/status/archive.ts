@@ -136,7 +136,7 @@ function refusalOf(model: Model): Finding | undefined {
 /** Says what ends a pass before it reaches the archiver. */
 function blockerOf(model: Model): string | undefined {
   const { cluster, conflicts, freeze, observed } = model
-  if (isDeletionHeld(model)) return 'spec.deletionProtection holds the deletion of the cluster'
+  if (isDeletionHeld(model)) return 'spec.deletionProtection blocks the deletion of the cluster'
   if (conflicts.length > 0) return 'a name of the cluster is taken: see the condition Conflict'
   if (cluster.spec.paused) return 'spec.paused is set: unset it'
   if (freeze !== undefined) return `the operator is stopped by ${freeze.reason}: resolve that first`
@@ -154,7 +154,7 @@ function obstacleOf(model: Model, backup: BackupSpec): Finding | undefined {
       type,
       status: 'Unknown',
       reason: 'Hibernated',
-      message: 'the archive is kept, and goes on when the cluster wakes',
+      message: 'the archive is kept, and resumes when the cluster wakes',
     }
   }
   if (forbidden !== undefined) {

@@ -61,7 +61,7 @@ function sleepEvents({ work, electorate }: Model): readonly PlannedEvent[] {
       {
         ...base,
         reason: 'Hibernated',
-        message: 'every member has ended, and the volumes are kept',
+        message: 'every member has stopped, and the volumes are kept',
       },
     ]
   }
@@ -76,6 +76,6 @@ function volumeEvents({ cluster }: Model, after: RaftClusterStatus): readonly Pl
   const is = conditionOf(after.conditions, 'StorageReady')?.status
   if (!RESIZE_REASONS.has(was) || is !== 'True') return []
   const occasion = storageText(cluster.spec.storage)
-  const message = `every volume is as spec.storage says: ${occasion}`
+  const message = `every volume matches spec.storage: ${occasion}`
   return [{ type: 'Normal', reason: 'VolumeResized', action: 'ResizeStorage', message, occasion }]
 }

@@ -76,7 +76,7 @@ function lifeEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   const was = conditionOf(before.conditions, 'Progressing')?.reason
   const is = conditionOf(after.conditions, 'Progressing')?.reason
   if (was !== 'Paused' && is === 'Paused') {
-    events.push(normal('Paused', 'Pause', 'spec.paused is set: nothing is changed any more'))
+    events.push(normal('Paused', 'Pause', 'spec.paused is set: the operator makes no changes'))
   }
   if (was === 'Paused' && is !== 'Paused') {
     events.push(normal('Resumed', 'Resume', 'spec.paused is not set any more'))
@@ -119,7 +119,7 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
   const now = after.operation
   const events: PlannedEvent[] = []
   if (turned !== undefined) {
-    const message = `${what(turned)} is turned round: spec.replicas is ${cluster.spec.replicas} now`
+    const message = `${what(turned)} is being reversed: spec.replicas is ${cluster.spec.replicas} now`
     events.push(at(warning('OperationCancelled', 'Scale', message), turned))
   }
   const completed = COMPLETED[ended?.type ?? '']
@@ -134,12 +134,12 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
     events.push(at(warning('LearnerStalled', 'Scale', now.message ?? ''), now))
   }
   if (cluster.status.failedVersion === undefined && after.failedVersion !== undefined) {
-    const message = `version ${after.failedVersion} is taken back to ${after.rollbackVersion}`
+    const message = `version ${after.failedVersion} is rolled back to ${after.rollbackVersion}`
     events.push(warning('RolledBack', 'Rollout', message))
   }
   const { rollbackVersion: wayBack } = cluster.status
   if (wayBack !== undefined && after.rollbackVersion === undefined && wayBack !== wanted) {
-    const message = `version ${wanted} has proved itself: there is no way back to ${wayBack} any more`
+    const message = `the upgrade to ${wanted} is final: a rollback to ${wayBack} is no longer possible`
     events.push(normal('UpgradeFinalized', 'Finalize', message))
   }
   events.push(...releaseEvents(model), ...deferralEvents(model))

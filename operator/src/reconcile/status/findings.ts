@@ -149,7 +149,7 @@ function progressing(model: Model): FindingOf<'Progressing'> {
   const { operation } = model.work
   if (operation !== undefined) return progressOf(operation, model)
   if (hasFormed || model.isAsleep) {
-    return { type, status: 'False', reason: 'Settled', message: 'nothing is being carried out' }
+    return { type, status: 'False', reason: 'Settled', message: 'no operation is in progress' }
   }
   const { message } = bootstrapped(model)
   const startedAt = cluster.status.bootstrap?.startedAt
@@ -232,7 +232,7 @@ function degraded(model: Model, health: ClusterHealth): FindingOf<'Degraded'> {
 function conflict({ conflicts }: Model): FindingOf<'Conflict'> {
   const type = 'Conflict'
   if (conflicts.length === 0) {
-    return { type, status: 'False', reason: 'NoConflict', message: 'every name is ours or free' }
+    return { type, status: 'False', reason: 'NoConflict', message: 'there are no name conflicts' }
   }
   const message =
     `${conflicts.join(', ')} exists and does not belong to this RaftCluster: delete it, or give ` +

@@ -23,9 +23,9 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
         ? ''
         : 'remove spec.bootstrap.restore and '
     const message =
-      `${names} may hold data of another cluster; to go on with it, ${instead}set spec.bootstrap.adopt to {}; if nobody needs it, ` +
-      'annotate these volume claims with ' +
-      'raftbase.io/allow=true and delete them, or give this cluster another name'
+      `${names} may hold data of another cluster; to use that data, ${instead}set spec.bootstrap.adopt ` +
+      'to {}; if nobody needs it, annotate these volume claims with raftbase.io/allow=true and delete ' +
+      'them, or give this cluster another name'
     return { type, status: 'False', reason: 'ForeignCluster', message }
   }
   if (restore.isPending && restore.record !== undefined) {
@@ -42,12 +42,12 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
   }
   if (history === 'forgotten') {
     const message =
-      'volumes or pods of this cluster exist, but nothing says whether it has formed: its members ' +
-      'are started on what they have, and no new cluster is made'
+      'volumes or pods of this cluster exist, but there is no record of whether it has formed: its ' +
+      'members are started on their existing data, and no new cluster is bootstrapped'
     return { type, status: 'False', reason: 'RecoveryRequired', message }
   }
   if (history === 'none' || statefulSet === undefined) {
-    return { type, status: 'False', reason: 'NotStarted', message: 'nothing has been made yet' }
+    return { type, status: 'False', reason: 'NotStarted', message: 'nothing has been created yet' }
   }
   const waiting = members.filter(({ healthy }) => !healthy)
   const reason = electorate.heard < electorate.quorum ? 'WaitingForPods' : 'WaitingForQuorum'
@@ -86,15 +86,15 @@ function adoptionOf({
     const hint =
       ids.length === 0
         ? ''
-        : `; the others have ${found}: spec.bootstrap.adopt.clusterId goes on without waiting`
+        : `; the others have ${found}: set spec.bootstrap.adopt.clusterId to continue without waiting`
     return {
       reason: 'Adopting',
-      message: `waiting for ${silent.length === 0 ? 'the members' : namesOf(silent)} to tell what is on their volumes${hint}`,
+      message: `waiting for ${silent.length === 0 ? 'the members' : namesOf(silent)} to report what is on their volumes${hint}`,
     }
   }
   const wanted = cluster.spec.bootstrap?.adopt?.clusterId
   const cure =
-    wanted === undefined ? 'name the one to go on with in' : `${wanted} is none of them: correct`
+    wanted === undefined ? 'name the one to adopt in' : `${wanted} is none of them: correct`
   const message =
     ids.length === 0
       ? 'the volumes have no data'

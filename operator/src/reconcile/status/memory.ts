@@ -82,7 +82,7 @@ function recoveryTold(
     ...known,
     requestId,
     phase: isOrdered ? 'Rewriting' : 'Growing',
-    message: `${survivor} makes a new cluster of its log up to index ${order.lastIndex}`,
+    message: `${survivor} is creating a new cluster from its log up to index ${order.lastIndex}`,
     survivor,
     incarnation: members.find(({ name }) => name === survivor)?.incarnation ?? 1,
     term: order.lastLogTerm,

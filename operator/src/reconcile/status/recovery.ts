@@ -23,7 +23,7 @@ export function recoveryRequired(model: Model): FindingOf<'RecoveryRequired'> {
       type,
       status: 'False',
       reason: 'NotRequired',
-      message: 'spec.recovery is being carried out',
+      message: 'spec.recovery is in progress',
     }
   }
   const lost = members.filter(
@@ -50,6 +50,6 @@ function describeSurvivors(model: Model): string {
     ({ name, report }) =>
       `${name} (term ${report?.lastLogTerm ?? 0}, index ${report?.lastIndex ?? 0})`,
   )
-  if (ranked.length === 0) return 'By how much of the log they have: no member tells of any'
-  return `By how much of the log they have: ${ranked.join(', ')}. If the others cannot be brought back, spec.recovery makes a new cluster of the first`
+  if (ranked.length === 0) return 'No member reports any data'
+  return `Survivors, most up-to-date first: ${ranked.join(', ')}. If the others cannot be brought back, spec.recovery creates a new cluster from the first`
 }

@@ -303,7 +303,7 @@ function operationOf(model: Model): OperationStatus | undefined {
     step: answering < model.electorate.quorum ? 'WaitForPods' : 'WaitForQuorum',
     toReplicas: founders,
     startedAt: cluster.status.bootstrap?.startedAt ?? observed.now,
-    message: `${answering} of ${founders} members take part`,
+    message: `${answering} of ${founders} members have joined`,
   }
 }
 

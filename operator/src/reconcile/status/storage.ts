@@ -59,12 +59,12 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
     members.filter((member) => needs.includes(needOf(model, member)))
   const [stranger] = model.foreignClaims
   if (stranger !== undefined && isClaimTemplateOutdated(model)) {
-    const message = `spec.storage waits: ${stranger.name} lacks the annotation ${CLUSTER_UID_ANNOTATION}=${model.token}; add it if the volume is of this cluster`
+    const message = `spec.storage waits: ${stranger.name} lacks the annotation ${CLUSTER_UID_ANNOTATION}=${model.token}; add it if the volume belongs to this cluster`
     return { reason: 'Resizing', message }
   }
   const [moving, fixed] = [needing('OtherClass'), needing('NotExpandable')]
   if (moving.length + fixed.length > 0 && observed.isClassMissing === true) {
-    const message = `StorageClass ${storageClassName} does not exist: make it, or correct spec.storage.storageClassName`
+    const message = `StorageClass ${storageClassName} does not exist: create it, or correct spec.storage.storageClassName`
     return { reason: 'ClassMissing', message }
   }
   if (moving.length > 0) {
@@ -88,5 +88,5 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
   if (growing.length > 0)
     return { reason: mounted.length > 0 ? 'FileSystemResizePending' : 'Resizing', message }
   if (!isClaimTemplateOutdated(model) && work.operation?.type !== 'ResizeStorage') return undefined
-  return { reason: 'Resizing', message: 'the last change of spec.storage is being carried out' }
+  return { reason: 'Resizing', message: 'the last change of spec.storage is being applied' }
 }

@@ -35,8 +35,8 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   }
   if (failed !== undefined) {
     const message =
-      `members did not become ready with version ${failed}, which was taken back to ${rollback}; ` +
-      'set spec.version to another one'
+      `members did not become ready with version ${failed}, which was rolled back to ${rollback}; set ` +
+      'spec.version to another one'
     return { type, status: 'False', reason: 'RolledBack', message }
   }
   if (deferred !== undefined) {
@@ -78,7 +78,7 @@ function templateChange(model: Model): string | undefined {
     renderer.intended > renderedBy &&
     renderer.blockedBy === undefined
   ) {
-    return `the template is of revision ${renderedBy}, and is about to be of ${renderer.intended}`
+    return `the template is at revision ${renderedBy}, and is about to move to ${renderer.intended}`
   }
   if (observed.rejection !== undefined && isHeld(observed, STATEFUL_SET.title)) {
     return `the template stays as it is: ${observed.rejection.what} was refused`
@@ -88,7 +88,7 @@ function templateChange(model: Model): string | undefined {
     if (model.hasFormed && missing.length > 0) {
       return `the template stays as it is: its pods would wait for Secret ${missing.join(' and ')}; see TLSReady`
     }
-    return 'the template is another one than spec asks for, and is about to change'
+    return 'the template does not match the spec, and is about to be updated'
   }
   return undefined
 }
@@ -96,9 +96,9 @@ function templateChange(model: Model): string | undefined {
 /** This operator cannot tell what the spec would make of it. */
 function foreignTemplate({ renderer, observed }: Model): FindingOf<'UpToDate'> {
   const message =
-    `the pods were made by revision ${renderer.revision} of the template, of a newer operator; this one knows ` +
-    `${observed.options.newestRenderer} and leaves them as they are: what the spec changes of pods and their ` +
-    'configuration waits for the newer operator'
+    `a newer operator created the pods with template revision ${renderer.revision}; this one supports ` +
+    `${observed.options.newestRenderer} and leaves them unchanged: changes to pods and their ` +
+    'configuration wait for the newer operator'
   return { type, status: 'Unknown', reason: 'NewerRenderer', message }
 }
 
@@ -106,8 +106,8 @@ function foreignTemplate({ renderer, observed }: Model): FindingOf<'UpToDate'> {
 function restampPending(model: Model): FindingOf<'UpToDate'> | undefined {
   if (!waitsForRestamp(model)) return undefined
   const message =
-    `spec.server waits for pods of a newer template: those there are were made by revision ` +
-    `${model.renderer.revision}, and have no configuration file; ${restampHint(model)}`
+    `spec.server needs a newer pod template: the current pods use revision ${model.renderer.revision}, ` +
+    `which has no configuration file; ${restampHint(model)}`
   return { type, status: 'False', reason: 'RestampPending', message }
 }
 
@@ -124,7 +124,7 @@ function configurationPending(model: Model): FindingOf<'UpToDate'> | undefined {
     const message = `configuration ${epoch} is refused by ${refused}`
     return { type, status: 'False', reason: 'ConfigurationRefused', message }
   }
-  const message = `${behind.join(', ')} ${behind.length === 1 ? 'has' : 'have'} not taken over configuration ${epoch} yet`
+  const message = `${behind.join(', ')} ${behind.length === 1 ? 'has' : 'have'} not loaded configuration ${epoch} yet`
   return { type, status: 'False', reason: 'ConfigurationPending', message }
 }
 
@@ -137,12 +137,12 @@ function outdated(model: Model, behind: string): FindingOf<'UpToDate'> {
     return { type, status, reason: isPaused ? 'RolloutPaused' : 'RolloutInProgress', message }
   }
   if (model.cluster.spec.update.strategy === 'Rolling') {
-    const message = `${behind}, and will be made anew`
+    const message = `${behind}, and will be recreated`
     return { type, status, reason: 'RolloutInProgress', message }
   }
   const message =
-    `${behind}; a pod takes the new one when ` +
-    'it is deleted: one at a time, the next when all members are ready again'
+    `${behind}; delete the pods one at a time to update them, and wait until all members are ready ` +
+    'after each'
   return { type, status, reason: 'WaitingForUser', message }
 }
 
@@ -165,8 +165,8 @@ function updatedMessage(model: Model): string {
   const hint = restampHint(model)
   if (hint !== undefined) {
     parts.push(
-      `it is of revision ${renderer.revision}, and ${observed.options.newestRenderer} comes with the next change ` +
-        `that makes the pods anew; ${hint}`,
+      `it is at revision ${renderer.revision}, and moves to ${observed.options.newestRenderer} with the ` +
+        `next change that recreates the pods; ${hint}`,
     )
   }
   return parts.join('; ')

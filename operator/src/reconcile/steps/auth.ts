@@ -106,7 +106,7 @@ function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): Standing
   )
   if (old.length > 0) {
     const names = old.map(({ name, report }) => `${name} (${report?.version})`).join(', ')
-    const message = `users are not known to ${names}: auth is turned on once spec.version is 0.2.0 or later and is rolled out`
+    const message = `users are not supported by ${names}: auth is turned on once spec.version is 0.2.0 or later and is rolled out`
     return { reason: 'VersionTooOld', message }
   }
   if (!hasFormed) return { reason: 'Enabling', message: 'the cluster has to form first' }
@@ -152,7 +152,7 @@ function keepOn(asked: Asked): Standing {
         : [write(asked, 'begun')]
     return {
       reason: 'Enabling',
-      message: `auth is on; user ${OPERATOR_USER} is being made`,
+      message: `auth is on; user ${OPERATOR_USER} is being created`,
       actions,
     }
   }
@@ -164,8 +164,8 @@ function keepOn(asked: Asked): Standing {
   if (report.root === undefined) return unheard(facts, auth)
   if (record?.root === 'same') {
     const message =
-      `somebody has changed the password of ${ROOT_USER}, and the one in Secret ${secret} does not work any more: put ` +
-      'the password in force into the Secret, or a new one, which the operator then sets'
+      `somebody has changed the password of ${ROOT_USER}, and the one in Secret ${secret} does not work ` +
+      'any more: put the current password into the Secret, or a new one, which the operator then sets'
     return { reason: 'PasswordChangedByHand', message }
   }
   const message = `${ROOT_USER} gets the password in Secret ${secret}`
@@ -204,18 +204,18 @@ function accessDenied(facts: Facts): Standing {
   const secret = name === undefined ? 'a Secret' : `Secret ${name}`
   const named = name === undefined ? ', and name it in spec.auth.rootCredentialsSecretRef' : ''
   const message =
-    `auth is on, and the members let the operator in neither as ${OPERATOR_USER} nor as ${ROOT_USER}: ` +
-    `put the password that ${ROOT_USER} has now into ${secret}${named}`
+    `auth is on, and the operator can log in neither as ${OPERATOR_USER} nor as ${ROOT_USER}: put the ` +
+    `password that ${ROOT_USER} has now into ${secret}${named}`
   return { reason: 'AccessDenied', message }
 }
 
 function unheard(facts: Facts, { silence }: AuthObserved): Standing {
   if (silence !== undefined) {
-    const message = `the leader does not answer about users (${silence}): network policies have to let the operator reach port ${PORTS.client} of the members`
+    const message = `the leader does not respond to auth requests (${silence}): network policies have to let the operator reach port ${PORTS.client} of the members`
     return { reason: 'Unreachable', message }
   }
   if (isOpenAgainstSpec(facts)) return { reason: 'Enabling', message: 'waiting for a leader' }
-  return { reason: 'Unobserved', message: 'no leader could be asked about users' }
+  return { reason: 'Unobserved', message: 'no leader is available for auth requests' }
 }
 
 /** None while the report is an old one. */
@@ -269,6 +269,6 @@ export function authEvents(
     return [{ ...base, reason: 'PasswordRotated', message }]
   }
   if (change.type !== 'putUser' || as === undefined) return []
-  const message = `user ${OPERATOR_USER} was missing or changed, and is made anew`
+  const message = `user ${OPERATOR_USER} was missing or changed, and is recreated`
   return [{ ...base, reason: 'OperatorUserRestored', message }]
 }

@@ -69,15 +69,18 @@ export function deletionStep(
   if (isDeletionHeld(model)) {
     return {
       step: 'Held',
-      message: 'spec.deletionProtection holds the deletion; set it to false to let it go on',
+      message: 'spec.deletionProtection blocks the deletion; set it to false to continue',
     }
   }
   if (isOrphaning(model)) {
-    return { step: 'Orphan', message: 'only the RaftCluster goes (--cascade=orphan): members stay' }
+    return {
+      step: 'Orphan',
+      message: 'only the RaftCluster is deleted (--cascade=orphan): the members keep running',
+    }
   }
   if (observed.pods.length > 0) {
     const names = observed.pods.map(({ name }) => name).join(', ')
-    return { step: 'StopMembers', message: `waiting for ${names} to end` }
+    return { step: 'StopMembers', message: `waiting for ${names} to terminate` }
   }
   const claims = doomedClaims(model)
   if (claims.length > 0) {

@@ -104,12 +104,12 @@ function obstacle(
   }
   const forbidden = wanted.filter(({ facts }) => facts.problem === 'Forbidden')
   if (forbidden.length > 0) {
-    const message = `${titlesOf(cluster, forbidden)}: not allowed; rbac.monitoring of the operator's chart`
+    const message = `${titlesOf(cluster, forbidden)}: not allowed; set rbac.monitoring in the operator's chart`
     return { ...base, reason: 'Forbidden', message }
   }
   const foreign = wanted.filter((one) => isForeign(cluster, one))
   if (foreign.length > 0) {
-    const message = `of somebody else: ${titlesOf(cluster, foreign)}`
+    const message = `not owned by this RaftCluster: ${titlesOf(cluster, foreign)}`
     return { ...base, reason: 'NameConflict', message }
   }
   const refused = monitors.flatMap(({ type: { kind }, facts: { refusal } }) =>
@@ -137,7 +137,7 @@ function progress(
   if (doing.length > 0) {
     return { type, status: 'False', reason: 'Applying', message: doing.join('; ') }
   }
-  const message = `as it shall be: ${titlesOf(cluster, wanted)}`
+  const message = `up to date: ${titlesOf(cluster, wanted)}`
   return { type, status: 'True', reason: 'Applied', message }
 }
 

@@ -97,10 +97,11 @@ function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus | undefi
   // This restore filled no volume, so the cluster has its data from elsewhere, such as an adoption.
   if (!FILLED_PHASES.has(before.phase) || before.revision === undefined) return undefined
   if (before.phase === 'Completed' || !hasFormed || !isRosterCurrent) return before
-  const made = `the cluster has begun with revision ${before.revision} of ${before.source}`.slice(
-    0,
-    MESSAGE_LENGTH_MAX,
-  )
+  const made =
+    `the cluster was restored from revision ${before.revision} of ${before.source}`.slice(
+      0,
+      MESSAGE_LENGTH_MAX,
+    )
   const isGrown =
     scaleNeeded(facts, cluster.spec.replicas) === undefined && jobDeletions(facts).length === 0
   if (isGrown) return { ...before, phase: 'Completed', message: made, completedAt: observed.now }
@@ -167,7 +168,7 @@ function check(facts: Facts, file: RestoreSource): Progress {
   const source = location.slice(0, SOURCE_LENGTH_MAX)
   return {
     phase: 'Restoring',
-    message: `the ${what} is sound`,
+    message: `the ${what} is valid`,
     source,
     sha256,
     sizeBytes,
@@ -184,10 +185,10 @@ function whyUnfit(
   const { storage, auth } = cluster.spec
   // A member writes its next snapshot beside the last one.
   if (2 * sizeBytes > (bytesOf(storage.size) ?? 0)) {
-    return `the file has ${bytesText(sizeBytes)}, and a member needs room for it twice: raise spec.storage.size`
+    return `the file has ${bytesText(sizeBytes)}, and a member needs twice that much space: raise spec.storage.size`
   }
   if (!authEnabled || auth?.enabled === true) return undefined
-  return 'the file is of a cluster with users, which would not let the operator add members: set spec.auth, with the password that root had then'
+  return 'the file comes from a cluster with users, which would not let the operator add members: set spec.auth, with the password that root had then'
 }
 
 function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked): Progress {
@@ -212,13 +213,13 @@ function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked):
     ]
     return {
       phase: 'Restoring',
-      message: `${name} has no volume, and is made anew for spec.storage`,
+      message: `${name} has no volume, and is recreated for spec.storage`,
       actions,
     }
   }
   if (claim.restoredFrom !== sha256 || claim.isTerminating) {
     return failed(
-      `${claim.name} was made for another file, or is being deleted: the restore goes on when it is gone`,
+      `${claim.name} was created for another file, or is being deleted: the restore continues when it is gone`,
     )
   }
   // A timeline that has appeared since the check must not make the point ambiguous.

@@ -18,8 +18,8 @@ export function whyNotMutual({ cluster, observed, statefulSet }: Facts): string 
   if (isFit && shown.facts.certificate?.sha256 === given.certificate?.sha256) return undefined
   const secret = given?.secret ?? shown.takenFrom
   return (
-    `spec.tls.client.mode Mutual waits until Secret ${secret} has a certificate with which members let ` +
-    'the operator in'
+    `spec.tls.client.mode Mutual waits until Secret ${secret} has a certificate that the members ` +
+    'accept from the operator'
   )
 }
 

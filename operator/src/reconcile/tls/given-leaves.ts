@@ -104,25 +104,29 @@ function phaseOf({ use, given }: Part, model: Model): Phase {
   const isTrustingMore = trusts.some((one) => !given.trusts.includes(one))
   if (isLacking) {
     const order = { kind: 'givenTrust', given, beside: nameOf(use) } as const
-    return { kind: 'write', order, why: `whom Secret ${given.secret} names becomes trusted too` }
+    return {
+      kind: 'write',
+      order,
+      why: `adding the CAs of Secret ${given.secret} to the trust bundle`,
+    }
   }
   if (certificate?.sha256 !== given.certificate?.sha256) {
     // Where nobody else is trusted, every member has said so when that was written.
     const waiting = isTrustingMore ? distrustful(use, given.trusts, model) : []
     if (waiting.length > 0) {
-      const what = `whom Secret ${given.secret} names becomes trusted beside those before`
+      const what = `the CAs of Secret ${given.secret} are being trusted in addition to the previous ones`
       return { kind: 'wait', what, waiting }
     }
     const order = { kind: 'givenLeaf', given, beside: nameOf(use) } as const
-    return { kind: 'write', order, why: `Secret ${given.secret} has another one` }
+    return { kind: 'write', order, why: `Secret ${given.secret} has changed` }
   }
   if (!isTrustingMore) return { kind: 'done' }
   const isGiven = (one: LeafFacts): boolean => one.certificate?.sha256 === certificate?.sha256
   const waiting = unshown(use, isGiven, model)
   if (waiting.length > 0) {
-    const what = `the certificate of Secret ${given.secret} is handed out`
+    const what = `the certificate of Secret ${given.secret} is being distributed`
     return { kind: 'wait', what, waiting }
   }
   const order = { kind: 'givenTrust', given } as const
-  return { kind: 'write', order, why: 'nobody shows a certificate of those before' }
+  return { kind: 'write', order, why: 'no member presents a certificate from the previous CAs' }
 }

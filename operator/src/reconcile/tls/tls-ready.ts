@@ -37,7 +37,7 @@ export function tlsReady(model: Model): TlsFinding | undefined {
     .filter(({ role }) => role !== 'authority')
     .map(({ notAfter }) => notAfter)
     .toSorted()[0]
-  const message = `every certificate is good until ${until}`
+  const message = `every certificate is valid until ${until}`
   return { type: 'TLSReady', status: 'True', reason: 'Issued', message }
 }
 
@@ -78,18 +78,19 @@ function obstacle(model: Model): TlsFinding | undefined {
   const { name, namespace } = model.cluster.metadata
   const foreign = foreignSecrets(model)
   if (foreign.length > 0) {
-    return no('NameConflict', `Secrets under our names belong to others: ${foreign.join(', ')}`)
+    return no(
+      'NameConflict',
+      `Secrets with names that this RaftCluster needs do not belong to it: ${foreign.join(', ')}`,
+    )
   }
   if (tls?.forbidden !== undefined) {
     const message =
-      `the operator may not read Secrets in ${namespace}, where certificates lie ` +
-      '(rbac.secrets of its chart)'
+      `the operator may not read Secrets in ${namespace}, where certificates are stored (rbac.secrets of ` +
+      'its chart)'
     return no('Forbidden', message)
   }
   if (!areLeavesGiven(model) && tls?.authority !== undefined && tls.authority.facts === undefined) {
-    const message =
-      `Secret ${authorityName(name)} holds no certificate authority with its key any more: ` +
-      'put it back'
+    const message = `Secret ${authorityName(name)} no longer holds a CA certificate and its key: restore it`
     return no('AuthorityDamaged', message)
   }
   return undefined
@@ -124,7 +125,7 @@ function underWay(model: Model): TlsFinding | undefined {
   const missing = keptUses(model).filter((use) => tls.leaves[use]?.facts.certificate === undefined)
   if (missing.length > 0 || (authority === undefined && !areGiven)) {
     const names = missing.map((use) => leafName(cluster.metadata.name, use)).join(', ')
-    return no('Issuing', `being made: ${names}`)
+    return no('Issuing', `being issued: ${names}`)
   }
   const exchange = areGiven ? givenExchange(model) : authorityExchange(model, authority!)
   if (exchange !== undefined) return no('RotationInProgress', exchange)
@@ -133,7 +134,7 @@ function underWay(model: Model): TlsFinding | undefined {
   )
   const names = [...staleSecrets(model), ...behind.map(({ name }) => name)]
   if (names.length === 0) return undefined
-  return no('NotInForce', `not in force yet at ${names.join(', ')}`)
+  return no('NotInForce', `not loaded yet by ${names.join(', ')}`)
 }
 
 /** Secrets that are about to be told which authorities to trust. */
@@ -153,13 +154,13 @@ function authorityExchange(model: Model, authority: AuthorityFacts): string | un
     const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
     const waiting = given.flatMap(([use]) => unshown(use as LeafUse, isOurs, model))
     const rest = waiting.length === 0 ? '' : `; waiting for ${[...new Set(waiting)].join(', ')}`
-    return `certificates of the cluster's authority take the place of given ones${rest}`
+    return `certificates from the cluster's CA are replacing the provided ones${rest}`
   }
   if (authority.next === undefined && authority.previous === undefined) return undefined
   const what =
     authority.next === undefined
-      ? 'certificates of the new authority are handed out'
-      : 'the new authority becomes trusted beside the old one'
+      ? 'certificates from the new CA are being distributed'
+      : 'the new CA is being added to the trust bundle'
   const waiting = waitingFor(model, authority)
   return waiting.length === 0 ? what : `${what}; waiting for ${waiting.join(', ')}`
 }

@@ -139,17 +139,17 @@ function authorityAction(model: Model): CertificateAction | undefined {
   if (facts.next === undefined && facts.previous === undefined) {
     if (given !== undefined) {
       if (!isUsable || given.certificate?.sha256 === facts.current.sha256) return undefined
-      return write({ kind: 'nextAuthority', ...taken }, `Secret ${from} has another one`)
+      return write({ kind: 'nextAuthority', ...taken }, `Secret ${from} has changed`)
     }
-    if (isWished) return write({ kind: 'nextAuthority', wish }, 'the user wants another one')
+    if (isWished) return write({ kind: 'nextAuthority', wish }, 'a different CA was requested')
     if (!isDue(facts.current, observed.now)) return undefined
-    return write({ kind: 'nextAuthority' }, 'two thirds of its life are over')
+    return write({ kind: 'nextAuthority' }, 'two thirds of its lifetime have passed')
   }
   if (!hasLasted(model) || waitingFor(model, facts).length > 0) return undefined
   if (facts.next !== undefined) {
-    return write({ kind: 'promoteAuthority' }, 'every member trusts the next one')
+    return write({ kind: 'promoteAuthority' }, 'every member trusts the new CA')
   }
-  return write({ kind: 'forgetPrevious' }, 'nobody shows a certificate of the one before')
+  return write({ kind: 'forgetPrevious' }, 'no member presents a certificate from the previous CA')
 }
 
 /** Counted from the last Secret that was written: an application is told what lies in its own, however late that was. */
@@ -205,7 +205,7 @@ function leafActions(
     const leaf = outlasting(order, known?.facts, observed.now)
     if (why !== undefined) return [{ ...write, order: { kind: 'leaf', leaf }, why }]
     if (isSameSet(known!.facts.trusts, trustedOf(authority))) return []
-    return [{ ...write, order: { kind: 'trust' }, why: 'others are trusted now' }]
+    return [{ ...write, order: { kind: 'trust' }, why: 'the trusted CAs have changed' }]
   })
 }
 
@@ -219,7 +219,7 @@ function backFromGiven(
   const secret = leafName(model.cluster.metadata.name, use)
   const wanted = trustedOf(authority)
   if (wanted.some((one) => !facts.trusts.includes(one))) {
-    const why = 'the authority of the cluster becomes trusted too'
+    const why = "adding the cluster's CA to the trust bundle"
     return { order: { kind: 'trust', beside: secret }, why }
   }
   const isSigned = facts.signer === authority.current.sha256
@@ -229,7 +229,7 @@ function backFromGiven(
   if (why !== undefined) return { order: { kind: 'leaf', leaf, beside: secret }, why }
   const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
   if (unshown(use, isOurs, model).length > 0) return undefined
-  return { order: { kind: 'trust' }, why: 'nobody shows a certificate that was given' }
+  return { order: { kind: 'trust' }, why: 'no member presents a provided certificate' }
 }
 
 /** Why a certificate has to be made; undefined when the one that is there does. */
@@ -242,13 +242,13 @@ function whyIssue(
   const { certificate, signer, problem } = leaf
   if (certificate === undefined) return problem ?? 'it cannot be read'
   // While the next authority is not trusted by everybody, the current one goes on signing.
-  if (signer !== authority.current.sha256) return 'another authority signs now'
+  if (signer !== authority.current.sha256) return 'the signing CA has changed'
   const missing = hosts.filter((host) => !leaf.hosts.includes(canonical(host)))
   if (missing.length > 0) return `it is not valid for ${missing.join(', ')}`
   const wanted = new Set(hosts.map(canonical))
   const removed = leaf.hosts.filter((host) => !wanted.has(host))
   if (removed.length > 0) return `the spec no longer names ${removed.join(', ')}`
-  if (isDue(certificate, now)) return 'two thirds of its life are over'
+  if (isDue(certificate, now)) return 'two thirds of its lifetime have passed'
   if (!isValidAt(certificate, now)) return validityText(certificate)
   const isOld = secondsSince(certificate.notBefore, now) * 1000 > lifeMs
   return isOld ? 'it is older than its duration in spec.tls' : undefined
