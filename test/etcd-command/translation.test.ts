@@ -129,7 +129,7 @@ describe('flags', () => {
     ['--advertise-api-url=http://a:1', '--advertise-api-url: needs --api-addr'],
     [
       '--listen-peer-urls=http://127.0.0.1:2379',
-      '--listen-peer-urls: takes port 2379, which --listen-client-urls also uses',
+      '--listen-peer-urls: uses port 2379, which --listen-client-urls also uses',
     ],
   ])('%s is refused', async (flags, text) => {
     expect(await read(flags)).toMatchObject({

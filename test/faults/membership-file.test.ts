@@ -183,7 +183,7 @@ test('foreign, given-up and damaged directories park and say which they are (F25
   await operated.publish(operated.document(given, { n1: { incarnation: 2 } }))
   const buried = await operated.parked(n1, 'Tombstoned')
   expect(buried.dataDirectory.detail).toContain(
-    'of incarnation 1, which incarnation 2 has replaced',
+    'belongs to incarnation 1, which incarnation 2 has replaced',
   )
 
   await operated.publish(operated.document({ phase: 'Recovering' }))

@@ -48,7 +48,7 @@ describe('a mistake is told by its line', () => {
     ['{"name": "n1}', 'line 1 has a string without a closing quote'],
     ["{'name': 'n1'}", `line 1 has 'name' where a name in "quotes" is expected`],
     ['{"name" "n1"}', 'line 1 has no : after "name"'],
-    ['{"a": "C:\\data"}', 'line 1 has a \\ in "C:\\data": write \\\\ for one that is meant'],
+    ['{"a": "C:\\data"}', 'line 1 has a \\ in "C:\\data": write \\\\ for a literal backslash'],
     ['{\n// ours\n"name": "n1"}', 'line 2 has a comment, which JSON does not allow: remove it'],
     ['{"name": "n1", "name": "n2",}', 'line 1 has "name" again'],
     ['{"name": "n1"}}', 'line 1 has } after the end'],

@@ -44,7 +44,7 @@ test('bytes that are no text are refused', () => {
   for (const bytes of [Buffer.from('PK\u0003\u0004\0\0'), Buffer.from([0xff, 0xfe, 0, 0xd8])]) {
     expect(decodeText(bytes)).toMatchObject({
       ok: false,
-      reason: expect.stringContaining('not a text file'),
+      reason: expect.stringMatching(/not a text file|not valid UTF-16/),
     })
   }
 })

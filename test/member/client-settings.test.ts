@@ -41,14 +41,14 @@ test.each([
 test.each([
   ['-listen-client-http-urls=https://127.0.0.1:1', 'TLS key/cert'],
   ['-client-url=unixs:///a', 'TLS key/cert'],
-  ['-client-url=unix:///a -listen-client-http-urls=unix:///a', 'takes /a'],
+  ['-client-url=unix:///a -listen-client-http-urls=unix:///a', 'uses /a'],
   ['-peer-url=unix:///a/../b', 'a URL cannot carry'],
   ['-initial-cluster=n1=http://127.0.0.1:2380,n2=unix:///a', 'has no Unix socket'],
   // Sharing either port would serve plain clients where the user asked for TLS.
-  ['-auto-tls -listen-client-http-urls=https://127.0.0.1:2379', 'takes port 2379'],
+  ['-auto-tls -listen-client-http-urls=https://127.0.0.1:2379', 'uses port 2379'],
   [
     '-auto-tls -client-url=http://127.0.0.1:1,https://0.0.0.0:1 -advertise-client-url=https://a:1',
-    'takes port 1',
+    'uses port 1',
   ],
   [
     '-peer-url=http://127.0.0.1:0 -initial-cluster=n1=http://a:1,n2=http://b:1',

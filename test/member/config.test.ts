@@ -120,7 +120,7 @@ test('the probes have listeners of their own when they are asked for, on ports o
     'http://[::1]:9090',
   ])
   expect(refuse(['-listen-metrics-urls', 'http://127.0.0.1:8080']).join('\n')).toContain(
-    'takes port 8080, which -api-addr also uses',
+    'uses port 8080, which -api-addr also uses',
   )
 })
 
@@ -439,7 +439,7 @@ describe('two listeners on one port', () => {
     [['-peer-url=http://[::1]:7', '-api-addr=:7'], '-api-addr'],
     [['-peer-url=http://127.0.0.2:7', '-api-addr=0.0.0.0:7'], '-api-addr'],
   ])('%j are refused', (argv, field) => {
-    expect(refuse(argv)[0]).toMatch(new RegExp(`^${field}: takes port \\d+, which -.* also uses`))
+    expect(refuse(argv)[0]).toMatch(new RegExp(`^${field}: uses port \\d+, which -.* also uses`))
   })
 
   test.each([

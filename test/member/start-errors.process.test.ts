@@ -117,7 +117,7 @@ test('an address that is taken is named, on one fatal line, with exit code 1', a
   taken.close()
   // Two listeners of its own on one port show before anything is opened.
   expect([ended.status, apart.status]).toEqual([1, 1])
-  expect(ended.stderr).toContain(`takes port ${port}, which -peer-url also uses`)
+  expect(ended.stderr).toContain(`uses port ${port}, which -peer-url also uses`)
   const fatal = apart.stderr.split('\n').filter((line) => line.includes('"level":"fatal"'))
   expect(fatal).toHaveLength(1)
   expect(fatal[0]).toContain(`listen tcp 127.0.0.1:${port}: bind: address already in use`)

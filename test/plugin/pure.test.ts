@@ -82,7 +82,7 @@ describe('the shell', () => {
 
   test.each([
     ['put a "b', 'the quote of word 3 does not end'],
-    [String.raw`put a "C:\dir"`, String.raw`\d means nothing`],
+    [String.raw`put a "C:\dir"`, String.raw`\d is not a valid escape`],
     ["get ''", 'KEY is empty'],
     ['get a 0', 'REVISION is 0'],
     ['del a', '--read-only'],

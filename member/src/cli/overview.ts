@@ -21,7 +21,7 @@ Flags:
 `
 
 const MEMBER_CLOSING = `
-The log goes to standard error, one JSON object per line. SIGINT and SIGTERM stop the member cleanly;
+Logs go to standard error, one JSON object per line. SIGINT or SIGTERM stops the member cleanly;
 a second signal makes it exit immediately.
 Exit codes: 0 stopped cleanly, 1 refused or failed, 2 malformed command line.
 `

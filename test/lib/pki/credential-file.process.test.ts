@@ -85,8 +85,8 @@ describe('what is damaged is named, and never left out in silence', () => {
   test.each([
     ['nothing', '', /^is empty$/],
     ['a blank line', '\ufeff \r\n', /^is empty$/],
-    ['an end that is missing', BOTH.slice(0, -40), /BEGIN CERTIFICATE in line 12 stands alone/],
-    ['a beginning that is missing', BOTH.slice(1), /END CERTIFICATE in line 11 stands alone/],
+    ['an end that is missing', BOTH.slice(0, -40), /BEGIN CERTIFICATE in line 12 is unmatched/],
+    ['a beginning that is missing', BOTH.slice(1), /END CERTIFICATE in line 11 is unmatched/],
     [
       'a line that is missing',
       BOTH.replace(/\n.*\n/, '\n'),

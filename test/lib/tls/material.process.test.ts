@@ -104,6 +104,6 @@ test('what others will not believe is said by file, with dates and what to do', 
     expect.stringContaining('tls.crt is not valid for clientAuth'),
   ])
   expect(weak(pairFiles(leaf(authority('other'))))).toEqual([
-    expect.stringContaining('the authority CN=other, which is not in ca.crt'),
+    expect.stringContaining('the CA CN=other, which is not in ca.crt'),
   ])
 })

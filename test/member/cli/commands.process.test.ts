@@ -315,7 +315,7 @@ test('a working directory that was removed is told in one line', async () => {
   expect(ended).toEqual({
     code: 1,
     stdout: '',
-    stderr: expect.stringMatching(/^raftbase: the working directory .* was removed: .*\n$/),
+    stderr: expect.stringMatching(/^raftbase: the working directory was removed: .*\n$/),
   })
 })
 

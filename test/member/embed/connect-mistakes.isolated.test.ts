@@ -164,8 +164,8 @@ test('the REST API with certificates is told from the client URL', async () => {
 })
 
 test.each<[string, Server, ClientTls, RegExp]>([
-  ['that nobody named', secure(), {}, /by a CA that Node\.js trusts: give .* as tls\.ca$/],
-  ['that is another', secure(), { ca: other.certificate }, /by a CA in tls\.ca: give the/],
+  ['that nobody named', secure(), {}, /by a CA that Node\.js trusts: pass .* as tls\.ca$/],
+  ['that is another', secure(), { ca: other.certificate }, /by a CA in tls\.ca: add the/],
   [
     'of another host',
     secure(leaf(ca, { hosts: ['db.example'] })),

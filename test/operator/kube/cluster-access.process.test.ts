@@ -148,7 +148,7 @@ describe('in a pod', () => {
       'unavailable',
       'DEPTH_ZERO_SELF_SIGNED_CERT',
     ])
-    expect(failure.details['why']).toMatch(/authority .*it is self-signed .*certificate-auth/)
+    expect(failure.details['why']).toMatch(/trusted CA.*it is self-signed .*certificate-auth/)
     expect(api.seen).toEqual([])
   })
 

@@ -111,7 +111,11 @@ describe('a member', () => {
       [BROKEN, BROKEN],
       'the connection to its API port failed (ECONNRESET)',
     ],
-    ['in whose place another answers', [answered(9, 'other-0')], 'at its address other-0 answers'],
+    [
+      'in whose place another answers',
+      [answered(9, 'other-0')],
+      'another member, other-0, responds at its address',
+    ],
   ])('%s is not believed any more', async (_what, answers, silence) => {
     const { look } = scene(answered(3), ...answers, TIMEOUT)
     await look()

@@ -78,7 +78,7 @@ const REFUSALS = {
   tooManyLeases: ['OVERLOADED', 'the cluster has reached the maximum number of leases'],
   corrupt: [
     'CLUSTER_CORRUPT',
-    'the alarm CORRUPT is raised: replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`',
+    'the alarm CORRUPT is raised: find out which members hold the correct data before you replace any or run `etcdctl alarm disarm`',
   ],
   spaceAlarm: [
     'NO_SPACE',

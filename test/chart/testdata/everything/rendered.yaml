@@ -728,8 +728,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: RaftCluster {{ $labels.namespace }}/{{ $labels.name }} survives no further failure
-            description: As many voters are healthy as a majority needs, and no more. The next loss stops writes.
+            summary: RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot tolerate another failure
+            description: Only a bare majority of the voters is healthy. One more failure stops writes.
             runbook_url: docs/alerts.md#raftbasequorummarginzero
         - alert: RaftbaseMemberDown
           expr: >-
@@ -740,7 +740,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} takes no part
+            summary: A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is not participating
             description: >-
               For five minutes a member has not answered, or is parked. `kubectl describe raftclusters -A` says which and why.
             runbook_url: docs/alerts.md#raftbasememberdown
@@ -762,7 +762,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: An operation on RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not get on
+            summary: An operation on RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is stalled
             description: One step takes longer than its deadline. The condition Progressing says which and why.
             runbook_url: docs/alerts.md#raftbaseoperationstalled
         - alert: RaftbaseCertificatesNotRenewed
@@ -778,7 +778,7 @@ spec:
             severity: warning
           annotations:
             summary: Certificates of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot be renewed
-            description: What is in force goes on until it expires. The condition TLSReady says what is in the way.
+            description: The current certificates work until they expire. The condition TLSReady names the cause.
             runbook_url: docs/alerts.md#raftbasecertificatesnotrenewed
         - alert: RaftbaseClusterCertificateExpiring
           # Everything is renewed at two thirds of its life, however long that is. What is in force is told of by its own dates,
@@ -795,7 +795,7 @@ spec:
             severity: critical
           annotations:
             summary: The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is about to expire
-            description: Less than a tenth of its life is left. Connections cannot be opened any more once it is over.
+            description: Less than a tenth of its lifetime is left. New connections fail once it expires.
             runbook_url: docs/alerts.md#raftbaseclustercertificateexpiring
         - alert: RaftbaseBackupFailed
           expr: >-
@@ -807,7 +807,7 @@ spec:
             severity: warning
           annotations:
             summary: The newest backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has failed
-            description: The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the cure.
+            description: The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the remedy.
             runbook_url: docs/alerts.md#raftbasebackupfailed
         - alert: RaftbaseBackupLate
           # The second part tells of a schedule that nobody serves: its status stands still.
@@ -820,7 +820,7 @@ spec:
             severity: warning
           annotations:
             summary: A scheduled backup of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is late
-            description: A run was missed, or has not completed in its time. `kubectl get raftbackups -A` says what it waits for.
+            description: A run was missed, or has not completed in time. `kubectl get raftbackups -A` says what it waits for.
             runbook_url: docs/alerts.md#raftbasebackuplate
         - alert: RaftbaseArchiveLate
           expr: >-
@@ -863,7 +863,7 @@ spec:
             severity: warning
           annotations:
             summary: RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }} changes its leader often
-            description: '{{ $value | humanize }} times in ten minutes. Disks, CPU or links are too slow for its timeouts.'
+            description: 'The leader changed {{ $value | humanize }} times in ten minutes. Disks, CPU or network are too slow for its timeouts.'
             runbook_url: docs/alerts.md#raftbaseleaderflapping
         - alert: RaftbaseNoLeader
           expr: max by (namespace, raftbase_cluster) (raftbase_raft_has_leader_bool) == 0
@@ -872,7 +872,7 @@ spec:
             severity: critical
           annotations:
             summary: No member of RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }} knows a leader
-            description: As the members themselves say, whatever the operator sees. Writes have stopped.
+            description: The members' own metrics report no leader. Writes have stopped.
             runbook_url: docs/alerts.md#raftbasenoleader
         - alert: RaftbaseStateDiverged
           expr: max by (namespace, pod) (increase(raftbase_node_state_checks_total{result=~"diverged|disputed"}[1h])) > 0
@@ -880,7 +880,7 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state than its peers
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} has diverged from its peers
             description: A member in the minority has stopped serving. Without a majority, writes have stopped.
             runbook_url: docs/alerts.md#raftbasestatediverged
         - alert: RaftbaseNoSpace
@@ -889,8 +889,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} refuses writes for want of space
-            description: Its disk is full, or the state has reached its quota. Reads go on.
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} rejects writes for lack of space
+            description: Its disk is full, or the state has reached its quota. Reads still work.
             runbook_url: docs/alerts.md#raftbasenospace
         - alert: RaftbaseStorageNearFull
           expr: >-
@@ -902,7 +902,7 @@ spec:
             severity: warning
           annotations:
             summary: The volume or the quota of member {{ $labels.namespace }}/{{ $labels.pod }} is nearly used up
-            description: '{{ $value | humanizePercentage }} of it is left. At the end writes are refused.'
+            description: '{{ $value | humanizePercentage }} of it is left. Writes are rejected when it runs out.'
             runbook_url: docs/alerts.md#raftbasestoragenearfull
         - alert: RaftbaseDiskFsyncSlow
           expr: >-
@@ -912,7 +912,7 @@ spec:
             severity: warning
           annotations:
             summary: The disk of member {{ $labels.namespace }}/{{ $labels.pod }} is slow
-            description: One flush in a hundred takes more than {{ $value | humanizeDuration }}.
+            description: The 99th percentile of fsync latency is {{ $value | humanizeDuration }}.
             runbook_url: docs/alerts.md#raftbasediskfsyncslow
         - alert: RaftbaseCertificateExpiring
           # The operator renews a certificate of 90 days after 60: below 14 something keeps it from that. Certificates that never
@@ -960,8 +960,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: No operator of raftbase acts
-            description: Clusters go on without it, but nothing is healed and no change of a RaftCluster is carried out.
+            summary: No raftbase operator is active
+            description: Clusters keep running, but failed members are not replaced and RaftClusters are not reconciled.
             runbook_url: docs/alerts.md#raftbaseoperatornotleading
         - alert: RaftbaseWatchStale
           expr: max by (pod, kind) (raftbase_operator_informer_last_event_age_seconds) > 900
@@ -969,8 +969,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The operator has not heard of {{ $labels.kind }} objects for {{ $value | humanizeDuration }}
-            description: It may act late. Look at its log and at the API server.
+            summary: The operator has received no updates for {{ $labels.kind }} objects for {{ $value | humanizeDuration }}
+            description: Its cache may be stale. Check its log and the API server.
             runbook_url: docs/alerts.md#raftbasewatchstale
     
 

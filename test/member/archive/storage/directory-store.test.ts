@@ -95,7 +95,7 @@ test.each([
   ['https://user:secret@127.0.0.1/a', /^(?!.*secret).*cannot be listed.*-s3-endpoint/],
   ['gs://bucket', /not supported/],
   ['s3:/bucket', /mistyped/],
-  ['s3://', /name of a bucket/],
+  ['s3://', /invalid bucket name/],
   ['s3://bucket//a', /empty part/],
   ['', /is empty/],
 ])('"%s" is refused as a location', async (text, reason) => {

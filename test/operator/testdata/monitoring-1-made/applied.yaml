@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 731640f8c66f0089
+    raftbase.io/applied: ea4c58aec5a610de
 spec:
   groups:
     - name: raftbase.clusters
@@ -81,10 +81,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: RaftCluster {{ $labels.namespace }}/{{ $labels.name }} survives no
-              further failure
-            description: As many voters are healthy as a majority needs, and no more. The
-              next loss stops writes.
+            summary: RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot tolerate
+              another failure
+            description: Only a bare majority of the voters is healthy. One more failure
+              stops writes.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasequorummarginzero
         - alert: RaftbaseMemberDown
           expr: >-
@@ -95,8 +95,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
-              takes no part
+            summary: A member of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is
+              not participating
             description: For five minutes a member has not answered, or is parked. `kubectl
               describe raftclusters -A` says which and why.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasememberdown
@@ -122,7 +122,7 @@ spec:
             severity: warning
           annotations:
             summary: An operation on RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
-              does not get on
+              is stalled
             description: One step takes longer than its deadline. The condition Progressing
               says which and why.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseoperationstalled
@@ -140,8 +140,8 @@ spec:
           annotations:
             summary: Certificates of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
               cannot be renewed
-            description: What is in force goes on until it expires. The condition TLSReady
-              says what is in the way.
+            description: The current certificates work until they expire. The condition
+              TLSReady names the cause.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasecertificatesnotrenewed
         - alert: RaftbaseClusterCertificateExpiring
           expr: >-
@@ -157,8 +157,8 @@ spec:
           annotations:
             summary: The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace
               }}/{{ $labels.name }} is about to expire
-            description: Less than a tenth of its life is left. Connections cannot be opened
-              any more once it is over.
+            description: Less than a tenth of its lifetime is left. New connections fail
+              once it expires.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseclustercertificateexpiring
         - alert: RaftbaseBackupFailed
           expr: >-
@@ -172,7 +172,7 @@ spec:
             summary: The newest backup of RaftCluster {{ $labels.namespace }}/{{
               $labels.name }} has failed
             description: The reason is {{ $labels.reason }}. The condition BackupHealthy
-              names the cause and the cure.
+              names the cause and the remedy.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasebackupfailed
         - alert: RaftbaseBackupLate
           expr: max by (namespace, name)
@@ -186,7 +186,7 @@ spec:
           annotations:
             summary: A scheduled backup of RaftCluster {{ $labels.namespace }}/{{
               $labels.name }} is late
-            description: A run was missed, or has not completed in its time. `kubectl get
+            description: A run was missed, or has not completed in time. `kubectl get
               raftbackups -A` says what it waits for.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasebackuplate
         - alert: RaftbaseArchiveLate
@@ -240,8 +240,8 @@ spec:
           annotations:
             summary: RaftCluster {{ $labels.namespace }}/{{ $labels.raftbase_cluster }}
               changes its leader often
-            description: "{{ $value | humanize }} times in ten minutes. Disks, CPU or links
-              are too slow for its timeouts."
+            description: The leader changed {{ $value | humanize }} times in ten minutes.
+              Disks, CPU or network are too slow for its timeouts.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseleaderflapping
         - alert: RaftbaseNoLeader
           expr: max by (namespace, raftbase_cluster)
@@ -253,8 +253,7 @@ spec:
           annotations:
             summary: No member of RaftCluster {{ $labels.namespace }}/{{
               $labels.raftbase_cluster }} knows a leader
-            description: As the members themselves say, whatever the operator sees. Writes
-              have stopped.
+            description: The members' own metrics report no leader. Writes have stopped.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasenoleader
         - alert: RaftbaseStateDiverged
           expr: max by (namespace, pod)
@@ -264,8 +263,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} holds another state
-              than its peers
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} has diverged from its
+              peers
             description: A member in the minority has stopped serving. Without a majority,
               writes have stopped.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasestatediverged
@@ -277,9 +276,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} refuses writes for
-              want of space
-            description: Its disk is full, or the state has reached its quota. Reads go on.
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} rejects writes for
+              lack of space
+            description: Its disk is full, or the state has reached its quota. Reads still
+              work.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasenospace
         - alert: RaftbaseStorageNearFull
           expr: min by (namespace, pod)
@@ -297,8 +297,8 @@ spec:
           annotations:
             summary: The volume or the quota of member {{ $labels.namespace }}/{{
               $labels.pod }} is nearly used up
-            description: "{{ $value | humanizePercentage }} of it is left. At the end writes
-              are refused."
+            description: "{{ $value | humanizePercentage }} of it is left. Writes are
+              rejected when it runs out."
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasestoragenearfull
         - alert: RaftbaseDiskFsyncSlow
           expr: histogram_quantile(0.99, sum by (namespace, pod, le)
@@ -309,8 +309,8 @@ spec:
             severity: warning
           annotations:
             summary: The disk of member {{ $labels.namespace }}/{{ $labels.pod }} is slow
-            description: One flush in a hundred takes more than {{ $value | humanizeDuration
-              }}.
+            description: The 99th percentile of fsync latency is {{ $value |
+              humanizeDuration }}.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasediskfsyncslow
         - alert: RaftbaseCertificateExpiring
           expr: |-
