@@ -156,7 +156,7 @@ export class SnapshotDecoder {
   /** Verified data, in order. It is valid until the next push, or until `chunk` is overwritten. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.pushUntilEnd(chunk)
-    if (rest.length > 0) throw this.#corrupt('snapshot has bytes behind its end')
+    if (rest.length > 0) throw this.#corrupt('snapshot has trailing bytes')
     return data
   }
 
@@ -179,7 +179,7 @@ export class SnapshotDecoder {
   /** Call when the stream has ended: throws unless it was complete. */
   finish(): SnapshotHeader {
     if (this.#state !== 'end' || this.#header === undefined) {
-      throw this.#corrupt('snapshot is cut short')
+      throw this.#corrupt('snapshot is truncated')
     }
     return this.#header
   }
@@ -208,7 +208,7 @@ export class SnapshotDecoder {
       case 'payload':
         return this.#acceptPayload(unit)
       case 'end':
-        throw this.#corrupt('snapshot has bytes behind its end')
+        throw this.#corrupt('snapshot has trailing bytes')
       default:
         return unreachable(this.#state)
     }
