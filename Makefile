@@ -202,6 +202,10 @@ generate: $(INSTALLED) ## write the generated files anew: codecs, alerts, OpenAP
 	@$(LOCKED_NODE) member/package/reference.ts
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts
 
+.PHONY: version
+version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual
+	@$(LOCKED_NODE) release/version.ts
+
 .PHONY: images
 images: ## build both images; MEMBER_IMAGE and OPERATOR_IMAGE name them
 	@docker build --quiet -t $(MEMBER_IMAGE) --build-arg VERSION=$(VERSION) -f member/Dockerfile . >/dev/null

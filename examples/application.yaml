@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: application
-      image: raftbase/member:0.2.0
+      image: raftbase/member:0.3.0
       command:
         - /nodejs/bin/node
         - --input-type=module

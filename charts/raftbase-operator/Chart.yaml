@@ -2,9 +2,9 @@ apiVersion: v2
 name: raftbase-operator
 description: Runs raftbase clusters on Kubernetes. One RaftCluster resource is one replicated store.
 type: application
-# Both are the version of package.json; a test keeps the three in step.
-version: 0.2.0
-appVersion: 0.2.0
+# `make version` copies both from package.json.
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.30.0-0"
 keywords: [raftbase, raft, consensus, operator, database, key-value]
 annotations:
@@ -16,9 +16,9 @@ annotations:
   artifacthub.io/containsSecurityUpdates: "false"
   artifacthub.io/images: |
     - name: operator
-      image: raftbase/operator:0.2.0
+      image: raftbase/operator:0.3.0
     - name: member
-      image: raftbase/member:0.2.0
+      image: raftbase/member:0.3.0
   artifacthub.io/changes: |
     - kind: added
       description: The operator of RaftClusters, its CustomResourceDefinition and what protects a cluster's data
@@ -49,7 +49,7 @@ annotations:
         name: demo
       spec:
         replicas: 3
-        version: 0.2.0
+        version: 0.3.0
         storage:
           size: 1Gi
     - apiVersion: raftbase.io/v1alpha1

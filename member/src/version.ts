@@ -1,3 +1,3 @@
-// The version of this release; package.json says the same (a test compares them), but is not read at run time.
+// The version of this release. `make version` copies it from package.json.
 
-export const VERSION = '0.2.0'
+export const VERSION = '0.3.0'

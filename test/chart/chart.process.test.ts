@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
+import { VERSION } from '../../operator/src/version.ts'
 import { loadOperatorConfig } from '../../operator/src/config.ts'
 import * as resourceTypes from '../../operator/src/api/resource-types.ts'
 import { CHART, helm } from '../support/helm.ts'
@@ -112,6 +113,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     const rendered = (await render('--values', values, '--set', 'crds.enabled=false'))
       .replace(/(helm-test\.mjs: \|\n)(?: {4}.*\n|\n)*/, '$1    (files/helm-test.mjs)\n')
       .replace(/(raftbase-\w+\.json: \|\n)(?: {4}.*\n|\n)*/g, '$1    (files/dashboards)\n')
+      .replaceAll(VERSION, '(version)')
     const golden = join(TESTDATA, name, 'rendered.yaml')
     if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(golden, rendered)
     expect(rendered).toBe(readFileSync(golden, 'utf8'))
@@ -379,14 +381,6 @@ describe('the files of the chart', () => {
     for (const chart of ['raftbase-operator', 'raftbase-crds']) {
       expect(text('charts', chart, 'files', file)).toBe(text('crds', file))
     }
-  })
-
-  test('have the version of package.json', () => {
-    const { version } = JSON.parse(text('package.json')) as { version: string }
-    const chart = parse(text('charts', 'raftbase-operator', 'Chart.yaml')) as Record<string, string>
-    expect(chart).toMatchObject({ version, appVersion: version })
-    const example = parse(text('examples', 'raftcluster.yaml')) as { spec: { version: string } }
-    expect(example.spec.version).toBe(version)
   })
 
   test('describe each value in the schema, and nothing that is no value', () => {

@@ -9,14 +9,13 @@ import { VERSION } from '../../member/src/version.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
 import { endpointsOf, hashOf, TestArchive } from '../support/archive.ts'
 import { runCommand } from '../support/command.ts'
-import { IS_NIGHTLY } from '../support/nightly.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
-const VERSIONS = IS_NIGHTLY ? (['0.1.0', '0.2.0'] as const) : (['0.1.0'] as const)
+const VERSIONS = ['0.1.0', '0.2.0'] as const
 
 async function exchange(
   run: FaultRun,

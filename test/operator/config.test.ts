@@ -1,6 +1,5 @@
 // The operator's settings: precedence, defaults, what is refused and how it is said.
 
-import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import {
   loadOperatorConfig,
@@ -8,7 +7,6 @@ import {
   type OperatorConfig,
 } from '../../operator/src/config.ts'
 import { helpText, OPERATOR_SETTINGS } from '../../operator/src/settings.ts'
-import { VERSION } from '../../operator/src/version.ts'
 
 function load(
   argv: readonly string[],
@@ -179,10 +177,5 @@ describe('documents', () => {
     expect(Math.max(...text.split('\n').map(({ length }) => length))).toBeLessThanOrEqual(160)
     expect(load(['--help']).kind).toBe('help')
     expect(load(['-version']).kind).toBe('version')
-  })
-
-  test('the version is that of package.json', () => {
-    const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8')
-    expect(JSON.parse(text)).toMatchObject({ version: VERSION })
   })
 })

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../member/src/embed/index.ts'
+import { VERSION } from '../../member/src/version.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { TARBALL } from './tarball.ts'
@@ -69,7 +70,7 @@ describe('the examples', () => {
       cpSync(join(ROOT, 'examples', name), join(folder, name), { recursive: true })
       const manifest = join(folder, name, 'package.json')
       const text = readFileSync(manifest, 'utf8')
-      writeFileSync(manifest, text.replace('"^0.2.0"', JSON.stringify(`file:${TARBALL}`)))
+      writeFileSync(manifest, text.replace(`"^${VERSION}"`, JSON.stringify(`file:${TARBALL}`)))
     }
     writeFileSync(
       join(folder, 'package.json'),

@@ -115,7 +115,7 @@ test('a cluster without replicas keeps its data, and comes back with it', LONG, 
 test('a new RaftCluster adopts the volumes of a deleted one', LONG, async () => {
   const [size, storageClassName] = (await cluster.volumeKinds())[0]!.split(' ')
   await drill(NAMESPACE, 'Undo a deletion')
-  const others = { '0.2.0': VERSION, '{size: 1Gi}': JSON.stringify({ size, storageClassName }) }
+  const others = { '0.3.0': VERSION, '{size: 1Gi}': JSON.stringify({ size, storageClassName }) }
   await Promise.all([
     drill(NAMESPACE, 'Undo a deletion', { step: 1, others }),
     killOperatorsWhen('a first status', ({ status }) => status !== undefined),

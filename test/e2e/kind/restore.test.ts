@@ -69,7 +69,7 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
   const { status: backup } = (await getObject<Backup>(NAMESPACE, 'raftbackup', 'drill'))!
   const volume = { persistentVolumeClaim: { claimName: 'backups' } }
   const files = await serveFile(NAMESPACE, volume, backup.object)
-  const others = { '0.2.0': VERSION, 'https://files.example.com': files }
+  const others = { '0.3.0': VERSION, 'https://files.example.com': files }
   const restored = RaftCluster.named(NAMESPACE, 'restored', 3)
   const fetched = RaftCluster.named(NAMESPACE, 'fetched', 1)
   const [refusal] = await Promise.all([
@@ -103,7 +103,7 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
 })
 
 test('an upgrade takes its backup before it changes a pod', LONG, async () => {
-  const others = { '0.2.1': RUN.nextVersion }
+  const others = { '0.3.1': RUN.nextVersion }
   await Promise.all([
     drill(NAMESPACE, 'Back up before an upgrade', { others }),
     waitFor({ what: 'a second backup', timeoutMs: STEP_MS_MAX, periodMs: 500 }, async () => {

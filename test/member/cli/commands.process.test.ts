@@ -63,10 +63,6 @@ test('--version prints four lines, the first for tools', async () => {
 test('the version is the one of the package', () => {
   const manifest: unknown = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'))
   expect(manifest).toMatchObject({ version: VERSION, bin: { raftbase: 'member/raftbase.js' } })
-  const operator: unknown = JSON.parse(
-    readFileSync(join(REPOSITORY, 'operator/package.json'), 'utf8'),
-  )
-  expect(operator).toMatchObject({ version: VERSION })
 })
 
 describe('a malformed command line ends with 2 and one line', () => {

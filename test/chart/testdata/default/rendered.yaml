@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   maxUnavailable: 1
   # An operator that is not ready protects nothing by staying where it is.
@@ -32,11 +32,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 # The operator's pods mount their token explicitly.
 automountServiceAccountToken: false
 
@@ -49,11 +49,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -119,11 +119,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -142,11 +142,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -163,11 +163,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
@@ -183,11 +183,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -208,11 +208,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -228,11 +228,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -252,11 +252,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   # Headless: each replica has figures of its own.
   clusterIP: None
@@ -278,11 +278,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   replicas: 2
   selector:
@@ -294,11 +294,11 @@ spec:
       labels:
         app.kubernetes.io/name: raftbase-operator
         app.kubernetes.io/instance: raftbase
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "(version)"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: raftbase
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: raftbase-operator-0.2.0
+        helm.sh/chart: raftbase-operator-(version)
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -313,7 +313,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "raftbase/operator:0.2.0"
+          image: "raftbase/operator:(version)"
           imagePullPolicy: IfNotPresent
           env:
             - name: RAFTBASE_OPERATOR_MEMBER_IMAGE
@@ -398,11 +398,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -434,11 +434,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -470,11 +470,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -505,11 +505,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -546,11 +546,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -589,11 +589,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-deletion-protection
   validationActions: [Deny]
@@ -607,11 +607,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-statefulsets
   validationActions: [Deny]
@@ -625,11 +625,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-scale
   validationActions: [Deny]
@@ -643,11 +643,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-volumes
   validationActions: [Deny]
@@ -661,11 +661,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-pod-authors
   validationActions: [Deny]
@@ -774,7 +774,7 @@ spec:
   containers:
     - name: test
       # The operator's image, for its Node.js: nothing of the operator runs in it.
-      image: "raftbase/operator:0.2.0"
+      image: "raftbase/operator:(version)"
       imagePullPolicy: IfNotPresent
       command: [/nodejs/bin/node, /test/helm-test.mjs]
       env:
@@ -783,7 +783,7 @@ spec:
         - name: TEST_NAMESPACE
           value: "raftbase-system"
         - name: TEST_CLUSTER_VERSION
-          value: "0.2.0"
+          value: "(version)"
         - name: TEST_STORAGE_CLASS
           value: ""
         - name: TEST_TIMEOUT_SECONDS

@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   podSelector:
     matchLabels:
@@ -55,11 +55,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   podSelector:
     matchLabels:
@@ -107,11 +107,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   podSelector:
     matchLabels:
@@ -139,11 +139,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     dashboards: "yes"
     grafana_dashboard: "1"
   annotations:
@@ -161,11 +161,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     dashboards: "yes"
     grafana_dashboard: "1"
   annotations:
@@ -185,11 +185,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -207,11 +207,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -230,11 +230,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -251,11 +251,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raftbase.io]
@@ -271,11 +271,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -295,11 +295,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -364,11 +364,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -385,11 +385,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -405,11 +405,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -429,11 +429,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -453,11 +453,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -478,11 +478,11 @@ metadata:
     team: storage
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   # Headless: each replica has figures of its own.
   clusterIP: None
@@ -504,11 +504,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   replicas: 3
   selector:
@@ -521,11 +521,11 @@ spec:
         team: storage
         app.kubernetes.io/name: raftbase-operator
         app.kubernetes.io/instance: raftbase
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "(version)"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: raftbase
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: raftbase-operator-0.2.0
+        helm.sh/chart: raftbase-operator-(version)
       annotations:
         kubectl.kubernetes.io/default-container: operator
         example.org/scrape: "true"
@@ -637,11 +637,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     release: prometheus
 spec:
   selector:
@@ -664,11 +664,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     release: prometheus
 spec:
   namespaceSelector:
@@ -696,11 +696,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
     release: prometheus
 spec:
   groups:
@@ -983,11 +983,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1019,11 +1019,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1055,11 +1055,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1090,11 +1090,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1131,11 +1131,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1174,11 +1174,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-system-raftbase-operator-deletion-protection
   validationActions: [Deny]
@@ -1199,11 +1199,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-system-raftbase-operator-statefulsets
   validationActions: [Deny]
@@ -1224,11 +1224,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-system-raftbase-operator-scale
   validationActions: [Deny]
@@ -1249,11 +1249,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-system-raftbase-operator-volumes
   validationActions: [Deny]
@@ -1274,11 +1274,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   policyName: raftbase-system-raftbase-operator-pod-authors
   validationActions: [Deny]
@@ -1408,7 +1408,7 @@ spec:
         - name: TEST_NAMESPACE
           value: "prod"
         - name: TEST_CLUSTER_VERSION
-          value: "0.2.0"
+          value: "(version)"
         - name: TEST_STORAGE_CLASS
           value: "fast"
         - name: TEST_TIMEOUT_SECONDS

@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 # The operator's pods mount their token explicitly.
 automountServiceAccountToken: false
 
@@ -28,11 +28,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -50,11 +50,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -74,11 +74,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -136,11 +136,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [raftbase.io]
     resources: [raftclusters]
@@ -199,11 +199,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -219,11 +219,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -243,11 +243,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -267,11 +267,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -291,11 +291,11 @@ metadata:
   labels:
     app.kubernetes.io/name: raftbase-operator
     app.kubernetes.io/instance: raftbase
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "(version)"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: raftbase-operator-0.2.0
+    helm.sh/chart: raftbase-operator-(version)
 spec:
   replicas: 1
   selector:
@@ -307,11 +307,11 @@ spec:
       labels:
         app.kubernetes.io/name: raftbase-operator
         app.kubernetes.io/instance: raftbase
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "(version)"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: raftbase
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: raftbase-operator-0.2.0
+        helm.sh/chart: raftbase-operator-(version)
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -326,7 +326,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "raftbase/operator:0.2.0"
+          image: "raftbase/operator:(version)"
           imagePullPolicy: IfNotPresent
           env:
             - name: RAFTBASE_OPERATOR_MEMBER_IMAGE
@@ -506,7 +506,7 @@ spec:
   containers:
     - name: test
       # The operator's image, for its Node.js: nothing of the operator runs in it.
-      image: "raftbase/operator:0.2.0"
+      image: "raftbase/operator:(version)"
       imagePullPolicy: IfNotPresent
       command: [/nodejs/bin/node, /test/helm-test.mjs]
       env:
@@ -515,7 +515,7 @@ spec:
         - name: TEST_NAMESPACE
           value: "prod"
         - name: TEST_CLUSTER_VERSION
-          value: "0.2.0"
+          value: "(version)"
         - name: TEST_STORAGE_CLASS
           value: ""
         - name: TEST_TIMEOUT_SECONDS
