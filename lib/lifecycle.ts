@@ -1,6 +1,7 @@
 // How a process of ours lives: parts start in order and stop in reverse order; a signal stops everything once, a second
 // one ends the process at once; whatever nobody caught is logged and ends it too. Before this runs, entry.ts listens to signals.
 
+import { DOCS_URL } from './addresses.ts'
 import { systemClock, type Timers } from './clock.ts'
 import { exitAtOnce, readyToExit } from './end-at-once.ts'
 import { hasCode, RaftbaseError } from './errors.ts'
@@ -179,7 +180,8 @@ function fail(
   message: 'start failed' | 'stop failed' | 'failed',
 ): number {
   // Where it says what to do.
-  const see = err instanceof RaftbaseError ? `docs/errors.md#${err.code.toLowerCase()}` : undefined
+  const see =
+    err instanceof RaftbaseError ? `${DOCS_URL}/errors.md#${err.code.toLowerCase()}` : undefined
   log.fatal({ err, see }, message)
   onFailure?.(err)
   return EXIT_FAILED

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
+import { DOCS_URL } from '../../lib/addresses.ts'
 import { BUNDLE_OPTIONS, noticesOf } from '../bundle.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice } from './command.ts'
@@ -15,7 +16,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const PROGRAM = 'kubectl-raftbase'
 const ENTRY = '\0entry'
 /** It has a paragraph for each reason. */
-const REASONS_PAGE = 'docs/operator.md'
+const REASONS_PAGE = 'operator.md'
 
 const OPENING = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < 24) {
@@ -64,7 +65,7 @@ export function adviceIn(page: string, markdown: string): Advice {
 }
 
 async function bundle(): Promise<string> {
-  const advice = adviceIn(REASONS_PAGE, await read(REASONS_PAGE))
+  const advice = adviceIn(`${DOCS_URL}/${REASONS_PAGE}`, await read(`docs/${REASONS_PAGE}`))
   const main = JSON.stringify(join(import.meta.dirname, 'main.ts'))
   const entry = `import { main } from ${main}\nvoid main(${JSON.stringify(advice)})`
   await using build = await rolldown({
@@ -92,6 +93,7 @@ function manifestOf(archive: { readonly uri: string; readonly sha256: string }):
     kind: 'Plugin',
     metadata: { name: 'raftbase' },
     spec: {
+      homepage: `${DOCS_URL}/kubectl-plugin.md`,
       version: `v${VERSION}`,
       shortDescription: 'Look after raftbase clusters',
       description:

@@ -2,6 +2,7 @@
 // starts, and every problem is reported, under the name its user wrote.
 
 import { isIP } from 'node:net'
+import { DOCS_URL, MEMBER_REPOSITORY } from '../../lib/addresses.ts'
 import {
   type ConfigProblem,
   type ConfigWarning,
@@ -90,9 +91,9 @@ export function loadOperatorConfig(sources: ConfigSources): LoadedConfig {
     kubeconfig: reader.read('kubeconfig', kubeconfigOf(environment), parseText),
     namespace: reader.read('namespace', environment['POD_NAMESPACE'] || undefined, parseLabel),
     watchNamespaces: reader.read('watch-namespaces', undefined, parseLabels),
-    memberRepository: reader.read('member-image', 'raftbase/member', parseRepository),
+    memberRepository: reader.read('member-image', MEMBER_REPOSITORY, parseRepository),
     readsNodes: reader.read('read-nodes', false, parseFlag),
-    docsUrl: reader.read('docs-url', 'docs', parseDocsUrl),
+    docsUrl: reader.read('docs-url', DOCS_URL, parseDocsUrl),
     metricsListen: reader.read('metrics-addr', { host: '::', port: 8080 }, parseListen),
     workers: reader.read('workers', 4, integerIn(1, 64)),
     kubeQps: reader.read('kube-qps', 50, integerIn(1, 1000)),

@@ -1,6 +1,7 @@
 // The settings of the operator as its user sees them: spellings, meaning, default, accepted range. `--help`
 // and error messages are made from this table; config.ts gives the values their types.
 
+import { DOCS_URL, MEMBER_REPOSITORY } from '../../lib/addresses.ts'
 import type { SettingNames } from '../../lib/config.ts'
 import { LOG_LEVELS } from '../../lib/log-level.ts'
 
@@ -43,7 +44,7 @@ export const OPERATOR_SETTINGS = [
     name: 'member-image',
     aliases: [],
     help: "image of members whose RaftCluster names none; the tag is the RaftCluster's version",
-    fallback: 'raftbase/member',
+    fallback: MEMBER_REPOSITORY,
     accepted: 'an image name without tag and digest',
   },
   {
@@ -57,7 +58,7 @@ export const OPERATOR_SETTINGS = [
     name: 'docs-url',
     aliases: [],
     help: 'where the documents lie that conditions and events of RaftClusters point at',
-    fallback: 'docs, the folder of the sources',
+    fallback: DOCS_URL,
     accepted: 'a URL or path of at most 200 characters, without spaces, ? and #',
   },
   {

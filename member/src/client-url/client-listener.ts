@@ -4,6 +4,7 @@
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
+import { DOCS_URL } from '../../../lib/addresses.ts'
 import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
@@ -240,7 +241,7 @@ async function answer(question: Question, options: ClientServerOptions): Promise
 function problem(status: number, code: ErrorCode, detail: string): ShortAnswer {
   const headers = { 'content-type': 'application/problem+json' }
   const type = `urn:raftbase:error:${code}`
-  const see = `docs/errors.md#${code.toLowerCase()}`
+  const see = `${DOCS_URL}/errors.md#${code.toLowerCase()}`
   const title = STATUS_CODES[status]
   return {
     status,

@@ -3,6 +3,7 @@
 // refusal quotes the `x-accepted` annotation, so every property of a request has one.
 
 import { type Static, Type } from 'typebox'
+import { DOCS_URL } from '../../../lib/addresses.ts'
 
 export const MEMBER_ID = {
   pattern: '^[0-9a-f]{16}$',
@@ -132,7 +133,9 @@ const role = Type.Enum(['follower', 'preCandidate', 'candidate', 'leader', 'lear
 
 export const DataDirectorySchema = Type.Object({
   state: dataDirectoryState,
-  code: Type.Optional(Type.String({ description: 'Of docs/errors.md, when something is wrong.' })),
+  code: Type.Optional(
+    Type.String({ description: `Of ${DOCS_URL}/errors.md, when something is wrong.` }),
+  ),
   detail: Type.Optional(Type.String({ description: 'One sentence for people.' })),
   file: Type.Optional(Type.String({ description: 'The damaged file.' })),
   offset: Type.Optional(count('Bytes from its beginning to the damage.')),

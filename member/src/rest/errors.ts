@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { FastifyReply } from 'fastify'
+import { DOCS_URL } from '../../../lib/addresses.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Problem } from './contract.ts'
 
@@ -126,7 +127,7 @@ export function problemAnswer(error: unknown, options: ProblemOptions = {}): Ans
     status,
     detail: isOurs ? 'the member met a failure of its own; its log says more' : known.message,
     code: known.code,
-    see: `docs/errors.md#${known.code.toLowerCase()}`,
+    see: `${DOCS_URL}/errors.md#${known.code.toLowerCase()}`,
     ...(meaning.outcome === undefined ? {} : { outcome: meaning.outcome }),
     ...(isOurs ? {} : publicDetails(known.details)),
   }

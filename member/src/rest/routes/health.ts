@@ -3,6 +3,7 @@
 // whether requests should be sent here.
 
 import type { FastifySchema } from 'fastify'
+import { DOCS_URL } from '../../../../lib/addresses.ts'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Registry } from '../../../../lib/metrics.ts'
@@ -62,7 +63,7 @@ export async function healthRoutes(app: TypedApp, services: Services): Promise<v
   serve('/metrics', getMetrics, {
     operationId: 'getMetrics',
     summary: 'Metrics in Prometheus text format 0.0.4',
-    response: { 200: content('text/plain', { type: 'string' }, 'See docs/metrics.md.') },
+    response: { 200: content('text/plain', { type: 'string' }, `See ${DOCS_URL}/metrics.md.`) },
   })
 }
 

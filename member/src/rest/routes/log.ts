@@ -1,6 +1,7 @@
 // The route from which an archiver reads the committed log, one checksummed page at a time.
 
 import { Type } from 'typebox'
+import { DOCS_URL } from '../../../../lib/addresses.ts'
 import { bodyOf } from '../../budget/responses.ts'
 import { slicesOf } from '../../budget/sliced-writer.ts'
 import { encodePage, PAGE_BYTES_MAX } from '../../node/feed/page-codec.ts'
@@ -26,7 +27,11 @@ const GET_LOG = {
   }),
   response: {
     200: {
-      ...content('application/octet-stream', BINARY, 'The page, as docs/log-feed.md describes it.'),
+      ...content(
+        'application/octet-stream',
+        BINARY,
+        `The page, as ${DOCS_URL}/log-feed.md describes it.`,
+      ),
       headers: {
         'Raftbase-Is-Leader': Type.Boolean({ description: 'Whether this member leads.' }),
       },
