@@ -39,7 +39,7 @@ test.runIf(canRunDocument('the commands of the README'))(
     const examples = examplesOf(rest)
     expect(examples.length).toBeGreaterThan(8)
 
-    const readmeCurls = blocksOf(readme, 'On this machine')
+    const readmeCurls = blocksOf(readme, 'Try it')
       .flatMap((block) => block.split('\n'))
       .filter((line) => line.startsWith('curl'))
     expect(readmeCurls).toHaveLength(3)

@@ -1,4 +1,4 @@
-// docs/operations.md, run from its first command to its last on the members of the README's three terminals: what it prints below
+// docs/operations.md, run from its first command to its last on the members of the tutorial's three terminals: what it prints below
 // a command is what comes. Members are started where it starts them and killed where it says so.
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
@@ -64,9 +64,9 @@ function masked(text: string): string {
 test.runIf(canRunDocument('the commands of docs/operations.md'))(
   'docs/operations.md works as it stands, from its first command to its last',
   async () => {
-    const readme = await readFile(join(ROOT, 'README.md'), 'utf8')
+    const tutorial = await readFile(join(ROOT, 'docs/tutorial-local.md'), 'utf8')
     const document = await readFile(join(ROOT, 'docs/operations.md'), 'utf8')
-    const [example] = blocksOf(readme, 'Three terminals') as [string]
+    const [example] = blocksOf(tutorial, 'Three terminals') as [string]
     const steps = stepsOf(document)
     expect(steps.length).toBeGreaterThan(20)
     const directory = await mkdtemp(join(tmpdir(), 'raftbase-operations-'))
