@@ -115,12 +115,12 @@ test-package: package $(OTHER_NODE) ## the npm package, installed in an empty fo
 # .ci/run and GitHub's workflows both ask for these two lists.
 .PHONY: list-ci list-nightly
 list-ci: ## name the targets that every commit must pass
-	@echo lint typecheck chart test test-integration test-sim test-package test-e2e-containers test-e2e-kind
+	@echo lint lint-workflows typecheck chart test test-integration test-sim test-package test-e2e-containers test-e2e-kind
 
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
-NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides memory soak)
+NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory soak)
 NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
@@ -132,6 +132,7 @@ $(NIGHTLY_PROJECTS): nightly-%: $(INSTALLED)
 
 nightly-clients: client-programs
 nightly-h2spec: h2spec
+nightly-release: npm-registry
 nightly-hosts: package
 nightly-hosts: export RAFTBASE_TEST_TARBALL = $(abspath $(DIST))/raftbase-$(VERSION).tgz
 
@@ -165,6 +166,11 @@ s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run aga
 	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-s3 \
 	  go install -trimpath -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
+.PHONY: npm-registry
+npm-registry: $(INSTALLED) ## install the npm registry that nightly-release publishes to
+	@npm install --prefix node_modules/.cache/raftbase-npm-registry --ignore-scripts --loglevel=error --no-audit --no-fund \
+	  verdaccio@6.10.4 >/dev/null
+
 .PHONY: h2spec
 h2spec: $(INSTALLED) ## build the HTTP/2 conformance suite that nightly-h2spec runs; needs go
 	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-h2spec go -C test/h2spec install -trimpath tool
@@ -184,6 +190,12 @@ test-e2e-kind: $(INSTALLED) ## CI's scenarios on Kubernetes: kind, or E2E_CLUSTE
 lint: $(INSTALLED) ## look for mistakes and check the format
 	@oxlint --type-aware
 	@biome check
+
+.PHONY: lint-workflows
+lint-workflows: ## check GitHub's workflows and the scripts of CI and releases; needs actionlint and shellcheck
+	@for tool in actionlint shellcheck; do command -v $$tool >/dev/null || { echo "make $@: install $$tool" >&2; exit 1; }; done
+	@actionlint .github/workflows/*.yaml
+	@shellcheck .ci/run .ci/*-tools release/*.sh
 
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types
@@ -217,9 +229,10 @@ package: $(INSTALLED) ## write dist/raftbase-VERSION.tgz, for npm install: the m
 	@mkdir -p $(DIST)
 	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && \
 	  npm pack --silent --pack-destination "$$staged" >/dev/null && \
-	  tar -xzf "$$staged"/raftbase-*.tgz -C "$$staged" && \
+	  tar -xzf "$$staged"/*.tgz -C "$$staged" && \
 	  $(LOCKED_NODE) member/package/manifest.js "$$staged/package/package.json" && \
-	  npm pack --silent --pack-destination $(DIST) "$$staged/package" >/dev/null
+	  npm pack --silent --pack-destination "$$staged" "$$staged/package" >/dev/null && \
+	  mv "$$staged"/*.tgz $(DIST)/raftbase-$(VERSION).tgz
 	@echo 'wrote $(DIST)/raftbase-$(VERSION).tgz'
 
 .PHONY: example-image
@@ -277,6 +290,19 @@ install-manifest: ## write dist/install.yaml: what the chart installs by default
 	@sed '/^ *helm.sh\/chart:/d; s/\(managed-by:\) Helm$$/\1 raftbase/' $(DIST)/rendered.tmp \
 	  | cat charts/raftbase-operator/files/namespace.yaml - >$(DIST)/install.yaml
 	@rm $(DIST)/rendered.tmp
+
+# The steps of a release, in their order. docs/releasing.md lists their variables.
+RELEASE_STEPS := $(addprefix release-,check build push sign npm github)
+
+.PHONY: $(RELEASE_STEPS)
+release-check: ## check that TAG names the version of package.json, and that the changelog has it
+release-build: $(INSTALLED) ## build the images and dist/release from HEAD, with the addresses of REPOSITORY_URL
+release-push: ## push the images and the charts
+release-sign: ## write the checksums, and sign them, the images and the charts
+release-npm: ## publish the npm package
+release-github: ## create the GitHub release with its notes and files
+$(RELEASE_STEPS): release-%:
+	@release/steps.sh $* $(VERSION) '$(abspath $(DIST))/release'
 
 .PHONY: clean
 clean: ## remove what make builds; data and node_modules stay

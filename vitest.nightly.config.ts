@@ -22,6 +22,7 @@ const SOAK = ['test/faults/soak.nightly.test.ts']
 const H2SPEC = ['test/h2spec/*.test.ts']
 const HOSTS = ['test/package/*.nightly.test.ts']
 const GUIDES = ['test/e2e/guides/*.test.ts']
+const RELEASE = ['test/e2e/release/*.test.ts']
 const MUTANTS = ['test/sim/teeth.nightly.test.ts']
 
 const env = { RAFTBASE_TEST_TIER: 'nightly' }
@@ -52,6 +53,7 @@ export default defineConfig({
       project('h2spec', { ...timed, include: H2SPEC }),
       project('hosts', { env, include: HOSTS }),
       project('guides', { env, maxWorkers: 1, include: GUIDES }),
+      project('release', { env, include: RELEASE }),
       // This part takes every file that the ones above leave, so no nightly test or limit is missed.
       project('latency', {
         ...timed,

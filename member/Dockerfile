@@ -2,9 +2,11 @@
 # not root (65532), and nothing to write but the volume /data, so it runs with a read-only root and no capabilities.
 #
 #   docker build -t raftbase/member:dev -f member/Dockerfile .        (from the repository's root)
+#
+# The build stages produce only JavaScript, so they run on the builder's own platform and need no emulation.
 
 # /app has the code of the npm package's dist/. Install scripts never run.
-FROM node:24-trixie-slim AS build
+FROM --platform=${BUILDPLATFORM:-linux} node:24-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --workspaces=false --ignore-scripts --no-audit --no-fund
@@ -16,7 +18,7 @@ RUN node member/package/bundle.ts dist \
 # The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the
 # S3 library, which only `raftbase backup` loads; Node.js runs its dist-cjs.
 # The other packages are in the bundle too. They stay so that image scanners see their versions.
-FROM node:24-trixie-slim AS dependencies
+FROM --platform=${BUILDPLATFORM:-linux} node:24-trixie-slim AS dependencies
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 COPY member/s3/package.json member/s3/

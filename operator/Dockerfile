@@ -2,10 +2,12 @@
 # root (65532), and nothing to write, so it runs with a read-only root and no capabilities.
 #
 #   docker build -t raftbase/operator:dev -f operator/Dockerfile .      (from the repository's root)
+#
+# The build stages produce only JavaScript, so they run on the builder's own platform and need no emulation.
 
 # The bundle leaves out the parts of the Kubernetes library that the operator does not use.
 # Install scripts never run.
-FROM node:24-trixie-slim AS build
+FROM --platform=${BUILDPLATFORM:-linux} node:24-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 COPY operator/package.json operator/

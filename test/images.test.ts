@@ -49,7 +49,7 @@ describe.each([
 
   test('runs as a user without rights, from a base without a shell (X16)', () => {
     const final = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '))
-    expect(final).toMatch(/^\nFROM gcr\.io\/distroless\/nodejs24-debian13:nonroot\n/)
+    expect(final).toMatch(/^\nFROM gcr\.io\/distroless\/nodejs24-debian13:nonroot[@\n]/)
     expect(final).toContain('\nUSER 65532:65532\n')
     expect(final).not.toMatch(/\nRUN /)
   })
@@ -82,7 +82,8 @@ describe('the base images', () => {
   })
 
   test('are found behind platforms and beside stages', () => {
-    const text = 'FROM --platform=linux/amd64 a:1 AS build\nRUN x\nFROM build AS more\nfrom b:2\n'
+    const text =
+      'FROM --platform=linux/amd64 a:1 AS build\nRUN x\nFROM build AS more\nfrom b:2@sha256:0\n'
     expect(basesOf(text)).toEqual(['a:1', 'b:2'])
   })
 })

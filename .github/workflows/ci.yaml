@@ -1,12 +1,12 @@
 # What every change must pass: the targets of `make list-ci`, a smoke test on Windows and macOS,
-# and a build of the images for both platforms.
+# and the images on arm64. A release runs all of it first.
 name: ci
 
 on:
   push:
     branches: [main]
-    tags: ["v*"]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -25,15 +25,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@93cb6efe18208431cddfb8368fd83d5badbf9bfd # v5.0.1
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           node-version: 24
           cache: npm
       - run: make package DIST=smoke && cp test/package/programs/*.mjs smoke
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: smoke
           path: smoke
@@ -52,37 +52,26 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: smoke
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           node-version: 24
       - run: npm init --yes && npm install --no-audit --no-fund ./raftbase-*.tgz
       - run: node member.mjs 2410{1..3}
       - run: node cluster.mjs 2420{1..9}
 
-  image:
-    strategy:
-      matrix:
-        image: [member, operator]
-    runs-on: ubuntu-24.04
+  arm64:
+    runs-on: ubuntu-24.04-arm
     timeout-minutes: 25
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@93cb6efe18208431cddfb8368fd83d5badbf9bfd # v5.0.1
         with:
           persist-credentials: false
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
-      # Built for both platforms and thrown away: publishing is a job of its own once there are releases.
-      - uses: docker/build-push-action@v6
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
-          context: .
-          file: ${{ matrix.image }}/Dockerfile
-          platforms: linux/amd64,linux/arm64
-          push: false
-          build-args: |
-            VERSION=${{ github.ref_name }}
-            REVISION=${{ github.sha }}
-          cache-from: type=gha,scope=${{ matrix.image }}
-          cache-to: type=gha,mode=max,scope=${{ matrix.image }}
+          node-version: 24
+          cache: npm
+      - run: make test-e2e-containers
+      - run: make images OPERATOR_IMAGE=operator && docker run --rm operator --version

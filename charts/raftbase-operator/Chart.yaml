@@ -19,13 +19,6 @@ annotations:
       image: raftbase/operator:0.3.0
     - name: member
       image: raftbase/member:0.3.0
-  artifacthub.io/changes: |
-    - kind: added
-      description: The operator of RaftClusters, its CustomResourceDefinition and what protects a cluster's data
-    - kind: added
-      description: PodMonitors, alerts, Grafana dashboards and NetworkPolicies, each behind a value
-    - kind: added
-      description: Backups and their schedules, to S3-compatible storage and to volumes
   artifacthub.io/crds: |
     - kind: RaftCluster
       version: v1alpha1

@@ -36,9 +36,11 @@ export function judgeBase({ endsOn }: BaseImage, nowMs: number): 'maintained' | 
   return leftMs <= NOTICE_DAYS * DAY_MS ? 'ending' : 'maintained'
 }
 
-/** What a Dockerfile builds on, each once, without its own earlier stages. */
+/** What a Dockerfile builds on, each once, without digests and its own earlier stages. */
 export function basesOf(dockerfile: string): readonly string[] {
   const lines = [...dockerfile.matchAll(/^FROM\s+(?:--\S+\s+)*(\S+)(?:\s+AS\s+(\S+))?/gim)]
   const stages = new Set(lines.map(([, , stage]) => stage))
-  return [...new Set(lines.map(([, image]) => image!))].filter((image) => !stages.has(image))
+  return [...new Set(lines.map(([, image]) => image!.split('@')[0]!))].filter(
+    (image) => !stages.has(image),
+  )
 }
