@@ -43,8 +43,10 @@ annotations:
       spec:
         replicas: 3
         version: 0.3.0
+        resources:
+          limits: {memory: 1Gi}
         storage:
-          size: 1Gi
+          size: 2Gi
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftBackup
       metadata:
