@@ -1,4 +1,4 @@
-// The documents' commands, run as they stand: the three-terminal example of the README with its ports, then every curl of the
+// The documents' commands, run as they stand: the three-terminal example of the local tutorial, then every curl of the
 // README and of docs/rest.md, whose answers must look as printed there. In a network namespace of its own, so that the ports
 // are free and nobody else is met.
 
@@ -34,7 +34,8 @@ test.runIf(canRunDocument('the commands of the README'))(
   async () => {
     const readme = await readFile(join(ROOT, 'README.md'), 'utf8')
     const rest = await readFile(join(ROOT, 'docs/rest.md'), 'utf8')
-    const [example] = blocksOf(readme, 'Three terminals') as [string]
+    const tutorial = await readFile(join(ROOT, 'docs/tutorial-local.md'), 'utf8')
+    const [example] = blocksOf(tutorial, 'Three terminals') as [string]
     expect(example.match(/^raftbase -name/gm)).toHaveLength(3)
     const examples = examplesOf(rest)
     expect(examples.length).toBeGreaterThan(8)
