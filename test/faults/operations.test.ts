@@ -80,9 +80,9 @@ function masked(text: string): string {
 test.runIf(canRunDocument('the commands of docs/operations.md'))(
   'the guides to operating, backing up and restoring by hand work as written',
   async () => {
-    const readme = await readFile(join(ROOT, 'README.md'), 'utf8')
+    const tutorial = await readFile(join(ROOT, 'docs/tutorial-local.md'), 'utf8')
     const document = await readFile(join(ROOT, 'docs/operations.md'), 'utf8')
-    const [example] = blocksOf(readme, 'Three terminals') as [string]
+    const [example] = blocksOf(tutorial, 'Three terminals') as [string]
     const sections = BACKUP_SECTIONS.map(([path, heading]) => readSection(path, heading))
     const steps = [document, ...(await Promise.all(sections))].flatMap(stepsOf)
     expect(steps.length).toBeGreaterThan(20)
