@@ -232,7 +232,7 @@ export const MEMBER_SETTINGS = [
   {
     name: 'snapshot-log-bytes',
     aliases: [],
-    help: 'bytes of log after which a snapshot is taken; half the state if that is more',
+    help: 'minimum growth of the log between two snapshots; a large state waits longer',
     fallback: String(SNAPSHOT_LOG_BYTES_DEFAULT),
     accepted: `${SNAPSHOT_LOG_BYTES_MIN} to ${SNAPSHOT_LOG_BYTES_MAX} (bytes)`,
     isDynamic: true,
