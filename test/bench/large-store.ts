@@ -156,11 +156,13 @@ async function agreedHash(): Promise<number> {
   return [...hashes][0]!
 }
 
+function haveSaved(): boolean {
+  return cluster.running.every(({ output }) => output.includes('snapshot saved'))
+}
+
 /** Replaces enough data that every member saves a snapshot of the full store. */
 async function overwrite(leader: MemberProcess): Promise<void> {
   await load.overwrite(leader, keyCount * 0.75)
-  const haveSaved = (): boolean =>
-    cluster.running.every(({ output }) => output.includes('snapshot saved'))
   await load.during(leader, () => eventually('a snapshot on every member', haveSaved, patience))
 }
 
