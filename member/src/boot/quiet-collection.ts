@@ -14,10 +14,12 @@ const QUIET_PERIODS = 5
 const BUSY_SHARE_MAX = 0.1
 /** A heap that has grown by less since it was last collected is left alone. */
 const GROWN_BYTES_MIN = 4 * 1024 * 1024
+/** Buffers count for less than objects, because most of their growth is live data of the store. */
+const BUFFER_WEIGHT = 1 / 16
 
 /** What is collected; tests bring their own. */
 interface Heap {
-  /** Bytes it holds, with buffers, garbage and free pages included. */
+  /** Returns its size, including garbage, free pages and the weighted buffers. */
   readonly bytes: () => number
   /** The part of the time since the last call that the event loop was busy, 0 to 1. */
   readonly busyShare: () => number
@@ -30,7 +32,7 @@ export function systemHeap(gc: NodeJS.GCFunction): Heap {
   return {
     bytes() {
       const statistics = getHeapStatistics()
-      return statistics.total_heap_size + statistics.external_memory
+      return statistics.total_heap_size + statistics.external_memory * BUFFER_WEIGHT
     },
     busyShare: busyShareMeter(),
     // The flavour that gives pages back: the regular one keeps them for the next garbage.
@@ -43,6 +45,7 @@ export function collectWhenQuiet(timers: Timers, heap: Heap): TimerHandle {
   let collectedBytes = 0
   let shares: readonly number[] = []
   return timers.every(PERIOD_MS, () => {
+    collectedBytes = Math.min(collectedBytes, heap.bytes())
     shares = [...shares, heap.busyShare()].slice(-QUIET_PERIODS)
     if (shares.length < QUIET_PERIODS || Math.max(...shares) > BUSY_SHARE_MAX) return
     if (heap.bytes() < collectedBytes + GROWN_BYTES_MIN) return

@@ -84,7 +84,7 @@ export interface MemberSettings {
    */
   readonly electionTimeout?: number | string | undefined
   /**
-   * Bytes of log after which a snapshot is taken; half the state if that is more. Takes 65536 to 68719476736
+   * Minimum growth of the log between two snapshots; a large state waits longer. Takes 65536 to 68719476736
    * (bytes). Default: 67108864.
    */
   readonly snapshotLogBytes?: number | string | undefined

@@ -31,6 +31,8 @@ const AHEAD_BYTES = 4 * STEP_BYTES
 const LARGE_RECORD_BYTES = 64 * 1024
 /** The mean follows about this many recent records. */
 const MEAN_RECORDS = 8
+/** This much is claimed beyond a large record, so that a vote or a deletion fits on a full disk. */
+const SPARE_BYTES = 64 * 1024
 
 export interface SegmentWriterOptions {
   readonly fs: FileSystem
@@ -122,7 +124,8 @@ export class SegmentWriter {
     if (this.#failure !== undefined) throw this.#failure.cause
     // These zeros claim the space, so that a full disk shows before the record is begun. They are
     // not fsynced: the record replaces them in the page cache, and its fsync covers the file's size.
-    const room = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES
+    const wanted = Math.max(end, Math.min(end + SPARE_BYTES, this.#options.segmentBytes))
+    const room = Math.ceil(wanted / PAGE_BYTES) * PAGE_BYTES
     await this.#file.write(zeros(room - this.#room), this.#room)
     this.#room = room
   }

@@ -214,3 +214,16 @@ describe('a quota that keys have all but filled', () => {
     await cluster.until('no member does', () => alarms().every((a) => a.length === 0))
   })
 })
+
+test('large values get no snapshot until a compaction drops them, and then without a further write', async () => {
+  const settings = { snapshotLogBytes: 66 * 1024 * 1024 }
+  const cluster = await MemberCluster.started({ count: 1, settings })
+  const host = cluster.leader
+  const value = 'v'.repeat(1024 * 1024)
+  let revision = 0
+  for (let i = 0; i < 70; i++) revision = await put(cluster, host, 'large', value)
+  await cluster.pass(100)
+  expect(host.fs.names('/data/snap')).toEqual([])
+  await ended(cluster, host.member!.compact({ revision }, CALL))
+  await cluster.until('a snapshot', () => host.member!.status().snapshotIndex > 0)
+})

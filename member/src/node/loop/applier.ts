@@ -91,6 +91,11 @@ export class Applier {
     return this.#stateMachine
   }
 
+  /** Whether a snapshot is about to replace the state. */
+  get isPaused(): boolean {
+    return this.#paused
+  }
+
   get hasWork(): boolean {
     return !this.#paused && this.#next < this.#queue.length
   }

@@ -330,12 +330,14 @@ export class Driver implements TransportHandler {
       // failpoint: beforeAppliedIndex
       this.#raft.advance(compacted === undefined ? { applied } : { applied, compacted })
       // failpoint: afterAppliedIndex
-      this.#options.snapshotter().maybeSave(this.#options.applier.appliedBytes)
     }
     const unneeded = this.#options.applier.unneeded(this.#raft.heldByAll)
     if (unneeded !== undefined) this.#raft.advance({ compacted: unneeded })
     const isCompacting = this.#options.applier.stateMachine.maintain(COMPACTION_RECORDS)
     // failpoint: compactionStep if isCompacting
+    // A compaction can make a snapshot due without any further entry, by shrinking the state.
+    const { isPaused, appliedBytes } = this.#options.applier
+    if (!isPaused) this.#options.snapshotter().maybeSave(appliedBytes)
     if (isCompacting || this.#options.applier.hasWork || this.#raft.hasReady()) this.#schedule()
   }
 

@@ -11,7 +11,10 @@ const LARGE_ENTRY_BYTES = 2048
 const STORED_RATIO_MAX = 1.5
 
 export interface StoredSizes {
+  /** The memory of the state. */
   readonly stateBytes: number
+  /** The size of its records alone, which is about that of a new snapshot. */
+  readonly recordBytes: number
   /** The size of the last snapshot, or 0 if there is none. */
   readonly snapshotBytes: number
   /** These two describe the log after the last snapshot. */
@@ -20,11 +23,11 @@ export interface StoredSizes {
 }
 
 export function isSnapshotDue(sizes: StoredSizes, logBytesMin: number): boolean {
-  const { stateBytes, snapshotBytes, logBytes, logEntries } = sizes
+  const { stateBytes, recordBytes, snapshotBytes, logBytes, logEntries } = sizes
   // A state that keeps its history grows as fast as the log, which would never reach all of it.
-  if (logBytes < Math.max(logBytesMin, stateBytes / 2)) return false
+  if (logEntries === 0 || logBytes < Math.max(logBytesMin, stateBytes / 2)) return false
   const isSlowToReplay = logEntries >= MANY_ENTRIES && logBytes < logEntries * LARGE_ENTRY_BYTES
   if (stateBytes < SMALL_STATE_BYTES || isSlowToReplay) return true
   // Until a compaction drops the large values of the log, a snapshot would only write them again.
-  return snapshotBytes + logBytes >= STORED_RATIO_MAX * stateBytes
+  return snapshotBytes + logBytes >= STORED_RATIO_MAX * recordBytes
 }

@@ -87,6 +87,7 @@ export class Snapshotter {
     const { snapshots, snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
     const sizes = {
       stateBytes: stateMachine().store.bytes,
+      recordBytes: stateMachine().store.usedBytes,
       snapshotBytes: snapshots.newestBytes,
       logBytes: appliedBytes - this.#savedAtBytes,
       logEntries: stateMachine().appliedIndex - this.#index,
