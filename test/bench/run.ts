@@ -18,8 +18,8 @@ const ALL = [
   'snapshot',
   'round-trip',
   'save',
+  'large-store',
   'archive',
-  'kubernetes',
   'operator',
 ]
 

@@ -15,7 +15,7 @@ const GIVEN_LENGTH_MAX = 200
 export interface ConnectOptions extends LoginOptions {
   /** Client URLs of some or all members. */
   readonly endpoints: string | readonly string[]
-  /** For members with https. */
+  /** The TLS settings for https endpoints. */
   readonly tls?: ClientTls | undefined
 }
 
@@ -61,7 +61,10 @@ export const CONNECT_KINDS: Kinds<ConnectOptions> = {
   ...LOGIN_KINDS,
 }
 
-/** Connects with the first request. Throws INVALID_ARGUMENT where an endpoint is no URL, or `tls` cannot be used. */
+/**
+ * Creates a client, which connects on its first request. Throws INVALID_ARGUMENT if an endpoint or
+ * `tls` is invalid.
+ */
 export function connect(options: ConnectOptions): ConnectedCluster {
   checkOptions('connect', options, CONNECT_KINDS)
   const { endpoints, tls = {} } = options
@@ -95,13 +98,13 @@ export function urlsOf(
 /** Without a scheme, what is given for TLS is meant to be used. */
 function urlOf(text: string, isSecure: boolean): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `${isSecure ? 'https' : 'http'}://${text}`)
-  if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is no URL' }
+  if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is not a URL' }
   return { ok: true, value: url.origin }
 }
 
 /** The URL is not shown: it may have a password in it. */
 function credentialsInUrl(): RaftbaseError {
-  const message = 'endpoints: a URL has @ in it: give who logs in as user and password'
+  const message = 'endpoints: a URL has @ in it: pass credentials in the user and password options'
   return new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'endpoints' } })
 }
 

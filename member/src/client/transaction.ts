@@ -28,7 +28,7 @@ export class Transaction {
     this.#read = read
   }
 
-  /** As it was before this transaction: its own writes are not seen. */
+  /** Reads a key. The result does not include this transaction's own writes. */
   async get(key: Key): Promise<Entry | Missing> {
     this.#mustGoOn()
     const bytes = Buffer.from(keyBytes(key))
@@ -55,7 +55,8 @@ export class Transaction {
   /** What comes after the function of the transaction has returned would be in no transaction. */
   #mustGoOn(): void {
     if (!this.#hasEnded) return
-    const message = 'the transaction has ended: await what its function begins before it returns'
+    const message =
+      'the transaction has ended: await all of its operations before its function returns'
     throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'transaction' } })
   }
 

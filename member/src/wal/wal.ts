@@ -382,6 +382,7 @@ export class Wal {
 
   /** Nothing is under way: stores the deferred commit index, then how far the log is flushed. */
   async #settle(): Promise<void> {
+    this.#encoder.shrink()
     if (this.#isUnwritten) await this.#storeDeferred()
     if (this.#writer.isMarked) return
     try {
@@ -452,7 +453,7 @@ export class Wal {
 
   #throwIfFailed(): void {
     if (this.#failure === undefined) return
-    throw new RaftbaseError('DISK_FAILED', 'log refuses everything after a failure', {
+    throw new RaftbaseError('DISK_FAILED', 'log is unusable after an earlier failure', {
       details: { directory: this.#options.directory },
       cause: this.#failure.cause,
     })

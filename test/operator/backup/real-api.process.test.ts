@@ -159,14 +159,17 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     ['exactly one of s3 and pvc', { location: {} }],
     ['exactly one of s3 and pvc', { location: { ...BUCKET, pvc: { claimName: 'a' } } }],
     ['bucket is the name alone', s3({ bucket: 's3://backups' })],
-    ['prefix is folders', s3({ prefix: 'a/../b' })],
-    ['prefix is folders', s3({ prefix: '$(POD_NAME)' })],
+    ['prefix must be slash-separated segments', s3({ prefix: 'a/../b' })],
+    ['prefix must be slash-separated segments', s3({ prefix: '$(POD_NAME)' })],
     ['endpoint is a URL', s3({ endpoint: 's3.example.org' })],
     ['endpoint is a URL', s3({ endpoint: 'https://me:secret@s3.example.org' })],
-    ['goes with an https endpoint', s3({ endpoint: 'http://s3', caSecretRef: { name: 'a' } })],
-    ['goes with encryption KMS', s3({ kmsKeyId: 'key' })],
+    ['requires an https endpoint', s3({ endpoint: 'http://s3', caSecretRef: { name: 'a' } })],
+    ['requires encryption KMS', s3({ kmsKeyId: 'key' })],
     ['give either credentialsSecretRef', { location: { s3: { bucket: 'backups' } } }],
-    ['subPath is folders', { location: { pvc: { claimName: 'a', subPath: '..' } } }],
+    [
+      'subPath must be slash-separated segments',
+      { location: { pvc: { claimName: 'a', subPath: '..' } } },
+    ],
     ['spec.resources.limits.memory', { resources: { limits: { memory: '1GB' } } }],
     ['spec.schedule is five fields', { schedule: 'CRON_TZ=UTC 0 3 * * *' }],
     ['spec.schedule is five fields', { schedule: '0 0 3 * * *' }],
@@ -192,6 +195,13 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     expect(await statusOf('RaftBackupSchedule', ofSchedule, { schedule: '@daily' })).toBe(201)
     expect(await statusOf('RaftBackupSchedule', ofSchedule + 1, { schedule: '@daily' })).toBe(422)
     await server.mustKubectl(['apply', '--dry-run=server', '-f', `${ROOT}examples/backups.yaml`])
+  })
+
+  test('the manifest of the production checklist is accepted', async () => {
+    const page = readFileSync(`${ROOT}docs/production.md`, 'utf8')
+    const manifest = /^```yaml\n(apiVersion:.*?)^```/ms.exec(page)?.[1]
+    const output = await server.mustKubectl(['apply', '--dry-run=server', '-f', '-'], manifest)
+    expect(output).toMatch(/\/store created.*\/store-nightly created/s)
   })
 
   test('a backup is taken, fails and expires with the rights of the chart', async () => {

@@ -33,7 +33,7 @@ const GET_LOG = {
         `The page, as ${DOCS_URL}/log-feed.md describes it.`,
       ),
       headers: {
-        'Raftbase-Is-Leader': Type.Boolean({ description: 'Whether this member leads.' }),
+        'Raftbase-Is-Leader': Type.Boolean({ description: 'Whether this member is the leader.' }),
       },
     },
     ...problems(409, 500),
