@@ -195,7 +195,7 @@ lint: $(INSTALLED) ## look for mistakes and check the format
 lint-workflows: ## check GitHub's workflows and the scripts of CI and releases; needs actionlint and shellcheck
 	@for tool in actionlint shellcheck; do command -v $$tool >/dev/null || { echo "make $@: install $$tool" >&2; exit 1; }; done
 	@actionlint .github/workflows/*.yaml
-	@shellcheck .ci/run .ci/*-tools release/*.sh
+	@shellcheck .ci/run .ci/*-tools .release/*.sh
 
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types
@@ -216,7 +216,7 @@ generate: $(INSTALLED) ## write the generated files anew: codecs, alerts, OpenAP
 
 .PHONY: version
 version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual
-	@$(LOCKED_NODE) release/version.ts
+	@$(LOCKED_NODE) .release/version.ts
 
 .PHONY: images
 images: ## build both images; MEMBER_IMAGE and OPERATOR_IMAGE name them
@@ -301,7 +301,7 @@ release-sign: ## write the checksums, and sign them, the images and the charts
 release-npm: ## publish the npm package
 release-github: ## create the GitHub release with its notes and files
 $(RELEASE_STEPS): release-%:
-	@release/steps.sh $* $(VERSION) '$(abspath $(DIST))/release'
+	@.release/steps.sh $* $(VERSION) '$(abspath $(DIST))/release'
 
 .PHONY: clean
 clean: ## remove what make builds; data and node_modules stay

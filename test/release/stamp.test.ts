@@ -5,7 +5,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { stampedFiles } from '../../release/stamp.ts'
+import { stampedFiles } from '../../.release/stamp.ts'
 import { ROOT } from '../support/documents.ts'
 
 const repositoryUrl = 'https://example.org/Owner/store'

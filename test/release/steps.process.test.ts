@@ -14,7 +14,7 @@ function runStep(step: string, env: Record<string, string>, date = 'unreleased')
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   writeFileSync(join(cwd, 'CHANGELOG.md'), `## 1.2.3 (${date})\n`)
   const args = [step, '1.2.3', join(cwd, 'release')]
-  return runCommand(join(ROOT, 'release/steps.sh'), args, { timeoutMs: 30_000, cwd, env })
+  return runCommand(join(ROOT, '.release/steps.sh'), args, { timeoutMs: 30_000, cwd, env })
 }
 
 test.each<[string, Record<string, string>, string]>([

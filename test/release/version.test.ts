@@ -1,7 +1,7 @@
 // The version stands in package.json, and `make version` writes every copy of it.
 
 import { expect, test } from 'vitest'
-import { outdatedCopies, readVersion } from '../../release/version.ts'
+import { outdatedCopies, readVersion } from '../../.release/version.ts'
 import { ROOT } from '../support/documents.ts'
 
 test('every copy has the version of package.json (make version writes them)', () => {

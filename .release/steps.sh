@@ -45,7 +45,7 @@ step_build() {
   copy=$(mktemp -d)
   trap 'rm -rf "$copy"' EXIT
   git archive HEAD | tar -x -C "$copy"
-  node release/stamp.ts "$copy" "$url" "$registry" "$package" >"$output/notes.md"
+  node .release/stamp.ts "$copy" "$url" "$registry" "$package" >"$output/notes.md"
   cd "$copy"
 
   make --jobs=1 chart install-manifest sbom package plugin DIST="$assets" PLUGIN_URL="$url/releases/download/v$version"

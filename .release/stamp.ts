@@ -1,7 +1,7 @@
 // Writes the published addresses into the copy of the sources from which a release is built, and
 // prints the release notes. The sources name no host, so any repository can publish them unchanged.
 //
-//   node release/stamp.ts DIRECTORY REPOSITORY_URL REGISTRY NPM_PACKAGE
+//   node .release/stamp.ts DIRECTORY REPOSITORY_URL REGISTRY NPM_PACKAGE
 
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -67,7 +67,7 @@ export function stampedFiles(root: string, release: Release): ReadonlyMap<string
       stamped.set(path, after)
       hasChanged ||= after !== before
     }
-    if (!hasChanged) throw new Error(`${files} has no address to replace: update release/stamp.ts`)
+    if (!hasChanged) throw new Error(`${files} has no address to replace: update .release/stamp.ts`)
   }
   return stamped
 }
