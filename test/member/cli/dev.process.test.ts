@@ -128,7 +128,7 @@ async function killMember(dev: Dev, name: string): Promise<void> {
   expect(pid).toBeGreaterThan(1)
   process.kill(pid, 'SIGKILL')
   await eventually(`${name} noticed`, () =>
-    dev.stderr.includes(`${name}  ended`) ? true : undefined,
+    dev.stderr.includes(`${name}  exited`) ? true : undefined,
   )
 }
 
