@@ -32,6 +32,8 @@ export class LargeStoreLoad {
   readonly #options: LoadOptions
   readonly #random = randomBytes(1024 * 1024)
   #revision = 1
+  /** There is no history to compact before this is set. */
+  #isFilled = false
   #compactedAtMs = performance.now()
   #putsSinceCompaction = 0
   #putCount = 0
@@ -55,11 +57,12 @@ export class LargeStoreLoad {
   }
 
   /** Writes every key once, as fast as the member accepts them. */
-  fill(member: MemberProcess): Promise<void> {
+  async fill(member: MemberProcess): Promise<void> {
     let next = 0
-    return this.#inTransactions(member, this.#options.keyCount, () =>
+    await this.#inTransactions(member, this.#options.keyCount, () =>
       Array.from({ length: PUTS_PER_TXN }, () => next++),
     )
+    this.#isFilled = true
   }
 
   /** Makes `count` overwrites, as fast as the member accepts them. */
@@ -114,6 +117,7 @@ export class LargeStoreLoad {
     this.#slowestMs = Math.max(this.#slowestMs, endMs - startMs)
     this.#revision++
     this.#putCount += keys.length
+    if (!this.#isFilled) return
     this.#putsSinceCompaction += keys.length
     const isDue =
       endMs - this.#compactedAtMs >= COMPACTION_INTERVAL_MS ||

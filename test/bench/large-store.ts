@@ -192,6 +192,7 @@ async function addBlank(leader: MemberProcess, follower: MemberProcess | undefin
   const { ID } = membership.decodeMemberAddResponse(added).member!
   await changeMembers(leader, 'MemberPromote', membership.encodeMemberPromoteRequest({ ID }))
   await eventually('the promotion', async () => !(await statusOf(blank)).isLearner)
+  await agreedHash()
 }
 
 /** Deletes the cluster and makes a new one, of one member, from the backup. */
@@ -219,13 +220,15 @@ try {
   await step('fill', () => load.fill(leader))
   await step('overwrite', () => overwrite(leader))
   await restart(leader, follower)
-  await addBlank(leader, follower)
+  if (follower !== undefined) await addBlank(leader, follower)
   const hash = await agreedHash()
   await step('snapshot save', () => raftbase('snapshot', 'save', backup, '--endpoints', leader.api))
   if (follower !== undefined)
     equal((await statusOf(leader)).raftTerm, raftTerm, 'there was an election')
   await restore(leader)
   equal(await agreedHash(), hash, 'the restored hash differs')
+  // A second member doubles the memory of the run, so it joins when the first is smallest.
+  if (follower === undefined) await addBlank(leader, undefined)
   console.log('\nAll revisions and hashes agree.')
 } catch (error) {
   console.error(cluster.outputs())
