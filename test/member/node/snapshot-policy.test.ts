@@ -16,5 +16,7 @@ test.each([
   ['is due for a small state', 20, 0, 20, 20, true],
 ])('a snapshot %s', (_, state, snapshot, log, logEntries, isDue) => {
   const sizes = { stateBytes: state * MIB, snapshotBytes: snapshot * MIB, logBytes: log * MIB }
-  expect(isSnapshotDue({ ...sizes, recordBytes: sizes.stateBytes, logEntries }, 16 * MIB)).toBe(isDue)
+  expect(isSnapshotDue({ ...sizes, recordBytes: sizes.stateBytes, logEntries }, 16 * MIB)).toBe(
+    isDue,
+  )
 })
