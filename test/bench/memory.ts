@@ -11,7 +11,7 @@ const KEYS = 100_000
 const IN_FLIGHT = 64
 const VALUE = Buffer.alloc(256, 120)
 /** Garbage of the writes is collected after this long without one (member/src/boot/quiet-collection.ts), and what a start needed. */
-const SETTLE_MS = 15_000
+const SETTLE_MS = 70_000
 
 /** Generous: this is not about how long a start takes. */
 const START_MS = 120_000

@@ -31,7 +31,7 @@ test('a heap is left alone while its process is busy, and collected once afterwa
   expect(state.collections).toBe(1)
 })
 
-test('a heap is collected five seconds after the work has ended, whenever that is', () => {
+test('the first collection waits for five quiet seconds, and later ones for a minute', () => {
   const { timers, state } = scene()
   timers.advance(11_000)
   state.busy = 0.02
@@ -39,6 +39,11 @@ test('a heap is collected five seconds after the work has ended, whenever that i
   expect(state.collections).toBe(0)
   timers.advance(1000)
   expect(state.collections).toBe(1)
+  state.bytes = 100 * MB
+  timers.advance(59_000)
+  expect(state.collections).toBe(1)
+  timers.advance(1000)
+  expect(state.collections).toBe(2)
 })
 
 test('a heap that has hardly grown since is left alone; one that has is collected again', () => {

@@ -1,15 +1,16 @@
-// Gives back what a busy stretch left in the heap. V8 lets a heap of 20 MB grow to several times that before it collects,
-// keeps the pages, and counts on the next stretch to look at them again; a process that has become quiet would hold them for
-// hours. So once the event loop has been nearly idle for a while, everything is collected and the pages go back to the
-// system: one pause, when nobody waits, for each stretch (docs/performance.md).
+// Returns unused memory to the system. V8 lets a heap grow to several times its live size and keeps
+// the pages, so an idle process would hold them for hours. One full collection runs after each busy
+// period, once the event loop has been nearly idle for a while (docs/performance.md).
 
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { busyShareMeter } from '../../../lib/process-metrics.ts'
 
 const PERIOD_MS = 1000
-/** So many periods in a row must be quiet: a collection also discards compiled code, which a lull between loads still needs. */
-const QUIET_PERIODS = 5
+/** The collection discards compiled code, so it must not run between the bursts of a load. */
+const QUIET_PERIODS = 60
+/** The first collection comes sooner, because the code that ran at startup is not needed again. */
+const FIRST_QUIET_PERIODS = 5
 /** Of a time in which the event loop was quiet, the part that it did something. */
 const BUSY_SHARE_MAX = 0.1
 /** A heap that has grown by less since it was last collected is left alone. */
@@ -43,13 +44,15 @@ export function systemHeap(gc: NodeJS.GCFunction): Heap {
 /** Collects at the end of each busy stretch, the first time when what a start needed is over. */
 export function collectWhenQuiet(timers: Timers, heap: Heap): TimerHandle {
   let collectedBytes = 0
-  let shares: readonly number[] = []
+  let quietPeriods = 0
+  let quietPeriodsMin = FIRST_QUIET_PERIODS
   return timers.every(PERIOD_MS, () => {
     collectedBytes = Math.min(collectedBytes, heap.bytes())
-    shares = [...shares, heap.busyShare()].slice(-QUIET_PERIODS)
-    if (shares.length < QUIET_PERIODS || Math.max(...shares) > BUSY_SHARE_MAX) return
+    quietPeriods = heap.busyShare() > BUSY_SHARE_MAX ? 0 : quietPeriods + 1
+    if (quietPeriods < quietPeriodsMin) return
     if (heap.bytes() < collectedBytes + GROWN_BYTES_MIN) return
-    shares = []
+    quietPeriods = 0
+    quietPeriodsMin = QUIET_PERIODS
     heap.collect()
     collectedBytes = heap.bytes()
   })
