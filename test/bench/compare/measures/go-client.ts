@@ -11,6 +11,8 @@ import type { LoadResult } from '../generator/load.ts'
 import type { Bench, Measure } from './bench.ts'
 
 const COMMAND_MS_MAX = 600_000
+/** The program cannot wait for two snapshots, so its loads last this much longer than others. */
+const DURATION_FACTOR = 1.5
 
 async function outputOf({ workspace }: Bench, command: readonly string[]): Promise<string> {
   const child = workspace.spawn(command, {
@@ -48,8 +50,10 @@ export const GO_CLIENT: Measure = {
       program,
       './load',
     ])
-    const load = async ({ clientUrl }: Member, seconds = bench.settings.seconds) =>
-      JSON.parse(await outputOf(bench, [program, clientUrl, `${seconds}s`])) as LoadResult
+    const load = async (
+      { clientUrl }: Member,
+      seconds = DURATION_FACTOR * bench.settings.seconds,
+    ) => JSON.parse(await outputOf(bench, [program, clientUrl, `${seconds}s`])) as LoadResult
     const clusters = await bench.startSides({}, async (cluster) => {
       await load(await cluster.leader(), bench.warmUpSeconds)
       return cluster

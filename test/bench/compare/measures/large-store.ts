@@ -4,6 +4,7 @@
 
 import type { Cluster, Member } from '../cluster/cluster.ts'
 import { drive, fill, USUAL_LOAD } from '../cluster/drive.ts'
+import { spanSnapshots } from '../cluster/snapshot-span.ts'
 import { Keys } from '../generator/keys.ts'
 import { puts } from '../generator/workloads.ts'
 import type { Sample } from '../results.ts'
@@ -12,31 +13,17 @@ import { meanMemory, timeRestart } from './lifecycle.ts'
 
 const KEY_COUNT = 2 ** 20
 const VALUE_BYTES = 4096
-const SNAPSHOTS_MIN = 2
-const SNAPSHOT_POLL_MS = 2000
-/** A load that waits for its snapshots lasts at most this many times as long as planned. */
-const EXTENSION_MAX = 4
 const RESTARTS_MAX = 3
 
 async function overwrite(bench: Bench, cluster: Cluster, keys: Keys): Promise<Sample> {
   const seconds = bench.settings.pairs * bench.settings.seconds
   let gapMs = 0
   const load = (leader: Member) => {
-    const snapshotsBefore = cluster.snapshotCount(leader)
     let acknowledgedMs = performance.now()
-    let nextPollMs = acknowledgedMs + seconds * 1000
     return drive([leader], {
       ...USUAL_LOAD,
       workload: puts(keys),
-      seconds: EXTENSION_MAX * seconds,
-      until() {
-        if (acknowledgedMs < nextPollMs) return false
-        const snapshots = cluster.snapshotCount(leader) - snapshotsBefore
-        // The time spent reading the log is not a gap of the store.
-        acknowledgedMs = performance.now()
-        nextPollMs = acknowledgedMs + SNAPSHOT_POLL_MS
-        return snapshots >= SNAPSHOTS_MIN
-      },
+      ...spanSnapshots(cluster, leader, seconds),
       onAcknowledged(_plannedMs, nowMs) {
         gapMs = Math.max(gapMs, nowMs - acknowledgedMs)
         acknowledgedMs = nowMs

@@ -5,6 +5,7 @@ import { checkNoFailure } from '../cluster/checks.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { drive, fill } from '../cluster/drive.ts'
 import { acknowledgedWrites } from '../cluster/observe.ts'
+import { spanSnapshots } from '../cluster/snapshot-span.ts'
 import type { KeyRange } from '../generator/client.ts'
 import { Keys } from '../generator/keys.ts'
 import { Watchers } from '../generator/watchers.ts'
@@ -30,6 +31,7 @@ interface Pace {
   readonly seconds: number
   readonly perSecond?: number
   readonly inFlight?: number
+  readonly until?: () => boolean
 }
 
 function workloadOf(keySets: readonly Keys[]): Workload {
@@ -74,7 +76,11 @@ function startSides(bench: Bench) {
       for (const keys of keySets) if (keys.mayBeNewer) await fill(cluster, keys)
       return bench.observe(cluster, {
         writes: keySets,
-        load: () => watchedLoad(cluster, keySets, pace),
+        load: (leader) =>
+          watchedLoad(cluster, keySets, {
+            ...pace,
+            ...spanSnapshots(cluster, leader, pace.seconds),
+          }),
       })
     }
     return { system: cluster.system, run }

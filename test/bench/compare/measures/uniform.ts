@@ -2,6 +2,7 @@
 
 import type { Cluster } from '../cluster/cluster.ts'
 import { drive, fill, USUAL_LOAD } from '../cluster/drive.ts'
+import { spanSnapshots } from '../cluster/snapshot-span.ts'
 import { Keys } from '../generator/keys.ts'
 import { puts, reads, updates, type Workload } from '../generator/workloads.ts'
 import type { Bench, Measure } from './bench.ts'
@@ -37,9 +38,13 @@ async function prepare(bench: Bench, cluster: Cluster, options: Throughput) {
     // Transactions need every key's revision, which is unknown after a failed write.
     if (keys.mayBeNewer) await fill(cluster, keys)
     const load = loadFor(bench.settings.seconds)
+    const writes = load.workload.writes ?? []
     const run = await bench.observe(cluster, {
-      writes: load.workload.writes ?? [],
-      load: (leader) => drive([leader], load),
+      writes,
+      load(leader) {
+        const span = writes.length > 0 ? spanSnapshots(cluster, leader, load.seconds) : {}
+        return drive([leader], { ...load, ...span })
+      },
     })
     return { values: { perSecond: run.perSecond }, run }
   }

@@ -6,10 +6,12 @@ import { formatMedians, formatRatio } from './format.ts'
 
 const OTHER_LOAD_CORES_MAX = 0.25
 
-const DESIGN_LIMITS = `Two differences follow from the design:
+const DESIGN_LIMITS = `Three differences follow from the design:
 
 * **Memory.** raftbase keeps every value and all uncompacted history [in memory](memory.md). etcd maps a file, whose
   pages the kernel can reclaim. Resident memory includes such pages and anonymous memory does not.
+* **Restarts.** A raftbase member reads, verifies and copies every value before it serves. etcd only rebuilds its key
+  index.
 * **Cores.** A raftbase member serves requests on one thread, while etcd uses every core. Here all members and the load
   generator share one machine, so CPU time per request decides most results. More cores favor etcd, and network latency
   or slow disks narrow the differences.`
@@ -22,7 +24,10 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   compare-and-swap. Latency comes from an open loop and counts from the planned send time. One put at a time means 250
   puts of 256 B per second, after a minute at that rate.
 * **Compaction.** Timed write loads are compacted every 10 seconds, or twice if they last under 20 seconds. Kubernetes
-  compacts only every 5 minutes, and each compaction makes etcd scan its whole store.
+  compacts only every 5 minutes, and each compaction makes both systems hash their whole store.
+* **Snapshots.** raftbase's write loads are extended, up to fourfold, until they span two snapshots. etcd's are not,
+  because its periodic snapshots hold no keys. The Go client's loads last half as long again on both systems instead.
+  One put at a time writes too little to cause a snapshot in raftbase.
 * **Checks.** The revision must grow by exactly the acknowledged writes, a sample is read back, and all members must end
   with the same hash. A run with an unplanned election or a failed request is repeated, at most three times per measure.
   A request that is rejected as overload is retried after 10 ms, and the wait counts toward its latency.
@@ -30,13 +35,13 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   20 KiB objects, 24.8% reads, and 0.2% list pages of 500 objects. Each write must reach two of 500 watchers.
 * **kube-apiserver** runs without its watch cache for pods, so that lists and watches reach the store.
 * **With 4 GiB of state** the systems run one after the other, so that they do not compete for memory. Each takes one
-  load as long as all its runs together, extended up to fourfold to span two snapshots, and then up to three restarts.
+  load as long as all its runs together, and then up to three restarts.
   Memory is the mean per member right after the writes. A restart ends with the member's first linearizable read.
 * **Failover** is measured after a process crash, which closes the leader's connections. If the leader's machine goes
   silent instead, both systems wait for the election timeout.`
 
 const COMMANDS = `\`\`\`sh
-make bench                                    # every measure, in about 80 minutes
+make bench                                    # every measure, in about 90 minutes
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
