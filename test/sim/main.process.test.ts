@@ -46,8 +46,11 @@ test('a seed that is no number is refused', async () => {
   expect([code, stderr]).toEqual([2, 'SEED=x7 is not a number\n'])
 })
 
-test('a snapshot that small bounds cut into hundreds of flushes is no lack of progress', async () => {
-  const { code, stdout } = await simulate({ LIMITS: '3', SEED: '22' })
+test.for([
+  ['a snapshot takes hundreds of flushes', { LIMITS: '3', SEED: '22' }],
+  ['writes outrun the log kept during a snapshot', { LIMITS: '7', SEED: '51' }],
+] as const)('small limits cause no false liveness failure when %s', async ([, env]) => {
+  const { code, stdout } = await simulate(env)
   expect(stdout).toMatch(/nothing was wrong\n$/)
   expect(code).toBeUndefined()
 })

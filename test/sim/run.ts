@@ -16,6 +16,7 @@ import { Archivers, archiving, drawsArchiver } from './archivers.ts'
 import { Archived } from './checkers/archived.ts'
 import { checkApplications } from './checkers/applications.ts'
 import { Clients } from './clients.ts'
+import { setSafetyPhase } from './small-limits.ts'
 import { FaultInjector, someMajority } from '../../member/src/simulator/faults/faults.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Plan } from '../../member/src/simulator/plan.ts'
@@ -153,7 +154,9 @@ class Run {
     const chosen =
       faults === undefined ? plan.faults : plan.faults.filter((_, i) => faults.includes(i))
     this.#injector.schedule(chosen)
+    setSafetyPhase(true)
     await this.#advance(plan.chaosMs)
+    setSafetyPhase(false)
     await this.#demandProgress()
     this.#injector.healAll()
     this.#archivers?.heal()

@@ -51,13 +51,28 @@ const LIMITS: readonly (readonly [
   ['node/loop/applier.ts', 'SPARE_TAIL_BYTES', [0, 2000]],
 ]
 
+/**
+ * This limit is small only in the safety phase. If clients write more than it during every snapshot
+ * transfer, a follower never catches up (docs/memory.md), so liveness needs the real value.
+ */
+const SAFETY_PHASE_ONLY = 'CATCH_UP_BYTES_MAX'
+
+/** Tells the patched sources which phase the run is in. */
+export function setSafetyPhase(simSafetyPhase: boolean): void {
+  Object.assign(globalThis, { simSafetyPhase })
+}
+
 /** Each keeps its own value now and then. */
 export function smallLimits(seed: number): readonly Patch[] {
   const prng = new SeededPrng(seed)
   return LIMITS.flatMap(([path, name, values]) => {
     const value = values[prng.next(values.length + 1)]
     if (value === undefined) return []
-    const from = new RegExp(`(?<=\\bconst ${name} = ).+`)
-    return [{ file: `member/src/${path}`, from, to: String(value) }]
+    const file = `member/src/${path}`
+    if (name === SAFETY_PHASE_ONLY) {
+      const use = new RegExp(`(?<!const )\\b${name}\\b`)
+      return [{ file, from: use, to: `(globalThis.simSafetyPhase ? ${value} : ${name})` }]
+    }
+    return [{ file, from: new RegExp(`(?<=\\bconst ${name} = ).+`), to: String(value) }]
   })
 }
