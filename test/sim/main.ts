@@ -153,7 +153,7 @@ class Campaign {
     if (counts.livenessMs > 0) this.#liveness.push(counts.livenessMs)
     if (report.failure === undefined) return
     this.#reports.push(report)
-    console.log(`seed ${report.seed} FAILED ${report.failure}`)
+    console.log(`seed ${report.seed} FAILED ${report.failure}; replay: ${command(report.seed)}`)
   }
 
   #tell(): void {

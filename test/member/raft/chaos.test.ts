@@ -1,5 +1,5 @@
 // Random histories of whole clusters of cores. A seed that fails replays with
-// RAFTBASE_CHAOS_SEED=<seed> npx vitest run test/member/raft/chaos.test.ts
+// RAFTBASE_CHAOS_SEED=<seed> make test TESTS=raft/chaos
 
 import { expect, test } from 'vitest'
 import { runChaos } from './chaos.ts'
@@ -26,7 +26,8 @@ test(
       try {
         runChaos({ seed, steps: STEPS })
       } catch (cause) {
-        throw new Error(`replay with RAFTBASE_CHAOS_SEED=${seed}`, { cause })
+        const command = `RAFTBASE_CHAOS_SEED=${seed} make test TESTS=raft/chaos`
+        throw new Error(`replay with: ${command}`, { cause })
       }
     }
     expect(seeds().length).toBeGreaterThan(0)
