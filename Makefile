@@ -207,12 +207,12 @@ fmt: $(INSTALLED) ## format the sources
 	@biome format --write
 
 .PHONY: generate
-generate: $(INSTALLED) ## write the generated files anew: codecs, alerts, OpenAPI document, reference of the package
+generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the settings' types and table, and the package reference
 	@$(LOCKED_NODE) member/proto/generate.ts
 	@$(LOCKED_NODE) operator/generate-alerts.ts
 	@$(LOCKED_NODE) member/package/settings.ts
 	@$(LOCKED_NODE) member/package/reference.ts
-	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts
+	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts test/member/configuration-doc.test.ts
 
 .PHONY: version
 version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual

@@ -1,5 +1,5 @@
 // The chart as Helm renders it: golden files for three sets of values, and what must hold whatever the values. To rewrite
-// the golden files after a change: UPDATE_GOLDEN=1 npx vitest run test/chart, then read the difference like code.
+// the golden files after a change: UPDATE_GOLDEN=1 make test TESTS=chart.process, then read the difference like code.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
