@@ -25,6 +25,6 @@ export function founderCheck(
     const names = members.filter(isAbsentFounder).map(({ name }) => name)
     checks = role === 'leader' && names.length > 0 ? checks + 1 : 0
     if (checks % REPEAT_CHECKS !== FIRST_WARNING_CHECKS) return
-    log.warn({ names }, `a founder has never joined: ${ABSENT_FOUNDER_RISK}`)
+    log.warn({ names }, `an initial member has never joined: ${ABSENT_FOUNDER_RISK}`)
   }
 }

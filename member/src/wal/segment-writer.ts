@@ -31,7 +31,7 @@ const AHEAD_BYTES = 4 * STEP_BYTES
 const LARGE_RECORD_BYTES = 64 * 1024
 /** The mean follows about this many recent records. */
 const MEAN_RECORDS = 8
-/** This much is claimed beyond a large record, so that a vote or a deletion fits on a full disk. */
+/** This much is claimed beyond a large record, so that small records right after it need no new space. */
 const SPARE_BYTES = 64 * 1024
 
 export interface SegmentWriterOptions {

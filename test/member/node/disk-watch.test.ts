@@ -6,7 +6,7 @@ import { DiskWatch } from '../../../member/src/node/loop/disk-watch.ts'
 import type { Persister } from '../../../member/src/node/loop/persister.ts'
 import { bestSuccessor } from '../../../member/src/node/cluster/successor.ts'
 import type { RawNode } from '../../../member/src/raft/raw-node.ts'
-import type { PeerProgress } from '../../../member/src/raft/ready.ts'
+import type { PeerProgress, Ready } from '../../../member/src/raft/ready.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 
 const [SELF, A, B, LEARNER] = ['0', 'a', 'b', 'c'] as [MemberId, MemberId, MemberId, MemberId]
@@ -104,6 +104,15 @@ test.each<readonly [string, Situation, string]>([
   ['without space and alone', { fullMs: 0, voters: [SELF] }, 'no'],
 ])('whether a leader %s takes writes', (_, situation, expected) => {
   expect(watchOf(situation).mayPropose(0)).toBe(expected)
+})
+
+test('a leader whose writes are quick but fall far behind transfers its leadership', () => {
+  const watch = watchOf({ matches: { a: 9 } })
+  watch.enqueued({ number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready, 0)
+  expect(watch.judge(3 * SLOW_MS).kind).toBe('fine')
+  expect(watch.judge(4 * SLOW_MS)).toEqual({ kind: 'handOver', target: A, reason: 'slow' })
+  watch.persisted(1)
+  expect(watch.judge(4 * SLOW_MS).kind).toBe('fine')
 })
 
 test('leadership goes to the voter that has most of the log, among those that answer', () => {

@@ -239,6 +239,17 @@ test('an arrival that breaks off makes room for the next, which takes the place 
   expect([snapshotter.index, names().length]).toEqual([9, 1])
 })
 
+test('the log before an installed snapshot does not count toward the next one', async () => {
+  const { snapshotter, put } = scene
+  snapshotter.maybeSave(LOG_BYTES - 1)
+  await snapshotter.receive(PEER, streamAt(1))
+  snapshotter.accept(at(1))
+  await snapshotter.commitAccepted()
+  put(1)
+  snapshotter.maybeSave(LOG_BYTES)
+  expect(snapshotter.isSaving).toBe(false)
+})
+
 test('a stop ends what is being written, and is over when that is', async () => {
   const { snapshotter, fs, names, failures } = scene
   fs.delay = async ({ kind }) => {

@@ -10,6 +10,14 @@ import { fasterSuccessor, storingSuccessor } from '../cluster/successor.ts'
 
 /** So long requests wait for another member to take over from a leader without space, before they are refused. */
 const HAND_OVER_GRACE_MS = 100
+/** Writes are bounded in size, so a disk can fall far behind without any slow write. This many times `flushSlowMs` is too far. */
+const BACKLOG_SLOW_FACTOR = 3
+
+interface Unstored {
+  readonly number: number
+  readonly bytes: number
+  readonly sinceMs: number
+}
 
 interface DiskWatchOptions {
   readonly persister: Persister
@@ -31,7 +39,7 @@ const FINE = { kind: 'fine' } as const
 
 export class DiskWatch {
   readonly #options: DiskWatchOptions
-  readonly #unstored: { readonly number: number; readonly bytes: number }[] = []
+  readonly #unstored: Unstored[] = []
   #unstoredBytes = 0
 
   constructor(options: DiskWatchOptions) {
@@ -39,11 +47,11 @@ export class DiskWatch {
   }
 
   /** Counts the entries of a Ready until `persisted` covers its number. */
-  enqueued({ number, entries }: Ready): void {
+  enqueued({ number, entries }: Ready, nowMs: number): void {
     if (entries.length === 0) return
     let bytes = 0
     for (const { data } of entries) bytes += data.length
-    this.#unstored.push({ number, bytes })
+    this.#unstored.push({ number, bytes, sinceMs: nowMs })
     this.#unstoredBytes += bytes
   }
 
@@ -58,7 +66,9 @@ export class DiskWatch {
     const stalledMs = persister.stalledMs(nowMs)
     if (stalledMs > flushHungMs) return { kind: 'hung', stalledMs }
     const isFull = persister.fullMs(nowMs) !== undefined
-    if (stalledMs <= flushSlowMs && !isFull) return FINE
+    const backlogMs = nowMs - (this.#unstored[0]?.sinceMs ?? nowMs)
+    const isSlow = stalledMs > flushSlowMs || backlogMs > BACKLOG_SLOW_FACTOR * flushSlowMs
+    if (!isSlow && !isFull) return FINE
     const { role, transferTarget } = raft.status()
     if (role !== 'leader' || transferTarget !== undefined) return FINE
     const target = isFull ? storingSuccessor(raft) : fasterSuccessor(raft)

@@ -353,7 +353,7 @@ export class Driver implements TransportHandler {
       applier.pause()
       this.#install(ready, ready.snapshot)
     } else {
-      this.#disk.enqueued(ready)
+      this.#disk.enqueued(ready, this.#options.clock.monotonicMs())
       // The own flush runs beside the sends to followers.
       this.#persister.enqueue(ready)
     }

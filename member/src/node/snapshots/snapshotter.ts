@@ -161,6 +161,7 @@ export class Snapshotter {
     const path = await accepted.commit()
     this.#accepted = undefined
     this.#index = accepted.meta.index
+    this.#savedAtBytes = this.#appliedBytes
     return this.#options.snapshots.read(path)
   }
 
