@@ -81,7 +81,8 @@ export class LargeStoreLoad {
     const done = new AbortController()
     const write = async (): Promise<void> => {
       for (let dueMs = performance.now(); !done.signal.aborted; dueMs += periodMs) {
-        if (dueMs > performance.now()) await sleep(dueMs - performance.now())
+        const waitMs = dueMs - performance.now()
+        if (waitMs > 0) await sleep(waitMs)
         await this.#write(client, [this.#hotKey()])
       }
     }
