@@ -24,7 +24,8 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   compare-and-swap. Latency comes from an open loop and counts from the planned send time. One put at a time means 250
   puts of 256 B per second, after a minute at that rate.
 * **Compaction.** Timed write loads are compacted every 10 seconds, or twice if they last under 20 seconds. Kubernetes
-  compacts only every 5 minutes, and each compaction makes both systems hash their whole store.
+  compacts only every 5 minutes, and each compaction makes both systems hash their whole store. The next one waits
+  for the previous response, so etcd compacts a large store less often.
 * **Snapshots.** raftbase's write loads are extended, up to fourfold, until they span two snapshots. etcd's are not,
   because its periodic snapshots hold no keys. The Go client's loads last half as long again on both systems instead.
   One put at a time writes too little to cause a snapshot in raftbase.
@@ -41,7 +42,7 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
   silent instead, both systems wait for the election timeout.`
 
 const COMMANDS = `\`\`\`sh
-make bench                                    # every measure, in about 90 minutes
+make bench                                    # every measure, in about 80 minutes
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
