@@ -58,6 +58,12 @@ describe('the definition of RaftCluster', () => {
     expect(undescribed(root, '')).toEqual([])
   })
 
+  test('names the field of each top-level rule for spec, where kubectl would print <nil>', () => {
+    const rules = root['x-kubernetes-validations'] as readonly Json[]
+    const ofSpec = rules.filter(({ rule }) => String(rule).includes('self.spec'))
+    expect(ofSpec.filter((rule) => rule['fieldPath'] === undefined)).toEqual([])
+  })
+
   test('has the defaults that the operator takes for absent fields', () => {
     const { spec } = root['properties'] as Record<string, Json>
     const { services, clusterDomain, monitoring, ...defaults } = SPEC_DEFAULTS

@@ -126,6 +126,7 @@ spec:
                 || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0])
                 && int(self.spec.version.split('.')[1]) >= int(oldSelf.spec.version.split('.')[1])
                 && int(self.spec.version.split('.')[1]) <= int(oldSelf.spec.version.split('.')[1]) + 1)
+              fieldPath: .spec.version
               message: >-
                 spec.version may advance by at most one minor version at a time, and go back only within its minor
                 version or to status.rollbackVersion
@@ -135,6 +136,7 @@ spec:
                 || !has(oldSelf.status.operation) || oldSelf.status.operation.type != 'Rollout'
                 || (has(oldSelf.status.rollbackVersion) && self.spec.version == oldSelf.status.rollbackVersion)
                 || self.spec.version.split('.')[1] == oldSelf.spec.version.split('.')[1]
+              fieldPath: .spec.version
               message: >-
                 a rollout is under way: until it has ended, spec.version may only go back to status.rollbackVersion or
                 change within its minor version
@@ -144,6 +146,7 @@ spec:
                 || !has(oldSelf.status) || !has(oldSelf.status.rollbackVersion)
                 || self.spec.version == oldSelf.status.rollbackVersion
                 || self.spec.version.split('.')[1] == oldSelf.spec.version.split('.')[1]
+              fieldPath: .spec.version
               message: >-
                 the last change of version is not final yet: until status.rollbackVersion is gone (UpgradeFinalized),
                 spec.version may only go back there or change within its minor version
@@ -154,6 +157,7 @@ spec:
                 || self.spec.replicas >= oldSelf.status.operation.toReplicas
                 || (has(oldSelf.status.operation.fromReplicas)
                 && self.spec.replicas == oldSelf.status.operation.fromReplicas)
+              fieldPath: .spec.replicas
               message: >-
                 the cluster is growing: until that has finished, spec.replicas can only be raised, or set to its
                 previous value to cancel
@@ -164,6 +168,7 @@ spec:
                 || self.spec.replicas <= oldSelf.status.operation.toReplicas
                 || (has(oldSelf.status.operation.fromReplicas)
                 && self.spec.replicas == oldSelf.status.operation.fromReplicas)
+              fieldPath: .spec.replicas
               message: >-
                 the cluster is shrinking: until that has finished, spec.replicas can only be lowered, or set to its
                 previous value to cancel
@@ -173,6 +178,7 @@ spec:
                 || !has(oldSelf.status) || !has(oldSelf.status.bootstrap)
                 || (has(oldSelf.status.volumeSize)
                 && !quantity(string(self.spec.storage.size)).isLessThan(quantity(oldSelf.status.volumeSize)))
+              fieldPath: .spec.storage.size
               message: >-
                 spec.storage.size cannot go below status.volumeSize, because volumes do not shrink: restore a backup into a
                 new RaftCluster instead
@@ -183,6 +189,7 @@ spec:
                 || (has(oldSelf.status.clusterId) && !has(self.spec.bootstrap))
                 || (has(self.spec.bootstrap) && has(self.spec.bootstrap.adopt)
                 && (has(oldSelf.status.clusterId) || (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.adopt))))
+              fieldPath: .spec.bootstrap
               message: >-
                 spec.bootstrap is read once, and this cluster has already started: to start from other data, create a
                 new RaftCluster
