@@ -8,7 +8,7 @@ import { decodePage, PAGE_BYTES_MAX } from '../node/feed/page-codec.ts'
 import type { LogPage, LogRequest } from '../node/log-page.ts'
 import { readBody } from '../rest-client/body.ts'
 import { ANSWER_GRACE_MS, type Failed } from '../rest-client/cluster-client.ts'
-import { type MemberClient, ProblemError } from '../rest-client/member-client.ts'
+import { lacksRoute, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
 
 export const HEAD_ONLY: LogRequest = { after: undefined, bytesMax: 0, keepAfter: undefined }
 
@@ -65,8 +65,7 @@ export function whyNoPage(failed: readonly Failed[]): BackupFailure {
   return new BackupFailure('CLUSTER_TOO_OLD', detail, { cure, cause: old.error })
 }
 
-/** Members of earlier releases do not have the route. */
 function isTooOld(error: unknown): boolean {
   if (!(error instanceof ProblemError)) return false
-  return error.problem.code === 'LEVEL_UNSUPPORTED' || error.problem.code === 'ROUTE_NOT_FOUND'
+  return error.problem.code === 'LEVEL_UNSUPPORTED' || lacksRoute(error)
 }

@@ -14,7 +14,12 @@ import {
 import type { Command } from './command.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { shown, shownKey } from './key-text.ts'
-import { type MemberRequest, ProblemError, UnreachableError } from '../rest-client/member-client.ts'
+import {
+  lacksRoute,
+  type MemberRequest,
+  ProblemError,
+  UnreachableError,
+} from '../rest-client/member-client.ts'
 import { readBody } from '../rest-client/body.ts'
 import type { Download } from '../rest-client/request.ts'
 import { renderTable } from './table.ts'
@@ -135,10 +140,6 @@ export async function readNewRoute(cluster: ClusterClient, path: string): Promis
     throw new CommandError(message, 'ROUTE_NOT_FOUND')
   })
   return JSON.parse(bytes.toString('utf8'))
-}
-
-function lacksRoute(error: unknown): boolean {
-  return error instanceof ProblemError && error.problem.code === 'ROUTE_NOT_FOUND'
 }
 
 /** From the first endpoint that answers. */

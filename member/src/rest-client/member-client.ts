@@ -50,6 +50,15 @@ export function isOfUser(error: unknown): error is ProblemError {
   return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
 }
 
+/**
+ * Whether a member's REST API lacks the route, as that of an earlier release may. The client and
+ * probe ports of every release answer with the same code, and only their message tells them apart.
+ */
+export function lacksRoute(error: unknown): boolean {
+  if (!(error instanceof ProblemError)) return false
+  return error.problem.code === 'ROUTE_NOT_FOUND' && !error.message.startsWith('this port serves')
+}
+
 /** No member took the request: nothing was sent, or what answered is no member. */
 export class UnreachableError extends Error {
   constructor(message: string, cause?: unknown) {

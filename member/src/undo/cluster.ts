@@ -10,7 +10,7 @@ import { dial } from '../client/dial.ts'
 import { RANGE } from '../client/methods.ts'
 import { isLoopback, isWildcard } from '../config/address.ts'
 import { type ClusterAccess, describeFailed, type Failed } from '../rest-client/cluster-client.ts'
-import { MemberClient, ProblemError } from '../rest-client/member-client.ts'
+import { lacksRoute, MemberClient, ProblemError } from '../rest-client/member-client.ts'
 import type { Node } from '../rest/contract.ts'
 import type { Revision } from '../rest/history-contract.ts'
 import { newRangeRequest, type ResponseHeader } from '../wire/kv.gen.ts'
@@ -163,7 +163,7 @@ export class Cluster {
           this.#apiUrls = [...new Set([url, ...this.#apiUrls])]
           return answer
         } catch (error) {
-          if (isRefusal(error, 'ROUTE_NOT_FOUND')) {
+          if (lacksRoute(error)) {
             const message = `the member at ${url} is too old for undo: upgrade it, or give --endpoints a newer one`
             throw new RaftbaseError('LEVEL_UNSUPPORTED', message, { cause: error })
           }

@@ -125,3 +125,10 @@ test('top names the history that fills the quota, even without a quorum', async 
     expect(await ask(`GET /v1/usage?${query}`)).toMatchObject({ code: 'INVALID_ARGUMENT' })
   }
 })
+
+test('commands that are given the client URL name the REST API instead of asking for an upgrade', async () => {
+  for (const argv of [['top'], ['history', 'shop/a'], ['undo', '--prefix=shop/', '--to=3']]) {
+    const { stderr } = await command(...argv, '--endpoints', clientUrl(0))
+    expect.soft(stderr, argv[0]).toContain('the REST API is at')
+  }
+})
