@@ -3,6 +3,7 @@
 import { systemTimers } from '../../../lib/clock.ts'
 import { EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { printError } from '../../../lib/terminal.ts'
+import { watchBufferAccounting } from '../boot/buffer-accounting.ts'
 import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
 import { systemMemoryLimitBytes } from '../config/memory-config.ts'
 import { COMMAND_TABLE } from './commands.ts'
@@ -35,10 +36,12 @@ async function withBoundedGarbage(run: () => Promise<number>): Promise<number> {
   const { gc } = globalThis
   const collector =
     gc && collectUnderPressure(systemTimers, systemMemory(gc), systemMemoryLimitBytes())
+  const accounting = watchBufferAccounting(systemTimers)
   try {
     return await run()
   } finally {
     collector?.cancel()
+    accounting?.cancel()
   }
 }
 

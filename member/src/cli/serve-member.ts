@@ -5,6 +5,7 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { type RunOptions, runProcess } from '../../../lib/lifecycle.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { watchBufferAccounting } from '../boot/buffer-accounting.ts'
 import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
 import { collectWhenQuiet, systemHeap } from '../boot/quiet-collection.ts'
 import { recordFailure } from '../boot/process-duties.ts'
@@ -26,6 +27,7 @@ export function serveMember(
       if (globalThis.gc !== undefined) {
         collectUnderPressure(systemTimers, systemMemory(globalThis.gc), config.memoryLimitBytes)
       }
+      watchBufferAccounting(systemTimers, log)
       const member = await start(signal)
       // What was compiled is kept now: a member that is killed would not write it at its end.
       flushCompileCache()
