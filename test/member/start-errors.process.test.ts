@@ -11,6 +11,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { loadMemberConfig } from '../../member/src/config/config.ts'
 import { identityOf } from '../../member/src/node/identity.ts'
 import { planStart } from '../../member/src/node/start/start-plan.ts'
+import { DEADLINE_MS } from '../support/eventually.ts'
 import { LAUNCHER } from './cli/support.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'raftbase-start-'))
@@ -107,12 +108,12 @@ test('an address that is taken is named, on one fatal line, with exit code 1', a
   const ended = spawnSync(
     process.execPath,
     [LAUNCHER, ...flags, `-peer-url=http://127.0.0.1:${port}`, `-data-dir=${directory}/d`],
-    { encoding: 'utf8', timeout: 20_000 },
+    { encoding: 'utf8', timeout: DEADLINE_MS },
   )
   const apart = spawnSync(
     process.execPath,
     [LAUNCHER, `-api-addr=127.0.0.1:${port}`, `-data-dir=${directory}/d`],
-    { encoding: 'utf8', timeout: 20_000 },
+    { encoding: 'utf8', timeout: DEADLINE_MS },
   )
   taken.close()
   // Two listeners of its own on one port show before anything is opened.

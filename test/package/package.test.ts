@@ -24,7 +24,6 @@ const ROOT = join(import.meta.dirname, '../..')
 const TARBALL_BYTES_MAX = 3_300_000
 const PACKAGES_MAX = 69
 const INSTALL_MS = 120_000
-const START_MS = 20_000
 const END_MS = 5000
 
 let folder = ''
@@ -170,9 +169,10 @@ describe('the npm package', () => {
       await eventually(
         'a put that is answered',
         async () => ((await put().catch(() => undefined))?.ok === true ? true : undefined),
-        { timeoutMs: START_MS, everyMs: 100 },
+        { everyMs: 100 },
       )
-      expect(await (await fetch(address(2))).text()).toBe('hello')
+      // Two members are enough for the put, so the third may still be starting.
+      await expect.poll(async () => (await fetch(address(2))).text()).toBe('hello')
       // No import leads to the console's page, so the build has to add it.
       expect((await fetch(new URL('/console/main.js', address(0)))).status).toBe(200)
       expect((await fetch(new URL('/openapi.json', address(0)))).status).toBe(200)

@@ -6,11 +6,13 @@ import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
 import { eventually } from '../../support/eventually.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../member/raftbase.js')
-const START_MS = 20_000
+/** On a busy machine, a start from the sources takes long enough for this notice. */
+const SLOW_START = /^(raftbase dev: no leader for \d+ s\n)+/
 
 let directory = ''
 let devs: Dev[] = []
@@ -63,10 +65,7 @@ class Dev {
 
   table(number: number): Promise<Record<string, string>> {
     const explain = () => `${this.stdout}\n${this.stderr}`
-    return eventually(`table ${number}`, () => this.tables[number - 1], {
-      timeoutMs: START_MS,
-      explain,
-    })
+    return eventually(`table ${number}`, () => this.tables[number - 1], { explain })
   }
 
   leader(number: number): string {
@@ -92,7 +91,7 @@ class Dev {
         const answers = await Promise.all(names.map((name) => this.isAnswering(name)))
         return answers.includes(true) ? undefined : true
       },
-      { timeoutMs: START_MS, everyMs: 50 },
+      { everyMs: 50 },
     )
   }
 }
@@ -141,7 +140,7 @@ test('three members: one table with a leader, a link to the console, nothing els
   expect([script.status, await script.text()]).toEqual([200, expect.stringContaining(".js'")])
   dev.child.kill('SIGINT')
   expect(await dev.ended).toBe(0)
-  expect(dev.stderr).toBe('')
+  expect(dev.stderr.replace(SLOW_START, '')).toBe('')
   expect(dev.stdout.split('\n').slice(4)).toEqual(['', link, 'stopped 3 members', ''])
   await dev.allGone()
 })
@@ -209,7 +208,7 @@ describe('one member', () => {
     const dev = await startDev(1)
     await killMember(dev, 'n1')
     expect(await dev.ended).toBe(1)
-    expect(dev.stderr).toBe(
+    expect(dev.stderr.replace(SLOW_START, '')).toBe(
       'n1  exited unexpectedly (signal SIGKILL)\nraftbase dev: no member is left\n',
     )
   })
@@ -217,10 +216,11 @@ describe('one member', () => {
 
 test('once authentication is on it says how to look, and not that there is no leader', async () => {
   const dev = await startDev(1)
+  dev.stderr = ''
   const admin = new UserAdmin(`http://127.0.0.1:${2379 + dev.portOffset}`)
   await admin.addRoot()
   await admin.turn('on')
-  await expect.poll(() => dev.stdout, { timeout: START_MS }).toMatch(/raftbase status .* --user/)
+  await expect.poll(() => dev.stdout).toMatch(/raftbase status .* --user/)
   expect(dev.stderr).not.toContain('no leader')
 })
 
@@ -250,6 +250,21 @@ describe('a program', () => {
     await expect.poll(() => dev.stdout).toContain('has port')
     dev.child.kill('SIGKILL')
     expect(await dev.allGone()).toBe(true)
+  })
+
+  test('that starts after the election is a follower in the first table', async () => {
+    const late = `
+      const { startMember } = await import('${entry}')
+      const { existsSync, writeFileSync } = await import('node:fs')
+      const { setTimeout } = await import('node:timers/promises')
+      const elected = process.argv[1]
+      const isLate = process.env.${MEMBER_ARGS_VARIABLE}.includes('name=n3')
+      while (isLate && !existsSync(elected)) await setTimeout(50)
+      await (await startMember()).kv.put('key', '')
+      await setTimeout(1000)
+      writeFileSync(elected, '')`
+    const dev = await startDev(3, ['--', process.execPath, '-e', late, join(directory, 'elected')])
+    expect(await dev.table(1)).toMatchObject({ n3: 'follower' })
   })
 
   test('that does not exist is named', async () => {

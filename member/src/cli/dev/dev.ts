@@ -31,6 +31,8 @@ const POLL_QUIET_MS = 1000
 const POLL_SOON_MS = 20
 /** A leader that not everybody follows yet is shown after this time. */
 const AGREEMENT_MS = 300
+/** The first table waits longer, because a new cluster tolerates no failure until all have joined. */
+const FIRST_AGREEMENT_MS = 15_000
 const NO_LEADER_MS = 10_000
 /** Longer than a member's own limit, so that it can say itself what it waited for. */
 const STOP_GRACE_MS = STOP_TIMEOUT_MS + 2000
@@ -220,7 +222,8 @@ class DevCluster {
       return false
     }
     if (leadership.leader === this.#shownLeader) return true
-    if (!leadership.isAgreed && sinceMs < AGREEMENT_MS) return false
+    const waitMs = this.#shownLeader === undefined ? FIRST_AGREEMENT_MS : AGREEMENT_MS
+    if (!leadership.isAgreed && sinceMs < waitMs) return false
     const separator = this.#shownLeader === undefined ? '' : '\n'
     printOut(separator + renderViews(views, leadership))
     printOut(`\n${renderConsoleLink(views, leadership)}\n`)
