@@ -134,6 +134,19 @@ describe('the queue to the log', () => {
     expect(persisted).toEqual([1, 4, 6])
   })
 
+  test('writes no more than 8 MiB at once when hundreds of Readies wait', async () => {
+    const { wal, persister, persisted } = setUp()
+    const data = new Uint8Array(64 * 1024)
+    for (let i = 1; i <= 600; i++)
+      persister.enqueue(ready(i, { entries: [{ ...entry(i, 1), data }] }))
+    while (wal.isBusy) {
+      wal.finish()
+      await settle()
+    }
+    expect(persisted).toEqual([1, 129, 257, 385, 513, 600])
+    expect(wal.model.entries).toHaveLength(600)
+  })
+
   test('reports at once what stores nothing while nothing is under way', () => {
     const { persister, persisted } = setUp()
     persister.enqueue(ready(1))

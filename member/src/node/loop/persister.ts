@@ -35,7 +35,7 @@ interface PersisterOptions {
 
 /** How often a disk without space is tried again. */
 const SPACE_RETRY_MS = 250
-/** Readies that wait beyond this number become one. */
+/** Once more Readies than this are waiting, those that will share a write are merged. */
 const QUEUE_MAX = 256
 /** Messages that wait for one write; of more the oldest are dropped, as if they were lost on their way. */
 const MESSAGES_MAX = 4096
@@ -183,24 +183,24 @@ export class Persister {
     })
   }
 
-  /** Makes one of all that wait behind the last that has something to do before. */
+  /** Shortens the queue to one item for each write that it will take. */
   #fold(): void {
-    const from = Math.max(
-      0,
-      this.#queue.findLastIndex(({ before }) => before !== undefined),
-    )
-    const folded = this.#queue.splice(from)
-    const waiting: Waiting = {
-      number: folded.at(-1)!.number,
-      part: merge(folded.map(({ part }) => part)),
-      messages: [],
-      before: folded[0]!.before,
+    const folded: Waiting[] = []
+    while (this.#queue.length > 0) {
+      const taken = this.#take()
+      const waiting: Waiting = {
+        number: taken.at(-1)!.number,
+        part: merge(taken.map(({ part }) => part)),
+        messages: [],
+        before: taken[0]!.before,
+      }
+      addMessages(
+        waiting,
+        taken.flatMap(({ messages }) => messages),
+      )
+      folded.push(waiting)
     }
-    addMessages(
-      waiting,
-      folded.flatMap(({ messages }) => messages),
-    )
-    this.#queue.push(waiting)
+    this.#queue = folded
   }
 }
 
