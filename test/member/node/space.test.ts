@@ -208,19 +208,16 @@ test('a snapshot there is no space for is tried again, and the log keeps everyth
     attempts.push(path)
     return { type: 'error', code: 'NO_SPACE' }
   }
-  const putSome = async (count: number): Promise<void> => {
-    for (let i = 0; i < count; i++) {
-      expect(await outcomeOf(cluster, put(host, `k${i % 2}`, VALUE))).toBe('done')
-    }
+  const write = async (): Promise<void> => {
+    expect(await outcomeOf(cluster, put(host, 'key', VALUE))).toBe('done')
   }
-  while (attempts.length === 0) await putSome(1)
-  await putSome(3)
+  while (attempts.length === 0) await write()
+  await write()
+  await cluster.pass(9000)
   expect(attempts).toHaveLength(1)
   expect(host.failure).toBe(undefined)
   host.fs.fault = undefined
-  await cluster.pass(10_000)
-  // The log has grown enough already: it need not grow by as much again.
-  await putSome(8)
+  // The log has grown enough already, so the retry waits for no further request.
   await cluster.until('a snapshot', () => host.member!.status().snapshotIndex > 0)
   expect(host.failure).toBe(undefined)
 })

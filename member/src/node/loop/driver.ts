@@ -312,6 +312,8 @@ export class Driver implements TransportHandler {
       proposals.sweep(nowMs)
       reads.sweep(nowMs)
       this.clusterClock.tick(nowMs)
+      // An idle member without peers has no turns, but may owe a snapshot that had to wait.
+      this.#saveSnapshotIfDue()
     }
     this.#checkDisk(nowMs)
     if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnasked) this.#schedule()
@@ -336,9 +338,13 @@ export class Driver implements TransportHandler {
     const isCompacting = this.#options.applier.stateMachine.maintain(COMPACTION_RECORDS)
     // failpoint: compactionStep if isCompacting
     // A compaction can make a snapshot due without any further entry, by shrinking the state.
+    this.#saveSnapshotIfDue()
+    if (isCompacting || this.#options.applier.hasWork || this.#raft.hasReady()) this.#schedule()
+  }
+
+  #saveSnapshotIfDue(): void {
     const { isPaused, appliedBytes } = this.#options.applier
     if (!isPaused) this.#options.snapshotter().maybeSave(appliedBytes)
-    if (isCompacting || this.#options.applier.hasWork || this.#raft.hasReady()) this.#schedule()
   }
 
   #process(ready: Ready): void {
