@@ -6,7 +6,7 @@
 
 import { equal, ok } from 'node:assert/strict'
 import { type ChildProcess, execFile } from 'node:child_process'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
@@ -52,6 +52,19 @@ const backup = join(cluster.directory, 'backup.snap')
 const patience = { timeoutMs: 60_000 * (1 + gib), everyMs: SAMPLE_MS }
 let command: ChildProcess | undefined
 
+// An interrupted run would otherwise leave tens of GiB on the disk.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  process.once(signal, () => {
+    for (const child of children()) child?.kill('SIGKILL')
+    rmSync(cluster.directory, { recursive: true, force: true, maxRetries: 10 })
+    process.exit(130)
+  })
+}
+
+function children(): (ChildProcess | undefined)[] {
+  return [command, ...cluster.members.map(({ child }) => child)]
+}
+
 /** A process or a directory that is absent uses nothing. */
 function orZero(measure: () => number): number {
   try {
@@ -84,8 +97,7 @@ function countInLogs(message: string): number {
 async function step(name: string, action: () => Promise<unknown>): Promise<void> {
   const peak = { memory: 0, disk: 0 }
   const sample = (): void => {
-    const children = [command, ...cluster.members.map(({ child }) => child)]
-    peak.memory = Math.max(peak.memory, ...children.map(residentBytes))
+    peak.memory = Math.max(peak.memory, ...children().map(residentBytes))
     peak.disk = Math.max(peak.disk, ...cluster.members.map(diskBytes))
   }
   const installedBefore = countInLogs('snapshot installed')
