@@ -104,7 +104,7 @@ export async function runProcess(options: RunOptions): Promise<number> {
   outliveTerminal(log)
   const wishes = [
     stopSignal((exitCode) => {
-      log.warn('second signal: ending at once')
+      log.warn('second signal received, exiting immediately')
       void readyToExit(options.timers).then(() => process.exit(exitCode))
     }),
   ]

@@ -306,7 +306,7 @@ async function serveBackups(parts: Parts, signal: AbortSignal): Promise<void> {
   const { backupController, backupReconciler, log, timers } = parts
   if (!backupController.isUsable) {
     const waitingFor = backupController.obstacles
-    log.warn({ waitingFor }, 'backups wait until everything of them can be listed')
+    log.warn({ waitingFor }, 'backups are paused until their resources can be listed')
   }
   while (!backupController.isUsable && !signal.aborted) await pause(timers, BACKUPS_POLL_MS, signal)
   if (!signal.aborted) await backupController.runWorkers(backupReconciler, signal)
@@ -346,7 +346,7 @@ async function untilUsable(parts: Parts, signal: AbortSignal): Promise<void> {
     const isLong = systemClock.monotonicMs() - startMs >= WAIT_TOLD_AFTER_MS
     if (isLong && waitingFor.join() !== told) {
       told = waitingFor.join()
-      log.warn({ waitingFor }, 'waiting until everything can be listed, and goes on by itself')
+      log.warn({ waitingFor }, 'waiting until all resources can be listed')
     }
     await pause(timers, SYNC_POLL_MS, signal)
   }

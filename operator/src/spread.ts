@@ -62,7 +62,8 @@ export async function keepSpread(options: SpreadOptions, signal: AbortSignal): P
       restMs = Math.min(2 * restMs, REST_MS.longest)
     } catch (error) {
       if (!isKubeError(error)) throw error
-      if (!signal.aborted) log.warn({ err: error }, 'could not see where the operators run')
+      if (!signal.aborted)
+        log.warn({ err: error }, 'checking the placement of the operator pods failed')
     }
   }
 }

@@ -100,9 +100,9 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   await secure.cluster.kill(early)
   secure.startMember(early)
   await allSay(secure, { members, as: next, what: 'back' }, isReady)
-  expect(
-    linesOf(early, 'new certificates cannot be used; the ones before stay in force'),
-  ).toHaveLength(2)
+  expect(linesOf(early, 'new certificates cannot be used, keeping the previous ones')).toHaveLength(
+    2,
+  )
 })
 
 test('F44: a member with a wrong certificate is refused, says why, and is back with a right one without a restart', async () => {

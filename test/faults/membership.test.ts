@@ -250,7 +250,7 @@ test('a member that was away while the leader joined follows it when it is back 
     // It has never heard of the one that leads now.
     run.cluster.start(away)
     run.limitTime('ready', 5000, await run.ready(away))
-    expect(away.output).toContain('let in a member that this one has not heard of')
+    expect(away.output).toContain('accepted a connection from an unknown member')
     await run.acknowledges(50)
     run.limitElections(term, 0)
   })

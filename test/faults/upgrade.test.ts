@@ -99,7 +99,9 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     expect(await hashOf(restored)).toEqual(recent)
     // A member of 0.1.0 says nothing of disks, and nobody makes anything of that.
     for (const { output } of run.members) {
-      expect(output).not.toMatch(/AWAITING_REPLACEMENT|WAL_CORRUPT|another disk/)
+      expect(output).not.toMatch(
+        /AWAITING_REPLACEMENT|WAL_CORRUPT|another disk|different data directory/,
+      )
     }
   })
   await rm(directory, { recursive: true, force: true })

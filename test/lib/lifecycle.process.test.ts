@@ -142,7 +142,7 @@ describe('a disk that hangs', () => {
        return up({ stop: () => { setTimeout(() => process.kill(process.pid, 'SIGTERM'), 600); return never } })`,
     )
     child.kill('SIGTERM')
-    expect(messages(await ended).at(-1)).toBe('second signal: ending at once')
+    expect(messages(await ended).at(-1)).toBe('second signal received, exiting immediately')
     expect(child.signalCode).toBe('SIGKILL')
   })
 

@@ -76,7 +76,10 @@ test('log level, quota and limits follow the file; the rest waits for a restart 
     expect(await refusal.text()).toMatch(
       /"etcdserver: mvcc: database space exceeded".*or raise -quota/,
     )
-    await eventually('the cure', () => /no room for writes/.test(member.output) || undefined)
+    await eventually(
+      'the cure',
+      () => /NOSPACE raised, rejecting writes/.test(member.output) || undefined,
+    )
     await write({ epoch: 5, 'quota-backend-bytes': 0.5 })
     const refused = await eventually('the problem', async () => {
       const { configFile } = await status(member)
@@ -91,7 +94,7 @@ test('log level, quota and limits follow the file; the rest waits for a restart 
     await write({ epoch: 6, 'quota-backend-bytes': 40_000_000 })
     expect((await acknowledged(6)).alarms).toEqual([])
     expect(await put(member, 'more', 10)).toBe(200)
-    await eventually('its end', () => /room for writes again/.test(member.output) || undefined)
+    await eventually('its end', () => /NOSPACE cleared/.test(member.output) || undefined)
     expect(member.child).toBe(child)
     expect(member.output).toContain('"level":"debug"')
     expect(await cluster.kill(member, 'SIGTERM')).toBe(0)

@@ -194,7 +194,7 @@ describe('one operator (F56)', () => {
       const { port, store } = server
       await server.stop()
       const one = start('one')
-      const waiting = 'waiting until everything can be listed, and goes on by itself'
+      const waiting = 'waiting until all resources can be listed'
       await eventually('it says what it waits for', () => one.find(waiting) !== undefined)
       expect(await one.get('/healthz')).toEqual({ status: 200, text: 'ok\n' })
       const { status, text } = await one.get('/readyz')

@@ -126,7 +126,10 @@ export class LogFollower {
     const writer = new TimelineWriter(this.#options, { name: `${lineage}-${branch}`, files: [] })
     const end = { ...page.head, isHead: true, checksum: page.previousChecksum }
     await writer.append('log', { entries: [], end })
-    this.#options.log.info({ timeline: writer.name, clusterId, ...toPoint(end) }, 'timeline begun')
+    this.#options.log.info(
+      { timeline: writer.name, clusterId, ...toPoint(end) },
+      'timeline started',
+    )
     return this.#follow(writer, end)
   }
 

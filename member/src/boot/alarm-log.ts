@@ -18,7 +18,8 @@ export function logAlarms(
     const isFull = alarms.includes('NOSPACE')
     if (isFull === wasFull) return
     wasFull = isFull
-    if (isFull) log.warn({ quotaBytes, quotaUsedBytes, cure: MAKE_ROOM }, 'no room for writes')
-    else log.info({ quotaBytes, quotaUsedBytes }, 'there is room for writes again')
+    if (isFull)
+      log.warn({ quotaBytes, quotaUsedBytes, cure: MAKE_ROOM }, 'NOSPACE raised, rejecting writes')
+    else log.info({ quotaBytes, quotaUsedBytes }, 'NOSPACE cleared, accepting writes again')
   })
 }

@@ -172,14 +172,11 @@ function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger): voi
   }
   if (opened.peer !== undefined && !config.listenPeer.some(({ isSecure }) => isSecure)) {
     const peerUrls = config.listenPeer.map(({ url }) => url)
-    log.warn({ peerUrls }, 'there are peer certificates, and no peer URL with https to use them on')
+    log.warn({ peerUrls }, 'the peer certificates are unused, because no peer URL uses https')
   }
   const clientUrls = plainClientUrls(config)
   if (clientUrls.length > 0) {
-    log.warn(
-      { clientUrls },
-      'clients need no TLS here, although there is a certificate: give https',
-    )
+    log.warn({ clientUrls }, 'these client URLs do not use the certificate: change them to https')
   }
 }
 

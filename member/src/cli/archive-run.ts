@@ -71,7 +71,7 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
       if (grace === undefined) grace = systemTimers.after(GRACE_MS, end)
       else end()
       exit ??= systemTimers.after(GRACE_MS + EXIT_MS, () => {
-        log.error('the archiver did not stop in time, ending the process')
+        log.error('the archiver did not stop in time, exiting')
         exitAtOnce(EXIT_FAILED)
       })
     }

@@ -208,7 +208,7 @@ export class EmbeddedMember extends Cluster {
         const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
         // The transfer only spares the others an election.
         await moveLeader(caller, move, new Deadline(caller, { ...options, timeoutMs })).catch(
-          (err: unknown) => this.#log.warn({ err }, 'leadership not handed over'),
+          (err: unknown) => this.#log.warn({ err }, 'leadership transfer failed'),
         )
       }
       await removeById(caller, id, deadline)

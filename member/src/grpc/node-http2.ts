@@ -238,7 +238,7 @@ export class NodeConnection {
     try {
       served.call = new Http2Call(served, headers, this.#options)
     } catch (err) {
-      this.#options.log.error({ err }, 'call failed before it was begun')
+      this.#options.log.error({ err }, 'call failed before it started')
       stream.destroy()
       return
     }

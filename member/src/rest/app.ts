@@ -185,7 +185,10 @@ function drainOnClose(app: FastifyInstance, sockets: Set<Socket>, services: Serv
   })
   app.addHook('preClose', async () => {
     const grace = timers.after(limits.closeGraceMs, () => {
-      log.warn({ requests: ledger.inFlightCount }, 'rest connections cut at stop')
+      log.warn(
+        { requests: ledger.inFlightCount },
+        'closing REST connections after the grace period',
+      )
       for (const socket of sockets) socket.destroy()
     })
     const closes = [...sockets].map((socket) => new Promise((done) => socket.once('close', done)))

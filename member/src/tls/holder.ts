@@ -108,7 +108,7 @@ export class TlsHolder {
       const problem = read.problems.map(describe).join('; ')
       if (problem === this.#problem) return
       this.#problem = problem
-      log.warn({ use, problem }, 'new certificates cannot be used; the ones before stay in force')
+      log.warn({ use, problem }, 'new certificates cannot be used, keeping the previous ones')
       return
     }
     this.#problem = undefined

@@ -253,7 +253,7 @@ export class PeerTransport implements Transport {
     if (peer === undefined) {
       this.#options.log.info(
         { peer: id, peerName: name, peerUrls },
-        'let in a member that this one has not heard of',
+        'accepted a connection from an unknown member',
       )
       peer = this.#newPeer({ id, name, peerUrls })
       this.#peers.set(id, peer)

@@ -316,7 +316,7 @@ export class Peer {
     if (closure.kind === 'malformed') {
       const { id, name } = this.#address
       const fields = { peer: id, peerName: name, fault: closure.fault }
-      this.#options.log.warn(fields, 'closed a peer connection for what it sent')
+      this.#options.log.warn(fields, 'closed a peer connection after malformed data')
       this.#options.metrics.refused('WIRE_MALFORMED')
     }
     if (link === this.#accepted) this.#accepted = undefined

@@ -36,7 +36,7 @@ export class SnapshotReceiver {
     this.#current = upload
     const { log } = this.#options
     this.#receive(from, upload).catch((error: unknown) => {
-      log.error({ err: error, peer: from.memberId }, 'answering a snapshot failed')
+      log.error({ err: error, peer: from.memberId }, 'responding to a snapshot transfer failed')
       upload.request.destroy()
     })
   }

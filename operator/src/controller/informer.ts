@@ -274,7 +274,7 @@ export class Informer {
       const found = await api.get(NAMESPACES, { namespace: '', name: namespace }, { signal })
       return found === undefined || found.metadata.deletionTimestamp !== undefined
     } catch (err) {
-      this.#log.debug({ err, namespace }, 'namespace cannot be looked at')
+      this.#log.debug({ err, namespace }, 'reading the namespace failed')
       return false
     }
   }

@@ -148,7 +148,7 @@ export class LeaderElection {
       }
       log.info('leadership released')
     } catch (err) {
-      log.warn({ err }, 'leadership could not be released and will end by itself')
+      log.warn({ err }, 'leadership could not be released and will expire')
     } finally {
       deadline.cancel()
     }

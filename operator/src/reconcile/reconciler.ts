@@ -242,7 +242,10 @@ export class ClusterReconciler implements Reconciler {
     if (isKubeError(err, 'conflict')) this.#monitors.written(cluster, action.resource)
     else {
       this.#monitors.refused(cluster, action.resource, saidBy(err))
-      log.warn({ err, action: describeAction(action) }, 'refused, and nothing waits for it')
+      log.warn(
+        { err, action: describeAction(action) },
+        'optional resource was rejected, continuing without it',
+      )
     }
     return true
   }

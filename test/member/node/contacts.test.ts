@@ -72,7 +72,7 @@ test('a peer that was heard with one disk is let in with no other, which is said
     false,
     true,
   ])
-  expect(lines.filter((line) => line.includes('another disk'))).toHaveLength(1)
+  expect(lines.filter((line) => line.includes('different data directory'))).toHaveLength(1)
 })
 
 test('a peer of 0.1.0 is known by its disk as soon as it tells of one', () => {

@@ -61,7 +61,7 @@ test('what fails in the middle ends without an end, and is logged once', async (
   expect(received).toContain('200 OK')
   expect(received.endsWith('0\r\n\r\n')).toBe(false)
   expect(node.openExports).toBe(0)
-  expect(lines.filter(({ message }) => message === 'answer cut off')).toHaveLength(1)
+  expect(lines.filter(({ message }) => message === 'response aborted')).toHaveLength(1)
 })
 
 test('a client that goes away lets the state go', async () => {
@@ -104,7 +104,7 @@ test.each([
   await eventually(() => node.openExports === 0)
   // The kernel's buffers on both sides, and one piece of ours.
   expect(made * PIECE.length).toBeLessThan(16 * 1024 * 1024)
-  expect(lines.map(({ message }) => message)).toContain('answer cut off')
+  expect(lines.map(({ message }) => message)).toContain('response aborted')
 })
 
 test('a client that has gone before the answer begins is no reason to make one', async () => {

@@ -89,7 +89,7 @@ test.each([
       {
         level: 'warn',
         fields: { peer: memberId(2), peerName: 'n2', fault },
-        message: 'closed a peer connection for what it sent',
+        message: 'closed a peer connection after malformed data',
       },
     ])
     expect(a.handler.messages.length).toBe(1)

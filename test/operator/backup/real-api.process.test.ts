@@ -145,7 +145,7 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     await shows('/apis/apps/v1/namespaces/prod/statefulsets/old', { spec: { replicas: 3 } })
     await shows(`${OURS}/raftclusters/old`, { status: { phase: 'Bootstrapping' } })
     expect((await operator.get('/readyz')).status).toBe(200)
-    expect(operator.find('backups wait until everything of them can be listed')).toBeDefined()
+    expect(operator.find('backups are paused until their resources can be listed')).toBeDefined()
 
     await server.mustKubectl(['apply', '--server-side', '-f', `${ROOT}crds`])
     await restore()

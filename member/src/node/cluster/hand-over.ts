@@ -33,7 +33,7 @@ export async function handOver(options: HandOverOptions): Promise<void> {
       await transfer(Math.min(leftMs, attemptMs))
       return
     } catch (err) {
-      log.warn({ err }, 'leadership not handed over')
+      log.warn({ err }, 'leadership transfer failed')
       // Nobody to hand it to: waiting would not bring one.
       if (hasCode(err, 'NO_LEADER')) return
     }

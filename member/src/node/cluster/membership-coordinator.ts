@@ -62,8 +62,8 @@ export class MembershipCoordinator {
       return 'done'
     } catch (err) {
       const fields = { err, action: ask.action, member: ask.id }
-      if (!(err instanceof RaftbaseError)) log.error(fields, 'change of the membership failed')
-      else log.debug(fields, 'change of the membership not made')
+      if (!(err instanceof RaftbaseError)) log.error(fields, 'membership change failed')
+      else log.debug(fields, 'membership change not applied')
       return verdictOf(err)
     } finally {
       this.#questionCount--
@@ -91,7 +91,7 @@ export class MembershipCoordinator {
       await member.transferLeader(undefined, { timeoutMs: settings.publishTimeoutMs })
       return 'again'
     } catch (err) {
-      log.warn({ err }, 'leadership not handed over')
+      log.warn({ err }, 'leadership transfer failed')
       return 'unhealthy'
     }
   }
@@ -113,7 +113,7 @@ export class MembershipCoordinator {
         await member.membership.change({ type: 'promote', ids: [id] }, call)
         log.info(
           { member: id },
-          'a member that was added as a voter has caught up, and has its vote',
+          'a member that was added as a voter has caught up and was promoted',
         )
       } catch (err) {
         log.debug({ err, member: id }, 'member not promoted yet')

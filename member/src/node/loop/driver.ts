@@ -454,10 +454,7 @@ export class Driver implements TransportHandler {
       return this.#fail(new RaftbaseError('DISK_FAILED', 'an fsync did not return', { details }))
     }
     const { target, reason } = verdict
-    this.#options.log.warn(
-      { target, reason },
-      'disk is no use to a leader, handing leadership over',
-    )
+    this.#options.log.warn({ target, reason }, 'disk is too slow or full, transferring leadership')
     this.#raft.transferLeader(target)
     this.#schedule()
   }

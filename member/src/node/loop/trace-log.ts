@@ -33,7 +33,7 @@ export function logTrace(log: Logger, event: TraceEvent): void {
       return
     }
     case 'conflictTruncated':
-      log.info({ from: event.from, to: event.to }, 'conflicting log tail cut')
+      log.info({ from: event.from, to: event.to }, 'conflicting log entries truncated')
       return
     case 'confChanged':
       log.info({ index: event.index, ...event.confState }, 'membership changed')

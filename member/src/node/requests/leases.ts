@@ -232,7 +232,7 @@ export class Leases {
     const failed = (error: unknown): void => {
       this.#options.log.debug(
         { err: error },
-        'leadership not confirmed, leases are asked for again',
+        'leadership not confirmed, retrying the lease requests',
       )
     }
     reads.enter({ deadlineMs: 0, settled: false, confirmed, failed }, settings.publishTimeoutMs)

@@ -93,7 +93,10 @@ export class Contacts {
     if (known === undefined || known === '' || life === undefined || known === life) return true
     if (!this.#refused.has(memberId)) {
       const fields = { peer: memberId, peerName: name }
-      log.warn(fields, 'peer has another disk than before: it has to be replaced under a new id')
+      log.warn(
+        fields,
+        'peer has a different data directory than before: remove it and add it again',
+      )
     }
     this.#refused.add(memberId)
     return false
@@ -109,7 +112,7 @@ export class Contacts {
     const isRestored = clusterId !== clusterIdOf(token, initialCluster)
     if (isRestored || hasKeys()) {
       const fields = { peer: memberId, peerName: name, isRestored }
-      log.warn(fields, 'of this member and a peer only one was restored from a snapshot')
+      log.warn(fields, 'either this member or its peer was restored from a snapshot, but not both')
       return
     }
     const message = `${name} was restored from a snapshot, and this member was not: delete its data directory and restore it from the same file before it starts`

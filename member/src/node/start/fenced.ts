@@ -39,7 +39,7 @@ export async function stayFenced(options: {
     }
     const { clusterId, peerUrl } = verdict
     const fields = { requestId: document().recovery?.requestId, ...logEnd, newCluster: clusterId }
-    log.warn(fields, 'making a new cluster of this member: what only the others had is lost')
+    log.warn(fields, 'creating a new cluster from this member: writes that it lacks are lost')
     const founders = new StateMachine(
       foundersOf(identity.token, membersOf(identity.initialCluster)),
     )
@@ -49,7 +49,7 @@ export async function stayFenced(options: {
     }
     const made = await survivor.makeCluster({ directory, founders, clusterId, peerUrl, isWanted })
     if (made !== undefined) return { status: RECOVERED, identity: made }
-    log.warn(fields, 'the order to recover was withdrawn: nothing has changed')
+    log.warn(fields, 'the recovery was canceled, and nothing has changed')
     return { status, identity }
   } catch (error) {
     if (!hasCode(error, 'NO_SPACE')) throw error

@@ -224,7 +224,7 @@ export class FounderGate implements TransportHandler {
     const missing = this.#others.filter(({ id }) => !this.#answers.has(id))
     log.warn(
       { answered: namesOf(answers), missing: namesOf(missing), needed },
-      `the data directory ${state}: waiting for the other founders to say whether they know this member`,
+      `the data directory ${state}: waiting for the other initial members to say whether they know this member`,
     )
   }
 }

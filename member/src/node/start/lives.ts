@@ -138,8 +138,7 @@ export class Lives {
   #storeSoon(): void {
     if (!this.#isStored) return
     void this.store().catch((err: unknown) => {
-      if (!this.#isTold)
-        this.#log.warn({ err }, 'what was seen of the disks of peers is not stored')
+      if (!this.#isTold) this.#log.warn({ err }, 'saving the data directory IDs of peers failed')
       this.#isTold = true
     })
   }

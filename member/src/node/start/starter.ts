@@ -294,7 +294,7 @@ export class Starter {
     if (plan.recorded !== undefined) this.#passOver(plan.recorded, member)
     if (recorded !== undefined && recorded.name !== configured.name) {
       const fields = { name: recorded.name, given: configured.name }
-      log.info(fields, 'member is already initialized: it goes by its data directory')
+      log.info(fields, 'member is already initialized, using the name in its data directory')
     }
     this.#member = member
     host.attach(member)
@@ -331,10 +331,10 @@ export class Starter {
     const { log, configured } = this.#options
     const known = new Set([...stateMachine.members.values()].map(({ name }) => name))
     const unknown = configured.initialCluster.filter(({ name }) => !known.has(name))
-    log.info({ recorded }, 'passed over -initial-cluster: a member that has data goes by its data')
+    log.info({ recorded }, 'ignoring -initial-cluster because the member already has data')
     if (unknown.length === 0) return
     const names = unknown.map(({ name }) => name)
-    log.warn({ names }, 'named in -initial-cluster, but no member here yet: raftbase member add')
+    log.warn({ names }, '-initial-cluster names unknown members: use raftbase member add')
   }
 
   /** Damage is for the operator to decide on, if there is one; everything else ends the process, as before. */

@@ -72,7 +72,7 @@ export async function maintenanceRoutes(app: TypedApp, services: Services): Prom
     try {
       await sendSnapshot(reply.hijack().raw, { account, snapshot, limits, timers })
     } catch (err) {
-      log.warn({ err, route: request.routeOptions.url }, 'answer cut off')
+      log.warn({ err, route: request.routeOptions.url }, 'response aborted')
     }
   })
 
