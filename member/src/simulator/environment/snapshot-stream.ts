@@ -17,6 +17,8 @@ export class SnapshotStream implements Stream {
   readonly #network: SimNetwork
   readonly #from: Endpoint
   readonly #to: Endpoint
+  /** These pieces are in the receiver's socket, but its process has not seen them yet. */
+  readonly #unseen: Uint8Array[] = []
   /** Arrived and not taken yet. */
   readonly #arrived: Uint8Array[] = []
   #isComplete = false
@@ -65,10 +67,7 @@ export class SnapshotStream implements Stream {
         const share = ++count <= SLOW_PIECES ? 1 : Math.min(1, piece.length / WINDOW_BYTES)
         await this.#from.process.sleep(share * this.#network.delayMs())
         this.#mustBeOpen()
-        this.#post(() => {
-          this.#arrived.push(piece)
-          this.#wakeReceiver()
-        })
+        this.#deliver(piece)
       }
       await this.#from.process.sleep(this.#network.delayMs())
       this.#mustBeOpen()
@@ -129,6 +128,16 @@ export class SnapshotStream implements Stream {
         this.#wakeReceiver = resolve
       })
     }
+  }
+
+  /** Pieces for a paused receiver share one event. Thousands of events at once would look like a busy loop. */
+  #deliver(piece: Uint8Array): void {
+    this.#lastProgressMs = this.#network.world.nowMs
+    if (this.#unseen.push(piece) > 1) return
+    this.#post(() => {
+      for (const unseen of this.#unseen.splice(0)) this.#arrived.push(unseen)
+      this.#wakeReceiver()
+    })
   }
 
   /** Something the receiver sees now; a paused one sees it later. */
