@@ -208,9 +208,12 @@ export class SimCluster implements View {
   canTakePart(member: SimMember): boolean {
     if (member.isGone) return false
     if (member.hasTakenPart || !this.isFounder(member)) return true
-    const used = this.members.filter(
-      (other) => this.isFounder(other) && other.hasLog && !other.isGone,
-    )
+    const started = this.members.filter((other) => this.isFounder(other) && other.hasTakenPart)
+    const left = started.filter(({ isGone }) => !isGone)
+    // Once the operator says that the cluster has formed, a majority must answer even if nobody has a log.
+    const isFormed = this.plan.isOperated && 2 * started.length > this.plan.members
+    if (isFormed && 2 * left.length <= this.plan.members) return false
+    const used = left.filter(({ hasLog }) => hasLog)
     return used.length === 0 || 2 * used.length >= this.plan.members
   }
 
