@@ -104,7 +104,7 @@ export class LiveConfig {
     const problem = this.#read(contents)
     const { log } = this.#options
     if (problem !== undefined && problem !== this.#problem) {
-      log.error({ problem }, 'changed configuration rejected, keeping the previous one')
+      log.error({ problem }, 'changed configuration refused, keeping the previous one')
     }
     this.#problem = problem
     if (JSON.stringify(this.status) === before) return
