@@ -8,9 +8,9 @@ export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'write-not-judged-when-applied',
     what: 'a put needs no more than a user who is known',
-    file: 'member/src/apply/needs.ts',
-    from: "return needOfOne({ type: 'put', put: request })",
-    to: 'return USER',
+    file: 'member/src/apply/operations.ts',
+    from: "needOfOne({ type: 'put', put })",
+    to: 'USER',
     caughtBy: ['users'],
     seedsMax: 10,
     with: WITH_USERS,

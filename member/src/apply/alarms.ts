@@ -18,17 +18,6 @@ export interface AlarmChange extends RaisedAlarm {
 /** Clients may raise alarms for any id. */
 export const ALARMS_MAX = 256
 
-const DATA_REQUESTS: ReadonlySet<string> = new Set([
-  'put',
-  'deleteRange',
-  'txn',
-  'compaction',
-  'trimHistory',
-  'raiseRevision',
-  'leaseGrant',
-  'leaseRevoke',
-])
-
 export class Alarms {
   #all: readonly RaisedAlarm[]
 
@@ -61,8 +50,11 @@ export class Alarms {
     return this.#all.length < before
   }
 
-  refusalOf(requestType: string, costBytes: number): 'corrupt' | 'spaceAlarm' | undefined {
-    if (this.has('CORRUPT') && DATA_REQUESTS.has(requestType)) return 'corrupt'
+  refusalOf(
+    whenCorrupt: 'refused' | 'applied',
+    costBytes: number,
+  ): 'corrupt' | 'spaceAlarm' | undefined {
+    if (whenCorrupt === 'refused' && this.has('CORRUPT')) return 'corrupt'
     return costBytes > 0 && this.has('NOSPACE') ? 'spaceAlarm' : undefined
   }
 }

@@ -2,24 +2,10 @@
 // are applied, and reads by the state that they read.
 
 import { unreachable } from '../../../lib/assert.ts'
-import { prefixEnd } from '../../../lib/bytes.ts'
 import type { AuthRefusal, AuthStore, Caller, KeyRange, Rights } from '../auth/auth-store.ts'
-import { ENTRY_RULES } from '../auth/permission-table.ts'
 import type { PutRequest, Store, TxnOp, TxnRequest } from '../mvcc/store.ts'
+import { type Need, operationOf } from './operations.ts'
 import type { RequestBody } from './request.ts'
-
-export type Need =
-  /** To be known by a token or a certificate. */
-  | { readonly type: 'user' }
-  | { readonly type: 'root' }
-  | ({ readonly type: 'read' | 'write' } & KeyRange)
-  /** All that its guards and both of its branches need. */
-  | { readonly type: 'txn'; readonly txn: TxnRequest }
-  /** To read or write every key of these leases. */
-  | { readonly type: 'leases'; readonly use: 'read' | 'write'; readonly ids: Iterable<string> }
-
-const USER: Need = { type: 'user' }
-const ROOT: Need = { type: 'root' }
 
 export interface JudgedState {
   readonly auth: Omit<AuthStore, 'apply'>
@@ -53,33 +39,8 @@ export function refusalOfRequest(
   request: RequestBody,
 ): AuthRefusal | undefined {
   if (!state.auth.isEnabled) return undefined
-  const needs = ENTRY_RULES.get(request.type)?.needs ?? 'root'
-  if (needs === 'nothing') return undefined
-  return refusalOfNeed(state, caller, needOfContent(request) ?? (needs === 'user' ? USER : ROOT))
-}
-
-/** Returns what the request needs for the keys, the lease or the action that it names, if any. */
-function needOfContent(request: RequestBody): Need | undefined {
-  switch (request.type) {
-    case 'put':
-      return needOfOne({ type: 'put', put: request })
-    case 'deleteRange':
-      return needOfOne({ type: 'delete', delete: request })
-    case 'txn':
-      return { type: 'txn', txn: request }
-    case 'trimHistory':
-      return { type: 'write', key: request.prefix, rangeEnd: prefixEnd(request.prefix) }
-    case 'leaseRevoke':
-      return { type: 'leases', use: 'write', ids: [request.id] }
-    case 'alarm':
-      return request.action === 'refuseWrite' ? undefined : ROOT
-    default:
-      return undefined
-  }
-}
-
-function needOfOne(op: TxnOp): Need {
-  return { type: 'txn', txn: { compares: [], success: [op], failure: [] } }
+  const need = operationOf(request).need(request)
+  return need === 'nothing' ? undefined : refusalOfNeed(state, caller, need)
 }
 
 class KeyJudge {

@@ -3,7 +3,7 @@
 // replicated state: a member that starts again hears of it with the next refusal.
 
 import type { Store } from '../mvcc/store.ts'
-import { LEASE_COST_BYTES } from './request.ts'
+import { LEASE_COST_BYTES } from './operations.ts'
 
 /** What one record of the store beside key and value counts against the quota. */
 const KEY_OVERHEAD_BYTES = 256

@@ -3,20 +3,44 @@
 // of the log alone.
 
 import { Buffer } from 'node:buffer'
-import type { AuthChange, Caller } from '../auth/auth-store.ts'
-import type { LeaseGrant } from '../lease/lessor.ts'
-import type { DeleteRequest, Interval, PutRequest, TxnRequest } from '../mvcc/store.ts'
+import { unreachable } from '../../../lib/assert.ts'
+import type { Caller } from '../auth/auth-store.ts'
+import type { Interval, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
 import type * as kv from '../wire/kv.gen.ts'
 import * as wire from '../wire/request.gen.ts'
 import { isMalformed, Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
-import { type AlarmChange, fromAlarmChange, toAlarmChange } from './alarms.ts'
+import { fromAlarmChange, toAlarmChange } from './alarms.ts'
 import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
 import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
+import {
+  levelOf,
+  type MemberRecord,
+  type PutBody,
+  type RequestBody,
+  type TxnBody,
+} from './operations.ts'
 
 export { fromPermission, toPermission } from './auth-convert.ts'
 export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
+export {
+  ALARM_LEVEL,
+  AUTH_LEVEL,
+  LEASE_LEVEL,
+  levelOf,
+  RAISE_LEVEL,
+  requestCost,
+  TRIM_LEVEL,
+} from './operations.ts'
+export type {
+  FinalizeRequest,
+  Login,
+  MemberRecord,
+  PutBody,
+  RequestBody,
+  TxnBody,
+} from './operations.ts'
 
 /**
  * The highest feature level of this version. A request that an older version would not understand, or would understand
@@ -25,17 +49,6 @@ export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
  * version cannot read is written from such a level on, and not before.
  */
 export const FEATURE_LEVEL = 2
-
-/** What leases need, and puts that hang on one. */
-export const LEASE_LEVEL = 1
-
-export const ALARM_LEVEL = 1
-
-export const AUTH_LEVEL = 1
-
-export const RAISE_LEVEL = 1
-
-export const TRIM_LEVEL = 2
 
 /** From this level on, the state has a time, a lineage and a revision table. */
 export const TIME_LEVEL = 2
@@ -52,58 +65,6 @@ export const INVALID_DOWNGRADE =
 
 /** The quota of a request that names none: 2 GiB. */
 export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024
-
-/** What the cluster knows about a member beside its part in quorums. */
-export interface MemberRecord {
-  readonly id: MemberId
-  readonly name: string
-  /** None in a request means: as they are. */
-  readonly peerUrls: readonly string[]
-  readonly clientUrls: readonly string[]
-  readonly apiUrls: readonly string[]
-  /** Of the program; empty until the member has told. */
-  readonly version: string
-  /** The highest feature level it understands. */
-  readonly level: number
-}
-
-export interface CompactionRequest {
-  readonly revision: number
-}
-
-export interface FinalizeRequest {
-  readonly level: number
-  /** Of the membership that is meant; undefined: whatever it is. */
-  readonly epoch: number | undefined
-}
-
-export interface LeaseRevoke {
-  readonly id: string
-}
-
-/** Of a simple token. */
-export interface Login {
-  readonly digest: Uint8Array
-  readonly ttlSeconds: number
-}
-
-export type PutBody = { readonly type: 'put' } & PutRequest
-export type TxnBody = { readonly type: 'txn' } & TxnRequest
-
-export type RequestBody =
-  | PutBody
-  | ({ readonly type: 'deleteRange' } & DeleteRequest)
-  | TxnBody
-  | ({ readonly type: 'compaction' } & CompactionRequest)
-  | { readonly type: 'trimHistory'; readonly prefix: Uint8Array; readonly revision: number }
-  | { readonly type: 'raiseRevision'; readonly revision: number }
-  | ({ readonly type: 'memberAttributes' } & MemberRecord)
-  | ({ readonly type: 'finalize' } & FinalizeRequest)
-  | ({ readonly type: 'leaseGrant' } & LeaseGrant)
-  | ({ readonly type: 'leaseRevoke' } & LeaseRevoke)
-  | ({ readonly type: 'alarm' } & AlarmChange)
-  | { readonly type: 'auth'; readonly change: AuthChange }
-  | ({ readonly type: 'login' } & Login)
 
 interface ReplicatedRequest {
   /** The process that waits for the result: 16 hex digits. */
@@ -253,45 +214,6 @@ function writeRequest(w: Writer, request: ReplicatedRequest): void {
   })
 }
 
-/** The feature level that a request needs. */
-export function levelOf(body: RequestBody): number {
-  switch (body.type) {
-    case 'put':
-      return hasLease(body) ? LEASE_LEVEL : 0
-    case 'txn':
-      return putsWithLease(body) ? LEASE_LEVEL : 0
-    case 'raiseRevision':
-      return RAISE_LEVEL
-    case 'trimHistory':
-      return TRIM_LEVEL
-    case 'leaseGrant':
-    case 'leaseRevoke':
-      return LEASE_LEVEL
-    case 'alarm':
-      return ALARM_LEVEL
-    case 'auth':
-    case 'login':
-      return AUTH_LEVEL
-    default:
-      return 0
-  }
-}
-
-function hasLease({ lease }: PutRequest): boolean {
-  return lease !== undefined && lease !== ''
-}
-
-function putsWithLease({ success, failure }: TxnRequest): boolean {
-  return branchPutsWithLease(success) || branchPutsWithLease(failure)
-}
-
-function branchPutsWithLease(ops: TxnRequest['success']): boolean {
-  return ops.some((op) => {
-    if (op.type === 'txn') return putsWithLease(op.txn)
-    return op.type === 'put' && hasLease(op.put)
-  })
-}
-
 /** Throws WIRE_MALFORMED. Keys and values are views into `bytes`. */
 export function decodeRequest(bytes: Uint8Array): DecodedRequest {
   const { origin, sequence, quotaBytes, level, op, caller, timeMs } = wire.decodeRequest(bytes)
@@ -347,34 +269,6 @@ export function decodeConfChangeContext(bytes: Uint8Array): ConfChangeContext {
   }
 }
 
-/** What a lease costs against the quota, in bytes. */
-export const LEASE_COST_BYTES = 64
-
-/** What a put costs against the quota, in bytes; the record beside key and value counts as 256. */
-function putCost(put: PutRequest): number {
-  return 256 + put.key.length + put.value.length
-}
-
-/** What a request costs against the quota, in bytes: of a transaction the dearer branch. What frees space costs 0. */
-export function requestCost(request: RequestBody): number {
-  if (request.type === 'put') return putCost(request)
-  if (request.type === 'leaseGrant') return LEASE_COST_BYTES
-  return request.type === 'txn' ? txnCost(request) : 0
-}
-
-function txnCost(txn: TxnRequest): number {
-  return Math.max(branchCost(txn.success), branchCost(txn.failure))
-}
-
-function branchCost(ops: TxnRequest['success']): number {
-  let cost = 0
-  for (const op of ops) {
-    if (op.type === 'put') cost += putCost(op.put)
-    else if (op.type === 'txn') cost += txnCost(op.txn)
-  }
-  return cost
-}
-
 /** Any 64 bits are an identifier. */
 export function toMemberRecord(record: wire.MemberRecord): MemberRecord {
   return { ...record, id: record.id as MemberId }
@@ -414,8 +308,10 @@ function toWire(body: RequestBody): wire.Request['op'] {
       return { type: 'auth', value: fromAuthChange(body.change) }
     case 'login':
       return { type: 'login', value: body }
-    default:
+    case 'memberAttributes':
       return { type: 'memberAttributes', value: body }
+    default:
+      return unreachable(body)
   }
 }
 
@@ -461,7 +357,9 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined 
     }
     case 'login':
       return { type: 'login', ...op.value }
-    default:
+    case 'memberAttributes':
       return { type: 'memberAttributes', ...toMemberRecord(op.value) }
+    default:
+      return unreachable(op)
   }
 }

@@ -13,6 +13,7 @@ import { type AlarmChange, Alarms } from './alarms.ts'
 import { levelOfNames } from './long-names.ts'
 import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
 import { type JudgedState, refusalOfRequest } from './needs.ts'
+import { operationOf } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { footprintBytes, Quota } from './quota.ts'
 import {
@@ -25,7 +26,6 @@ import {
   RAISED_REVISION_MAX,
   type RequestBody,
   TIME_LEVEL,
-  requestCost,
   requestIn,
 } from './request.ts'
 import type { RevisionTable } from './revision-table.ts'
@@ -36,7 +36,8 @@ import { TimeState } from './time-state.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
 export { whyNameTooLong } from './long-names.ts'
-export { type JudgedState, type Need, refusalOfNeed, refusalOfRequest } from './needs.ts'
+export { type JudgedState, refusalOfNeed, refusalOfRequest } from './needs.ts'
+export type { Need } from './operations.ts'
 export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
@@ -333,8 +334,9 @@ export class StateMachine {
 
   /** Why `request` is refused before anything is looked up in the store, if it is. */
   #refuse(request: RequestBody, quotaBytes: number): ApplyRefusal | undefined {
-    const costBytes = requestCost(request)
-    const alarmed = this.#alarms.refusalOf(request.type, costBytes)
+    const operation = operationOf(request)
+    const costBytes = operation.costBytes(request)
+    const alarmed = this.#alarms.refusalOf(operation.whenCorrupt, costBytes)
     if (alarmed !== undefined) return alarmed
     if (!this.#quota.takes(costBytes, quotaBytes)) return 'noSpace'
     if (request.type !== 'put' && request.type !== 'txn') return undefined

@@ -1,6 +1,6 @@
 // The one table of what each operation requires while authentication is on, however it arrives:
-// over REST, as a method of etcd's API (gRPC, JSON gateway or embedding), or as a log entry.
-// Whatever the table does not name requires root.
+// over REST or as a method of etcd's API (gRPC, JSON gateway or embedding). Whatever the table
+// does not name requires root. Log entries are checked again, by apply/operations.ts.
 
 export interface AccessRule {
   /** The last three require a user whose roles cover the keys that the request names. */
@@ -18,8 +18,6 @@ interface Row extends AccessRule {
   /** The operation ids of /openapi.json. */
   readonly rest?: readonly string[]
   readonly methods?: readonly string[]
-  /** Every release must apply an entry alike: moving one to another row needs a feature level. */
-  readonly entries?: readonly string[]
 }
 
 const service =
@@ -40,8 +38,6 @@ const TABLE = [
     methods: service('grpc.health.v1.Health')('Check', 'Watch'),
   },
   { needs: 'nothing', methods: auth('AuthStatus', 'Authenticate') },
-  // Only members propose these entries, each about itself.
-  { needs: 'nothing', entries: ['memberAttributes'] },
 
   { needs: 'readKey', rest: ['getKey', 'getHistory'] },
   { needs: 'readPrefix', rest: ['getKeys'], methods: kv('Range', 'RangeStream') },
@@ -55,14 +51,9 @@ const TABLE = [
     needs: 'writeKey',
     rest: ['putKey', 'deleteKey'],
     methods: kv('Put', 'DeleteRange', 'Txn'),
-    entries: ['put', 'deleteRange', 'txn'],
   },
-  {
-    needs: 'writeKey',
-    methods: service('raftbase.Machines')('TrimHistory'),
-    entries: ['trimHistory'],
-  },
-  { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive'), entries: ['leaseRevoke'] },
+  { needs: 'writeKey', methods: service('raftbase.Machines')('TrimHistory') },
+  { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive') },
   { needs: 'writeKey', methods: service('v3lockpb.Lock')('Lock', 'Unlock') },
   {
     needs: 'writeKey',
@@ -71,12 +62,7 @@ const TABLE = [
   { needs: 'readPrefix', methods: service('v3electionpb.Election')('Leader', 'Observe') },
 
   { needs: 'user', rest: ['getOpenApi', 'getRevision'] },
-  { needs: 'user', entries: ['login'] },
-  {
-    needs: 'user',
-    methods: lease('LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases'),
-    entries: ['leaseGrant'],
-  },
+  { needs: 'user', methods: lease('LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases') },
   {
     needs: 'user',
     operatorShows: 'nothing',
@@ -90,7 +76,7 @@ const TABLE = [
     methods: cluster('MemberList'),
   },
   // Raising or clearing an alarm requires root on top, and so does reading another's user or role.
-  { needs: 'user', methods: maintenance('Alarm'), entries: ['alarm'] },
+  { needs: 'user', methods: maintenance('Alarm') },
   { needs: 'user', methods: auth('UserGet', 'RoleGet') },
 
   {
@@ -105,9 +91,9 @@ const TABLE = [
     rest: ['transferLeader'],
     methods: maintenance('MoveLeader'),
   },
-  { needs: 'root', operatorShows: 'certificate', rest: ['finalize'], entries: ['finalize'] },
+  { needs: 'root', operatorShows: 'certificate', rest: ['finalize'] },
   { needs: 'root', operatorShows: 'certificate', rest: ['activateMachine'] },
-  { needs: 'root', rest: ['compact'], methods: kv('Compact'), entries: ['compaction'] },
+  { needs: 'root', rest: ['compact'], methods: kv('Compact') },
   { needs: 'root', rest: ['getSnapshot', 'getLog'], methods: maintenance('Snapshot') },
   { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },
   { needs: 'root', rest: ['getUsage'] },
@@ -124,8 +110,7 @@ export const REST_RULES = Object.fromEntries(rulesBy('rest')) as Readonly<
   Record<OperationId, AccessRule>
 >
 export const METHOD_RULES = rulesBy('methods')
-export const ENTRY_RULES = rulesBy('entries')
 
-function rulesBy(column: 'rest' | 'methods' | 'entries'): ReadonlyMap<string, AccessRule> {
+function rulesBy(column: 'rest' | 'methods'): ReadonlyMap<string, AccessRule> {
   return new Map(TABLE.flatMap((row: Row) => (row[column] ?? []).map((name) => [name, row])))
 }

@@ -10,7 +10,6 @@ import {
   decodeRequest,
   encodeConfChangeContext,
   encodeRequest,
-  levelOf,
   requestCost,
 } from '../../../member/src/apply/request.ts'
 import { toRange, toSafe, toTxn } from '../../../member/src/apply/kv-convert.ts'
@@ -30,7 +29,6 @@ test('requests of every kind are decoded again, whatever is left out of them', (
     expect(decoded).toMatchObject({
       origin: ORIGIN,
       sequence,
-      level: levelOf(request),
       quotaBytes: DEFAULT_QUOTA_BYTES,
     })
     // What was absent is now present at its default: the bytes are the same.

@@ -1,0 +1,215 @@
+// The replicated operations, and the rules of each: its feature level, how alarms affect it and
+// the permission that it needs. An operation without a complete row does not compile.
+// Every release must apply an entry alike, so a released row changes only with a new feature level.
+
+import { prefixEnd } from '../../../lib/bytes.ts'
+import type { AuthChange, KeyRange } from '../auth/auth-store.ts'
+import type { LeaseGrant } from '../lease/lessor.ts'
+import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
+import type { MemberId } from '../raft/types.ts'
+import type { AlarmChange } from './alarms.ts'
+
+/** Leases need this level, and so do puts that attach a key to one. */
+export const LEASE_LEVEL = 1
+export const ALARM_LEVEL = 1
+export const AUTH_LEVEL = 1
+export const RAISE_LEVEL = 1
+export const TRIM_LEVEL = 2
+
+/** A lease counts as this many bytes against the quota. */
+export const LEASE_COST_BYTES = 64
+/** A put counts as this many bytes beside its key and value. */
+const PUT_COST_BYTES = 256
+
+/** What the cluster knows about a member beside its part in quorums. */
+export interface MemberRecord {
+  readonly id: MemberId
+  readonly name: string
+  /** None in a request means: as they are. */
+  readonly peerUrls: readonly string[]
+  readonly clientUrls: readonly string[]
+  readonly apiUrls: readonly string[]
+  /** Of the program; empty until the member has told. */
+  readonly version: string
+  /** The highest feature level it understands. */
+  readonly level: number
+}
+
+export interface CompactionRequest {
+  readonly revision: number
+}
+
+export interface FinalizeRequest {
+  readonly level: number
+  /** Of the membership that is meant; undefined: whatever it is. */
+  readonly epoch: number | undefined
+}
+
+export interface LeaseRevoke {
+  readonly id: string
+}
+
+/** Of a simple token. */
+export interface Login {
+  readonly digest: Uint8Array
+  readonly ttlSeconds: number
+}
+
+export type PutBody = { readonly type: 'put' } & PutRequest
+export type TxnBody = { readonly type: 'txn' } & TxnRequest
+
+export type RequestBody =
+  | PutBody
+  | ({ readonly type: 'deleteRange' } & DeleteRequest)
+  | TxnBody
+  | ({ readonly type: 'compaction' } & CompactionRequest)
+  | { readonly type: 'trimHistory'; readonly prefix: Uint8Array; readonly revision: number }
+  | { readonly type: 'raiseRevision'; readonly revision: number }
+  | ({ readonly type: 'memberAttributes' } & MemberRecord)
+  | ({ readonly type: 'finalize' } & FinalizeRequest)
+  | ({ readonly type: 'leaseGrant' } & LeaseGrant)
+  | ({ readonly type: 'leaseRevoke' } & LeaseRevoke)
+  | ({ readonly type: 'alarm' } & AlarmChange)
+  | { readonly type: 'auth'; readonly change: AuthChange }
+  | ({ readonly type: 'login' } & Login)
+
+/** The permission that a caller needs while authentication is on. */
+export type Need =
+  /** To be known by a token or a certificate. */
+  | { readonly type: 'user' }
+  | { readonly type: 'root' }
+  | ({ readonly type: 'read' | 'write' } & KeyRange)
+  /** All that its guards and both of its branches need. */
+  | { readonly type: 'txn'; readonly txn: TxnRequest }
+  /** To read or write every key of these leases. */
+  | { readonly type: 'leases'; readonly use: 'read' | 'write'; readonly ids: Iterable<string> }
+
+const USER: Need = { type: 'user' }
+const ROOT: Need = { type: 'root' }
+
+interface Operation<Body> {
+  /** The feature level that the cluster must have reached. */
+  readonly level: (body: Body) => number
+  /** What happens to the operation while a CORRUPT alarm is raised. */
+  readonly whenCorrupt: 'refused' | 'applied'
+  /** What it counts against the quota. A NOSPACE alarm refuses whatever costs more than 0. */
+  readonly costBytes: (body: Body) => number
+  readonly need: (body: Body) => Need | 'nothing'
+}
+
+const OPERATIONS: {
+  readonly [Type in RequestBody['type']]: Operation<Extract<RequestBody, { type: Type }>>
+} = {
+  put: {
+    level: (put) => (hasLease(put) ? LEASE_LEVEL : 0),
+    whenCorrupt: 'refused',
+    costBytes: putCost,
+    need: (put) => needOfOne({ type: 'put', put }),
+  },
+  deleteRange: {
+    level: () => 0,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    need: (range) => needOfOne({ type: 'delete', delete: range }),
+  },
+  txn: {
+    level: (txn) => (putsWithLease(txn) ? LEASE_LEVEL : 0),
+    whenCorrupt: 'refused',
+    costBytes: txnCost,
+    need: (txn) => ({ type: 'txn', txn }),
+  },
+  compaction: { level: () => 0, whenCorrupt: 'refused', costBytes: () => 0, need: () => ROOT },
+  trimHistory: {
+    level: () => TRIM_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    need: ({ prefix }) => ({ type: 'write', key: prefix, rangeEnd: prefixEnd(prefix) }),
+  },
+  raiseRevision: {
+    level: () => RAISE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    need: () => ROOT,
+  },
+  leaseGrant: {
+    level: () => LEASE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => LEASE_COST_BYTES,
+    need: () => USER,
+  },
+  leaseRevoke: {
+    level: () => LEASE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    need: ({ id }) => ({ type: 'leases', use: 'write', ids: [id] }),
+  },
+  memberAttributes: {
+    level: () => 0,
+    whenCorrupt: 'applied',
+    costBytes: () => 0,
+    // Only members propose these entries, each about itself.
+    need: () => 'nothing',
+  },
+  finalize: { level: () => 0, whenCorrupt: 'applied', costBytes: () => 0, need: () => ROOT },
+  alarm: {
+    level: () => ALARM_LEVEL,
+    whenCorrupt: 'applied',
+    costBytes: () => 0,
+    // `refuseWrite` takes the place of any user's write that the quota has no space for.
+    need: ({ action }) => (action === 'refuseWrite' ? USER : ROOT),
+  },
+  auth: { level: () => AUTH_LEVEL, whenCorrupt: 'applied', costBytes: () => 0, need: () => ROOT },
+  login: { level: () => AUTH_LEVEL, whenCorrupt: 'applied', costBytes: () => 0, need: () => USER },
+}
+
+export function operationOf(body: RequestBody): Operation<RequestBody> {
+  // The compiler cannot see that the row and the body are of the same type.
+  return OPERATIONS[body.type] as Operation<RequestBody>
+}
+
+/** Returns the feature level that a request needs. */
+export function levelOf(body: RequestBody): number {
+  return operationOf(body).level(body)
+}
+
+/** Returns the bytes that a request counts against the quota. */
+export function requestCost(body: RequestBody): number {
+  return operationOf(body).costBytes(body)
+}
+
+function hasLease({ lease }: PutRequest): boolean {
+  return lease !== undefined && lease !== ''
+}
+
+function putsWithLease({ success, failure }: TxnRequest): boolean {
+  return branchPutsWithLease(success) || branchPutsWithLease(failure)
+}
+
+function branchPutsWithLease(ops: TxnRequest['success']): boolean {
+  return ops.some((op) => {
+    if (op.type === 'txn') return putsWithLease(op.txn)
+    return op.type === 'put' && hasLease(op.put)
+  })
+}
+
+function putCost(put: PutRequest): number {
+  return PUT_COST_BYTES + put.key.length + put.value.length
+}
+
+/** A transaction costs as much as its more expensive branch. */
+function txnCost(txn: TxnRequest): number {
+  return Math.max(branchCost(txn.success), branchCost(txn.failure))
+}
+
+function branchCost(ops: TxnRequest['success']): number {
+  let cost = 0
+  for (const op of ops) {
+    if (op.type === 'put') cost += putCost(op.put)
+    else if (op.type === 'txn') cost += txnCost(op.txn)
+  }
+  return cost
+}
+
+function needOfOne(op: TxnOp): Need {
+  return { type: 'txn', txn: { compares: [], success: [op], failure: [] } }
+}
