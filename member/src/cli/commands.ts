@@ -50,8 +50,9 @@ Its output appears under the member's name.`,
     about: `The command gets the member list from the first endpoint that responds, then queries each
 member. LAG is the number of log entries by which a member trails the most advanced one. HEALTH is "ok"
 (ready), "not ready", "alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
-member did not respond to this command).`,
-    exitCodes: '0 an endpoint answered, 1 none did, 2 malformed command line',
+member did not respond to this command). The command fails if the endpoints belong to different clusters.`,
+    exitCodes:
+      '0 an endpoint answered, 1 none did or their clusters differ, 2 malformed command line',
     run: async (command, argv) => (await import('./status.ts')).runStatus(command, argv),
   },
   ...KEY_COMMANDS,

@@ -4,10 +4,11 @@ import { reasonOf } from '../../../lib/connection-reason.ts'
 import { printError } from '../../../lib/terminal.ts'
 import { ABSENT_FOUNDER_RISK, isAbsentFounder } from '../boot/absent-founders.ts'
 import type { Node, Status } from '../rest/contract.ts'
-import { runClientCommand } from './client-command.ts'
+import { CommandError, runClientCommand } from './client-command.ts'
 import type { ClusterClient } from '../rest-client/cluster-client.ts'
 import type { Command } from './command.ts'
 import { isOfUser, type MemberClient } from '../rest-client/member-client.ts'
+import { whyDifferentClusters } from './one-cluster.ts'
 import { renderTable } from './table.ts'
 
 /** One member as `-o json` shows it; what only the member itself can say is null while it does not answer. */
@@ -39,7 +40,8 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
     argv,
     read: () => undefined,
     run: async (cluster) => {
-      const rows = await readRows(cluster)
+      const [rows, split] = await Promise.all([readRows(cluster), whyDifferentClusters(cluster)])
+      if (split !== undefined) throw new CommandError(split, 'CLUSTER_MISMATCH')
       for (const { name } of rows.filter((row) => row.neverJoined)) {
         printError(`warning: the initial member ${name} has never joined: ${ABSENT_FOUNDER_RISK}\n`)
       }

@@ -193,6 +193,29 @@ const node = (name: string, id: string, apiUrls: string[], role = 'follower') =>
 }
 
 describe('status', () => {
+  test.each([
+    ['another cluster', { clusterId: 'c2' }, 'l1', 'cluster c1 has FIRST; cluster c2 has SECOND'],
+    ['a cluster of the same flags', {}, 'l2', 'cluster c1 of lineage l2 has SECOND'],
+    ['the same cluster', {}, 'l1', undefined],
+    ['an older version', {}, undefined, undefined],
+    ['a parked member', { clusterId: 'c2', state: 'parked' }, undefined, undefined],
+  ])('compares its endpoints when the second is of %s', async (_, changed, lineage, reason) => {
+    const first = await serve({
+      '/v1/status': status('a', 'n1', { clusterId: 'c1' }),
+      '/v1/revision': { lineage: 'l1' },
+      '/cluster/nodes': { nodes: [node('n1', 'a', [])] },
+    })
+    const second = await serve({
+      '/v1/status': status('b', 'n2', { clusterId: 'c1', ...changed }),
+      '/v1/revision': lineage && { lineage },
+    })
+    const { code, stderr } = await command('status', `--endpoints=${first.url},${second.url}`)
+    first.close()
+    second.close()
+    expect(stderr.replace(first.url, 'FIRST').replace(second.url, 'SECOND')).toContain(reason ?? '')
+    expect(code).toBe(reason === undefined ? 0 : 1)
+  })
+
   test('shows every member, from its own answer where it gives one', async () => {
     const second = await serve({ '/v1/status': status('b', 'n2', { applied: 15, ready: false }) })
     const gone = await serve({})
