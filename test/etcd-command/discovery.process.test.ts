@@ -1,6 +1,10 @@
 // Real members found a cluster from the SRV records of DNS servers on loopback.
 
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { fixture } from '../member/backup/etcd/fixtures.ts'
+import { command } from '../member/cli/support.ts'
 import { serveSrv } from './dns-server.ts'
 import {
   callUntilDone,
@@ -35,7 +39,7 @@ test('founders wait until their records agree, and need none once they have data
   await third.prints('member started')
   const [first, second] = [start('a', a, current), start('b', b, current)]
   await first.prints(`"differs":[{"name":"srv-${new URL(b.peer).port}-localhost"`)
-  await first.prints('waiting until a majority runs')
+  await first.prints('waiting until all of these members run')
   expect(first.stderr + second.stderr).not.toContain(READY)
 
   cached = all.toReversed()
@@ -49,4 +53,37 @@ test('founders wait until their records agree, and need none once they have data
     linearizable: true,
   })
   expect(members.map(({ name }) => String(name)).toSorted()).toEqual(['a', 'b', 'c'])
+})
+
+test('a majority founds nothing while a listed member is silent, which may have begun alone', {
+  timeout: TEST_MS,
+}, async () => {
+  const machine = new Machine('raftbase')
+  const [a, b, silent] = [await freeUrls(), await freeUrls(), await freeUrls()]
+  let listed = [a.peer, b.peer, silent.peer]
+  const env = await serveSrv(SERVICE, () => listed)
+  const first = machine.start(['--name=a', ...FLAGS, ...urlFlags(a)], env)
+  await first.prints('member started')
+  const second = machine.start(['--name=b', ...FLAGS, ...urlFlags(b)], env)
+  await second.prints(`"answered":["a"],"missing":["srv-${new URL(silent.peer).port}-localhost"]`)
+  expect(first.stderr + second.stderr).not.toContain(READY)
+
+  listed = [a.peer, b.peer]
+  await Promise.all([first, second].map((member) => member.prints(READY)))
+})
+
+test('a member that was restored alone does not serve beside the others in DNS', {
+  timeout: TEST_MS,
+}, async () => {
+  const machine = new Machine('raftbase')
+  const [a, b] = [await freeUrls(), await freeUrls()]
+  const env = await serveSrv(SERVICE, () => [a.peer, b.peer])
+  const [file, directory] = [join(machine.directory, 'db'), join(machine.directory, 'a.etcd')]
+  writeFileSync(file, fixture('3.7.3-empty').bytes)
+  await command('etcdutl', 'snapshot', 'restore', file, `--data-dir=${directory}`)
+  const flags = ['--name=a', ...FLAGS, ...urlFlags(a)]
+  const refused = machine.start(flags, env)
+  await refused.prints('restored for a cluster of one, but the SRV records name')
+  expect(await refused.ended).toBe(1)
+  await machine.start([...flags, '--force-new-cluster'], env).prints(READY)
 })

@@ -10,13 +10,17 @@ const RECORDS: Readonly<Record<string, readonly string[]>> = {
   '_etcd-server-ssl._tcp.test': ['B.test.', 'a.test'],
   '_etcd-server._tcp.test': ['a.test', '.'],
   '_etcd-server-ssl-others._tcp.test': ['b.test'],
+  '_etcd-server-ssl-alone._tcp.test': ['a.test'],
+  '_etcd-server-ssl-alone-failing._tcp.test': ['a.test'],
+  '_etcd-server-ssl-two-failing._tcp.test': ['a.test', 'b.test'],
   '_etcd-server-ssl-twice._tcp.test': ['a.test', 'alias.test'],
 }
 const dns: Dns = {
   addresses: async (host) => ({ ok: true, value: [host === 'b.test' ? '127.0.0.2' : '127.0.0.1'] }),
   async targets(service) {
     const value = RECORDS[service]?.map((name) => ({ name, port: 2380 }))
-    return value === undefined ? { ok: false, reason: 'ENOTFOUND' } : { ok: true, value }
+    const reason = service.includes('-failing.') ? 'ESERVFAIL' : 'ENOTFOUND'
+    return value === undefined ? { ok: false, reason } : { ok: true, value }
   },
   patienceMs: 0,
 }
@@ -54,9 +58,19 @@ test.each([
   ['--discovery-srv-name=none', '_etcd-server-none._tcp.test (ENOTFOUND): add a record'],
   ['--discovery-srv-name=others', 'cannot find local etcd member in SRV records'],
   ['--discovery-srv-name=twice', 'several SRV records lead to this member'],
+  ['--discovery-srv-name=alone-failing', '(ESERVFAIL), so https://a.test:2380 may not be the only'],
   ['--initial-cluster=a=https://127.0.0.1:2380', 'multiple discovery or bootstrap flags are set'],
 ])('%s is refused', async (flag, text) => {
   expect((await read(flag)).problems).toEqual([expect.stringContaining(text)])
+})
+
+test.each([
+  ['alone', 1, 'the SRV records name no other member'],
+  ['two-failing', 2, 'an SRV query failed, using the records of the other name'],
+])('the records of %s give a cluster of %i and a warning', async (name, count, message) => {
+  const { config, notices } = await read(`--discovery-srv-name=${name}`)
+  expect(config?.initialCluster).toHaveLength(count)
+  expect(notices).toContainEqual(expect.objectContaining({ message }))
 })
 
 test('a member that finds only itself asks again', async () => {

@@ -92,7 +92,7 @@ test('a long name joins through DNS, and a founder from DNS stays out after it l
   await founder.stop('SIGKILL')
   rmSync(join(machine.directory, 'a.etcd'), { recursive: true })
   const blank = found()
-  await eventually(() => /waiting until a majority runs|"fatal"/.test(blank.stderr))
+  await eventually(() => /waiting until all of these members run|"fatal"/.test(blank.stderr))
   expect(blank.stderr).not.toContain(READY)
   expect([1, 'SIGTERM']).toContain(await blank.stop())
 })

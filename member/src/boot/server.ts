@@ -400,6 +400,7 @@ async function openMember(
     directory,
     initialMembers: plan.members,
     joinPeers: plan.peers,
+    isListFromDns: config.cluster.discoveredAs !== undefined,
     electsAtOnce: true,
     beatsAtOnce: true,
     attributes: attributesOf(config),

@@ -79,8 +79,9 @@ export async function configure(
     found,
   })
   if (found.problems.length > 0) return { config: undefined, isInitialized: false }
-  const isInitialized = hasMemberData(resolve(workingDirectory, translated.get('data-dir')!))
-  const discovered = await discover(translated, { given, isInitialized, dns, found })
+  const dataDir = resolve(workingDirectory, translated.get('data-dir')!)
+  const isInitialized = hasMemberData(dataDir)
+  const discovered = await discover(translated, { given, dataDir, isInitialized, dns, found })
   const settings = await bootstrap(discovered ?? translated, {
     isInitialized,
     resolve: (host) => addressesOf(host, dns),

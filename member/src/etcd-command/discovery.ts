@@ -2,11 +2,15 @@
 // names, so every founder derives the same placeholders from them, and with those the same ids.
 // Each member publishes its real name once the cluster runs.
 
-import { type Parsed, splitList } from '../../../lib/typed-text.ts'
+import { splitInitialCluster } from '../../../lib/membership-file.ts'
+import { type Parsed, parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import { findStore, isUnstartedRestore } from '../boot/etcd-data.ts'
 import { hostOf, isSecureUrl, parseAdvertiseUrl } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { CLUSTER_MEMBERS_MAX, NAME_LENGTH_MAX } from '../config/limits.ts'
-import { type Dns, retry } from './dns.ts'
+import { DiskFileSystem } from '../wal/disk.ts'
+import { readMetadata, RESTORED_FILE } from '../wal/metadata.ts'
+import { type Dns, isAbsence, retry } from './dns.ts'
 import { DISCOVERY_FLAGS } from './flags.ts'
 import { type Findings, type Given, invalidValue } from './given.ts'
 import type { Settings } from './translation.ts'
@@ -14,6 +18,7 @@ import type { Settings } from './translation.ts'
 interface DiscoveryOptions {
   readonly given: Given
   readonly isInitialized: boolean
+  readonly dataDir: string
   readonly dns: Dns
   readonly found: Findings
 }
@@ -23,6 +28,13 @@ interface Query {
   /** This is empty, or a dash and the value of --discovery-srv-name. */
   readonly suffix: string
   readonly advertised: readonly string[]
+}
+
+interface Records {
+  /** These are sorted. */
+  readonly urls: readonly string[]
+  /** The query for one of the two names failed like this, so `urls` may be incomplete. */
+  readonly failure: string | undefined
 }
 
 const ADVERTISED = 'initial-advertise-peer-urls'
@@ -43,23 +55,29 @@ export async function discover(
   const knowsCluster = isInitialized || joinsByList
   checkFlags({ given, knowsCluster, found })
   const { text: domain = '', field } = given.get('discovery-srv') ?? {}
-  if (domain === '' || knowsCluster || found.problems.length > 0) return undefined
+  if (domain === '' || found.problems.length > 0) return undefined
   const name = given.get('discovery-srv-name')?.text ?? ''
   const advertised = splitList(settings.get(ADVERTISED) ?? 'http://localhost:2380')
     .map(parseAdvertiseUrl)
     .flatMap((url) => (url.ok ? [url.value] : []))
   const query = { domain, suffix: name === '' ? '' : `-${name}`, advertised }
+  if (await isRestoredAlone(options.dataDir)) await refuseSplitRestore(query, options)
+  if (knowsCluster) return undefined
   // A lone founder compares its list with nobody, so the others' records get time to appear.
   const members = await retry(
     () => findMembers(query, dns),
     dns.patienceMs,
-    ({ urls }) => urls.length > 1,
+    ({ urls, failure }) => urls.length > 1 && failure === undefined,
   )
   if (!members.ok) {
     found.problems.push(`${field}: error setting up initial cluster: ${members.reason}`)
     return undefined
   }
-  const { urls, own } = members.value
+  const { urls, own, failure } = members.value
+  if (failure !== undefined) {
+    const message = 'an SRV query failed, using the records of the other name'
+    found.notices.push({ message, fields: { failure } })
+  }
   if (urls.length === 1) {
     const message = 'the SRV records name no other member'
     found.notices.push({ message, fields: { domain } })
@@ -76,6 +94,39 @@ export function asDiscoveredFounder(config: MemberConfig): MemberConfig {
     member.name === config.name ? { ...member, name: discoveredAs } : member,
   )
   return { ...config, initialCluster, cluster: { ...config.cluster, discoveredAs } }
+}
+
+/** Whether the directory has a restore for a cluster of one, which has never been started. */
+async function isRestoredAlone(dataDir: string): Promise<boolean> {
+  if (!isUnstartedRestore(dataDir)) return false
+  try {
+    const restored = await readMetadata(new DiskFileSystem(), findStore(dataDir)!, RESTORED_FILE)
+    const founders = splitInitialCluster(restored?.initialCluster ?? '')
+    return new Set(founders.map(({ name }) => name)).size === 1
+  } catch {
+    // The start reads the file again, and reports why it cannot be used.
+    return false
+  }
+}
+
+/** Members that were each restored alone would each accept writes behind the same DNS name. */
+async function refuseSplitRestore(query: Query, options: DiscoveryOptions): Promise<void> {
+  const { given, dns, found } = options
+  const force = parseBoolean(given.get('force-new-cluster')?.text ?? '')
+  if (force.ok && force.value) return
+  const records = await retry(
+    () => findRecords(query, dns),
+    dns.patienceMs,
+    ({ urls }) => urls.length > 1,
+  )
+  if (!records.ok) {
+    const message = 'the member was restored as a cluster of one, and starts alone'
+    found.notices.push({ message, fields: { error: records.reason } })
+  } else if (records.value.urls.length > 1) {
+    found.problems.push(
+      `${given.get('discovery-srv')!.field}: the snapshot was restored for a cluster of one, but the SRV records name ${records.value.urls.join(',')}: restore it for each member into an empty data directory, with its --name and --initial-advertise-peer-urls and an --initial-cluster of all; or start only this member, once with --force-new-cluster`,
+    )
+  }
 }
 
 function checkFlags(options: { given: Given; knowsCluster: boolean; found: Findings }): void {
@@ -103,12 +154,16 @@ function checkFlags(options: { given: Given; knowsCluster: boolean; found: Findi
 async function findMembers(
   query: Query,
   dns: Dns,
-): Promise<Parsed<{ readonly urls: readonly string[]; readonly own: string }>> {
-  const listed = await peerUrls(query, dns)
+): Promise<Parsed<Records & { readonly own: string }>> {
+  const listed = await findRecords(query, dns)
   if (!listed.ok) return listed
-  const urls = listed.value
+  const { urls, failure } = listed.value
+  if (urls.length === 1 && failure !== undefined) {
+    const reason = `error querying DNS SRV records for ${failure}, so ${urls[0]} may not be the only member: repair DNS, or use --initial-cluster`
+    return { ok: false, reason }
+  }
   const own = await ownUrls(urls, query, dns)
-  if (own.length === 1) return { ok: true, value: { urls, own: own[0]! } }
+  if (own.length === 1) return { ok: true, value: { urls, failure, own: own[0]! } }
   const reason =
     own.length === 0
       ? `cannot find local etcd member in SRV records: set --${ADVERTISED} to one of ${urls.join(',')}, or add a record for this member`
@@ -116,15 +171,17 @@ async function findMembers(
   return { ok: false, reason }
 }
 
-/** Returns sorted URLs. A target that both services list gets the scheme of this member. */
-async function peerUrls(query: Query, dns: Dns): Promise<Parsed<readonly string[]>> {
+/** A target that both services list gets the scheme of this member. */
+async function findRecords(query: Query, dns: Dns): Promise<Parsed<Records>> {
   const ownScheme = query.advertised.some(isSecureUrl) ? 'https' : 'http'
   const urls = new Map<string, string>()
   const failures: string[] = []
+  let failure: string | undefined
   for (const [scheme, prefix] of SERVICES) {
     const service = `${prefix}${query.suffix}._tcp.${query.domain}`
     const answer = await dns.targets(service)
     failures.push(`${service} (${answer.ok ? 'no target' : answer.reason})`)
+    if (!answer.ok && !isAbsence(answer.reason)) failure = failures.at(-1)
     for (const { name, port } of answer.ok ? answer.value : []) {
       const host = name.replace(/\.$/, '')
       // RFC 2782: the target "." says that the service is not offered.
@@ -138,7 +195,7 @@ async function peerUrls(query: Query, dns: Dns): Promise<Parsed<readonly string[
   if (urls.size > CLUSTER_MEMBERS_MAX) {
     return { ok: false, reason: `the SRV records name more than ${CLUSTER_MEMBERS_MAX} members` }
   }
-  if (urls.size > 0) return { ok: true, value: [...urls.values()].toSorted() }
+  if (urls.size > 0) return { ok: true, value: { urls: [...urls.values()].toSorted(), failure } }
   const cure = 'add a record for each member, or use --initial-cluster'
   const reason = `error querying DNS SRV records for ${failures.join(' and ')}: ${cure}`
   return { ok: false, reason }

@@ -28,6 +28,11 @@ export const systemDns: Dns = {
   patienceMs: 30_000,
 }
 
+/** Whether a query failed because the name has no records. After other failures, nobody knows. */
+export function isAbsence(reason: string): boolean {
+  return reason === 'ENOTFOUND' || reason === 'ENODATA'
+}
+
 /** Repeats an attempt until its result is final or the time is up, and returns the last result. */
 export async function retry<T>(
   attempt: () => Promise<Parsed<T>>,
@@ -56,8 +61,9 @@ async function searchSrv(service: string): Promise<readonly SrvTarget[]> {
     const names = searchDomains(readFileSync(RESOLV_CONF, 'utf8')).map((one) => `${service}.${one}`)
     const answers = await Promise.allSettled(names.map((name) => dns.resolveSrv(name)))
     const first = answers.find((answer) => answer.status === 'fulfilled')
-    if (first === undefined) throw error
-    return first.value
+    if (first !== undefined) return first.value
+    const errors = answers.flatMap((answer) => (answer.status === 'rejected' ? answer.reason : []))
+    throw [error, ...errors].find((one) => !isAbsence(codeOf(one))) ?? error
   }
 }
 
@@ -71,6 +77,10 @@ async function answerOf<T>(query: () => Promise<T>): Promise<Parsed<T>> {
   try {
     return { ok: true, value: await query() }
   } catch (error) {
-    return { ok: false, reason: (error as NodeJS.ErrnoException).code ?? String(error) }
+    return { ok: false, reason: codeOf(error) }
   }
+}
+
+function codeOf(error: unknown): string {
+  return (error as NodeJS.ErrnoException).code ?? String(error)
 }

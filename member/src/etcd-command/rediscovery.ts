@@ -18,6 +18,8 @@ export interface StartContext {
 
 /** A founder that still waits after this many queries says why. */
 const QUIET_QUERIES = 3
+const WAITING =
+  'waiting until all of these members run with the same SRV records: start them, or remove their records'
 
 /** Resolves once the member has data, has failed or is to stop. Without DNS it resolves at once. */
 export async function startFollowingDns<Member extends Running>(
@@ -60,7 +62,7 @@ async function changedConfig(
     if (error !== '' && error !== lastError) log.warn({ error }, 'keeping the earlier SRV records')
     lastError = error
     if (count === QUIET_QUERIES) {
-      log.warn({ members }, 'waiting until a majority runs and all that run have these SRV records')
+      log.warn({ members }, WAITING)
     }
   }
   return undefined

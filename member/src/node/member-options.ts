@@ -24,6 +24,8 @@ export interface MemberOptions {
    * Absent where nobody ever loses a disk, as in a benchmark: then nobody is asked.
    */
   readonly askFounder?: (founder: Founder) => Promise<KnownBy | undefined>
+  /** `initialMembers` comes from SRV records, so other founders may have had a shorter list. */
+  readonly isListFromDns?: boolean
   /** Whether the founders of a new cluster campaign as soon as they meet, and not after an election timeout. */
   readonly electsAtOnce?: boolean
   /** Whether a leader sends heartbeats as soon as a peer has connected, which then need not wait to learn who leads. */

@@ -37,7 +37,8 @@ export function tellDifference(
 }
 
 /** Founders from DNS are listed as `srv-PORT-HOST`. */
-const SAME_RECORDS = 'correct DNS, so that both get the same SRV records'
+const SAME_RECORDS =
+  'correct DNS, so that both get the same SRV records; if one of them serves already, add the other with "etcdctl member add" and start it with --initial-cluster-state=existing'
 const SAME_CLUSTER = 'give both the same -initial-cluster'
 const JOIN =
   'give both the same -initial-cluster; one that joins a cluster later is added first (raftbase member add) and started with -initial-cluster-state existing'

@@ -10,7 +10,7 @@ import type { TimerHandle } from '../../../../lib/clock.ts'
 import type { MsgVote, PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { NodeMessage, TransportHandler } from '../../transport/transport.ts'
-import { type Founder, judgeFounding, type KnownBy, othersOf } from './founding.ts'
+import { type Founder, judgeFounding, type KnownBy, othersOf, type Verdict } from './founding.ts'
 import type { MemberOptions } from '../member-options.ts'
 import type { Ticker } from '../loop/ticker.ts'
 
@@ -194,8 +194,12 @@ export class FounderGate implements TransportHandler {
     } else if (asksAgain) await this.#ask(founder)
   }
 
+  get #verdict(): Verdict {
+    return judgeFounding(this.#others.length + 1, [...this.#answers.values()], this.#options.member)
+  }
+
   #judge(): void {
-    const verdict = judgeFounding(this.#others.length + 1, [...this.#answers.values()])
+    const verdict = this.#verdict
     if (verdict.type === 'forgot') return this.forget(verdict.knownBy)
     if (verdict.type === 'waits') return
     for (const timer of this.#timers) timer.cancel()
@@ -219,7 +223,7 @@ export class FounderGate implements TransportHandler {
     const { log, directory } = this.#options.member
     const state = directory.isRestored ? 'begins with a restored snapshot' : 'is blank'
     const answers = [...this.#answers.values()]
-    const verdict = judgeFounding(this.#others.length + 1, answers)
+    const verdict = this.#verdict
     const needed = verdict.type === 'waits' ? verdict.needed : 0
     const missing = this.#others.filter(({ id }) => !this.#answers.has(id))
     log.warn(

@@ -32,14 +32,22 @@ export type Verdict =
  * that have one must answer that one of them was in that majority, wherever the rest is: one without a log may have forgotten as
  * much. While nobody has one, a majority that counts this member makes the cluster: nobody could tell it from one that has lost
  * every log within reach.
+ *
+ * A list from DNS needs the answers of all founders to begin a cluster. A silent one may have seen
+ * fewer records, and may have begun a cluster with those.
  */
-export function judgeFounding(founderCount: number, answers: readonly KnownBy[]): Verdict {
+export function judgeFounding(
+  founderCount: number,
+  answers: readonly KnownBy[],
+  { isListFromDns = false }: { readonly isListFromDns?: boolean } = {},
+): Verdict {
   const known = answers.find(({ takenPart }) => takenPart)
   if (known !== undefined) return { type: 'forgot', knownBy: known.name }
   const majority = Math.floor(founderCount / 2) + 1
   const used = answers.filter(({ isBlank }) => isBlank !== true)
   const isNew = used.length === 0
-  const needed = isNew ? majority - 1 : founderCount - majority + 1
+  const neededToBegin = isListFromDns ? founderCount : majority
+  const needed = isNew ? neededToBegin - 1 : founderCount - majority + 1
   const { length } = isNew ? answers : used
   return length >= needed ? { type: 'takesPart' } : { type: 'waits', needed }
 }
