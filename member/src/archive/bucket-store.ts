@@ -101,7 +101,9 @@ export class BucketStore implements ArchiveStore {
       return this.#writeAndProbe(object, body)
     }
     try {
-      await object.put(body, this.#probed)
+      const probed = this.#probed
+      const isConditional = await object.put(body, probed)
+      if (probed.isConditional && !isConditional) this.#remember({ ...probed, isConditional })
     } catch (error) {
       if (isRefusal(error) || isFailure(error, 'ENCRYPTION_UNAVAILABLE')) this.#probed = undefined
       throw error
@@ -109,7 +111,7 @@ export class BucketStore implements ArchiveStore {
   }
 
   async #writeAndProbe(object: S3Object, body: Buffer): Promise<void> {
-    const { server, context } = this.#client
+    const { context } = this.#client
     const { cipher, isGuess } = await object.upload([body])
     if (isGuess === true) return
     let isConditional = false
@@ -124,6 +126,11 @@ export class BucketStore implements ArchiveStore {
         return
       }
     }
+    this.#remember({ cipher, isConditional })
+  }
+
+  #remember({ cipher, isConditional }: PutOptions): void {
+    const { server, context } = this.#client
     if (!isConditional && this.#probed?.isConditional !== false) {
       context.warn(`${server} has no conditional writes: each name is checked before it is written`)
     }
@@ -137,10 +144,11 @@ export class BucketStore implements ArchiveStore {
       const input = { Bucket: this.#bucket, Prefix, Delimiter: '/', ContinuationToken: token }
       const page = await this.#ask((s3, options) => s3.listObjectsV2(input, options))
       for (const folder of page.CommonPrefixes ?? []) folders.add(folder.Prefix!)
-      for (const { Key = '', Size = 0 } of page.Contents ?? []) {
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
         // A slice of the key would keep the text of its whole page in memory.
         const name = Buffer.from(Key.slice(this.#root.length)).toString()
-        if (/^[^/]+\/[^/]+$/.test(name)) files.push({ name, sizeBytes: Size })
+        if (!/^[^/]+\/[^/]+$/.test(name)) continue
+        files.push({ name, sizeBytes: Size, modifiedMs: LastModified?.getTime() })
       }
       if (page.IsTruncated === false) return { folders, files }
       if ([undefined, '', token].includes(page.NextContinuationToken)) {

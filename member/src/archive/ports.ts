@@ -9,6 +9,8 @@ export interface ListedFile {
   /** `FOLDER/FILE`, below the archive's location. */
   readonly name: string
   readonly sizeBytes: number
+  /** When the file was written, by the storage's clock, if the storage says so. */
+  readonly modifiedMs?: number | undefined
 }
 
 /** A directory, or a prefix in a bucket. */
@@ -22,7 +24,8 @@ export interface ArchiveStore {
   /**
    * Resolves with the size once the file is durable. It is whole or absent, and never replaces
    * another (BACKUP_EXISTS, which also means that the other is durable). What `chunks` throws is
-   * passed on.
+   * passed on. A store that sees that the folder of its last write is gone throws BACKUP_NOT_FOUND
+   * once.
    */
   write(name: string, chunks: Chunks): Promise<number>
   /** Succeeds for files that are gone already. */

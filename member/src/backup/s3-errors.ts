@@ -2,7 +2,7 @@
 // so both count. Pure.
 
 import type { BackupFailureCode } from '../../../lib/backup-result.ts'
-import { BackupFailure, connectionFailure, exists, notFound, PROXY_LOGIN } from './failure.ts'
+import { BackupFailure, connectionFailure, notFound, PROXY_LOGIN } from './failure.ts'
 
 /** Ceph, MinIO and others each have a code of their own for it. */
 const FULL = /quota|storagefull|nospace|insufficient(storage|capacity)/i
@@ -65,7 +65,6 @@ export function s3Failure(
   const status = statusOf(cause)
   if (status === undefined) return connectionFailure(cause, server, proxies)
   if (name === 'NoSuchKey') return notFound(location)
-  if (status === 412) return exists(location)
   const [code, cure] = judge(cause as Error, status)
   const detail = `${server} answers HTTP ${status} for ${location}: ${name}: ${message.split('\n')[0]}`
   return new BackupFailure(code, detail, { cure, cause })
@@ -110,6 +109,11 @@ export function refusesCondition(error: unknown): boolean {
   if (statusIn(error) !== 400) return statusIn(error) === 501
   const { name } = (error as BackupFailure).cause as Error
   return /NotImplemented|NotSupported|Unsupported|^Invalid(Argument|Request|Header)/.test(name)
+}
+
+/** HTTP 412 proves nothing about the object: some servers answer every condition with it. */
+export function failsCondition(error: unknown): boolean {
+  return statusIn(error) === 412
 }
 
 export function unencrypted(detail: string): BackupFailure {

@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { type BackupFailure, exists, failureOf, isFailure } from './failure.ts'
 import type { AskOptions, Cipher, S3Client, S3Request } from './s3-client.ts'
-import { isRefusal, refusesCondition, statusIn, unencrypted } from './s3-errors.ts'
+import { failsCondition, isRefusal, refusesCondition, statusIn, unencrypted } from './s3-errors.ts'
 import { arriving, type Content, type Mark, type Stored } from './storage.ts'
 
 /** S3 takes 10,000 parts: 78 GiB. */
@@ -131,8 +131,11 @@ export class S3Object {
     }
   }
 
-  /** Writes the object in one request. Without the condition, only a check protects another. */
-  async put(Body: Buffer, { cipher, isConditional }: PutOptions): Promise<void> {
+  /**
+   * Writes the object in one request. Without the condition, only a check protects another object.
+   * Resolves with whether the write was conditional: a server may fail the condition on a free key.
+   */
+  async put(Body: Buffer, { cipher, isConditional }: PutOptions): Promise<boolean> {
     if (!isConditional) await this.#mustBeFree()
     const input = {
       ...this.#describe(cipher),
@@ -140,18 +143,30 @@ export class S3Object {
       ContentMD5: md5Of(Body),
       IfNoneMatch: isConditional ? '*' : undefined,
     }
-    const answer = await this.#ask((s3, options) => s3.putObject(input, options))
-    this.#checkEncryption(answer.ServerSideEncryption)
+    try {
+      const answer = await this.#ask((s3, options) => s3.putObject(input, options))
+      this.#checkEncryption(answer.ServerSideEncryption)
+      return isConditional
+    } catch (error) {
+      if (!isConditional || !failsCondition(error)) throw error
+      return this.put(Body, { cipher, isConditional: false })
+    }
   }
 
+  /** Throws BACKUP_EXISTS if the object has another ETag than the given one. */
   async remove(etag?: string): Promise<void> {
     const remove = (IfMatch: string | undefined) =>
       this.#ask((s3, options) => s3.deleteObject({ ...this.#object, IfMatch }, options))
     try {
       await remove(etag)
     } catch (error) {
-      if (refusesCondition(error)) await remove(undefined)
-      else if (!isFailure(error, 'BACKUP_NOT_FOUND')) throw error
+      if (isFailure(error, 'BACKUP_NOT_FOUND')) return
+      if (etag !== undefined && failsCondition(error)) {
+        const stored = await this.inspect()
+        if (stored === undefined) return
+        if (stored.etag !== etag) throw exists(this.location)
+      } else if (!refusesCondition(error)) throw error
+      await remove(undefined)
     }
   }
 
@@ -248,7 +263,8 @@ export class S3Object {
     try {
       await complete('*')
     } catch (error) {
-      if (!refusesCondition(error)) throw error
+      if (failsCondition(error)) await this.#mustBeFree()
+      else if (!refusesCondition(error)) throw error
       this.#client.context.warn(
         `${this.#client.server} has no conditional writes: the key was free a moment ago`,
       )

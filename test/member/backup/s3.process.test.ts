@@ -302,6 +302,19 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect((await inBucket()).sha256).toBe(sha256Of(Buffer.from('theirs')))
   })
 
+  test('is stored and deleted where every condition fails with 412', async () => {
+    const flag = await proxy((passing) => {
+      const { headers } = passing.asked
+      if ('if-none-match' in headers || 'if-match' in headers)
+        passing.refuse(412, 'PreconditionFailed')
+      else passing.pass()
+    })
+    await take(small, flag)
+    expect(await inBucket()).toEqual({ sha256: small.sha256, uploads: 0 })
+    await run('delete', `--id=${ID}`, flag)
+    expect(await inBucket()).toEqual(NOTHING)
+  })
+
   test('is reported by a second run with the same id, and after a lost answer', async () => {
     let count = 0
     const flag = await proxy((passing) => {

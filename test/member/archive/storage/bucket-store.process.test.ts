@@ -150,6 +150,27 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
     },
   )
 
+  test('files are stored, and none is replaced, where every condition fails with 412', async () => {
+    const { endpoint, requests } = await proxy(
+      ({ headers }, answer) => 'if-none-match' in headers && reply(answer, 412),
+    )
+    const { store, warnings } = await open({ endpoint })
+    for (const name of ['t/a', 't/b']) expect(await store.write(name, SMALL)).toBe(5)
+    requests.length = 0
+    await store.write('t/c', SMALL)
+    expect(requests.filter(({ method }) => method === 'PUT')).toHaveLength(1)
+    expect(await failureCode(store.write('t/b', [Buffer.of(1)]))).toBe('BACKUP_EXISTS')
+    expect((await store.list('')).map(({ sizeBytes }) => sizeBytes)).toEqual([5, 5, 5])
+    expect(warnings.at(-1)).toContain('has no conditional writes')
+  })
+
+  test('a 412 for a write without a condition does not mean that the file exists', async () => {
+    const { store } = await open(
+      await proxy(({ method }, answer) => method === 'PUT' && reply(answer, 412)),
+    )
+    expect(await failureCode(store.write('t/a', SMALL))).toBe('STORAGE_FAILED')
+  })
+
   test("a failed probe for the bucket's default encryption is not remembered", async () => {
     let isBroken = true
     const { endpoint, requests } = await proxy(({ url }, answer) => {
