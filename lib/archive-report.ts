@@ -21,13 +21,17 @@ export interface ArchiveReport {
   readonly window?: ArchiveSpan
   /** The oldest point of the timeline that can be restored. */
   readonly earliest?: ArchivePoint
-  /** How many spans behind `earliest` cannot be restored. A gap counts until retention passes it. */
+  /** How many spans cannot be restored. A gap counts until retention passes it. */
   readonly gapCount: number
   readonly lastGap?: ArchiveSpan
+  /** How many files have disappeared from the storage since the start. 0.3.0 does not report it. */
+  readonly lostFileCount?: number
   /** Whether a base is missing, so that the log which is being archived cannot be restored yet. */
   readonly needsBase: boolean
   /** The time since the archive last had the whole log, or since the start. It uses no wall clock. */
   readonly lagSeconds: number
+  /** A change may wait this long for its upload, and adds to the lag. 0.3.0 does not report it. */
+  readonly intervalSeconds?: number
   /** The cluster's time minus the archiver's. */
   readonly clockSkewSeconds: number
   readonly sizeBytes: number

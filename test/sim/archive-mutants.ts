@@ -44,8 +44,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'archive-drops-batch',
     what: 'the archiver drops a batch whose upload has failed',
     file: 'member/src/archive/log-follower.ts',
-    from: '{ entries, end: read })',
-    to: '{ entries, end: read }).catch(() => undefined)',
+    from: '{ entries, end: read }, idleUntil)',
+    to: '{ entries, end: read }, idleUntil).catch(() => undefined)',
   },
   {
     ...ARCHIVED,

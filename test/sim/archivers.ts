@@ -61,6 +61,7 @@ export class Archivers {
       retentionMs: pick(prng, [15_000, 40_000]),
       baseIntervalMs: pick(prng, [8000, 20_000]),
       intervalMs: pick(prng, [250, 1000]),
+      idleMs: 10_000,
       baseLogBytes: 128 * 1024,
       batchBytes: pick(prng, [4, 64]) * 1024,
       mergedFiles: pick(prng, [3, 8]),

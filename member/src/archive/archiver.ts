@@ -7,9 +7,9 @@ import type { Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'
 import { checkFile } from './base-file.ts'
-import { sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
+import { isBase, sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
 import { type FollowerOptions, LogFollower } from './log-follower.ts'
-import { findExpired, isBaseDue } from './policy.ts'
+import { findExpired, isBaseDue, listingPauseMs } from './policy.ts'
 import type { BaseOffer } from './ports.ts'
 import type { TimelineWriter } from './timeline-writer.ts'
 
@@ -20,8 +20,8 @@ const POLL_MS = 250
 const RETRY_MS_MAX: Readonly<Record<Task, number>> = { log: 1000, base: 30_000, cleanup: 30_000 }
 /** A base that is uploaded waits this long for the log to reach it. */
 const BASE_WAIT_MS = 20_000
-/** The storage is listed at every so many cleanups. */
-const CLEANUPS_PER_LISTING = 5
+/** Leftovers are looked for at every so many cleanups, because that costs a request. */
+const CLEANUPS_PER_SWEEP = 60
 const SKEW_MS_MAX = 2000
 
 export interface ArchiverOptions extends FollowerOptions {
@@ -40,6 +40,10 @@ export class Archiver {
   #checkedBase: string | undefined
   #cleanedAtMs = -Infinity
   #cleanupCount = 0
+  #listedAtMs = -Infinity
+  #lostFileCount = 0
+  /** The beginnings of the gaps from lost files that have been logged. */
+  #loggedLosses: readonly number[] = []
   #isSkewed = false
 
   constructor(options: ArchiverOptions) {
@@ -69,6 +73,7 @@ export class Archiver {
   report(): ArchiveReport {
     const { writer, seen, completeAtMs } = this.#follower
     const { windows, gaps, needsBase, files } = writer?.timeline ?? timelineOf('', [])
+    const { intervalMs, idleMs } = this.#options.policy
     const [first, last, gap] = [windows[0], windows.at(-1), gaps.at(-1)]
     return {
       ...defined({
@@ -79,8 +84,10 @@ export class Archiver {
         lastGap: gap && toSpan(gap),
       }),
       gapCount: gaps.length,
+      lostFileCount: this.#lostFileCount,
       needsBase: needsBase || writer?.isSuspect === true,
       lagSeconds: Math.round(this.#options.clock.monotonicMs() - completeAtMs) / 1000,
+      intervalSeconds: Math.min(intervalMs, idleMs) / 1000,
       clockSkewSeconds: Math.round(seen?.skewMs ?? 0) / 1000,
       sizeBytes: sizeOf(files),
       failures: TASKS.flatMap((task) => {
@@ -177,7 +184,7 @@ export class Archiver {
       yield chunk
     }
     const deadlineMs = clock.monotonicMs() + BASE_WAIT_MS
-    while (follower.completeAtMs <= capturedAtMs && clock.monotonicMs() < deadlineMs) {
+    while (follower.headStoredAtMs <= capturedAtMs && clock.monotonicMs() < deadlineMs) {
       this.#stopping.signal.throwIfAborted()
       follower.hurry()
       await this.#sleep(POLL_MS / 5)
@@ -189,29 +196,58 @@ export class Archiver {
   }
 
   async #cleanUp(): Promise<number> {
-    const { clock, policy, store } = this.#options
+    const { clock, policy } = this.#options
     const { writer } = this.#follower
     if (writer === undefined) return POLL_MS
-    await writer.maybeMerge()
-    if (clock.monotonicMs() - this.#cleanedAtMs < Math.min(policy.cleanupMs, policy.retentionMs)) {
-      return POLL_MS
-    }
-    if (this.#cleanupCount++ % CLEANUPS_PER_LISTING === 0) {
+    const sinceListingMs = clock.monotonicMs() - this.#listedAtMs
+    if (writer.needsListing || sinceListingMs >= listingPauseMs(writer.fileCount, policy)) {
       await this.#relist(writer)
-      await store.removeLeftovers(writer.name)
     }
-    await writer.removeSuperseded()
-    await this.#expire(writer)
-    this.#cleanedAtMs = clock.monotonicMs()
+    try {
+      await writer.storeLossRecords()
+      await writer.maybeMerge()
+    } finally {
+      // A full storage refuses those writes until files are removed.
+      await this.#maybeRemoveFiles(writer)
+    }
     return POLL_MS
   }
 
+  async #maybeRemoveFiles(writer: TimelineWriter): Promise<void> {
+    const { clock, policy, store } = this.#options
+    const pauseMs = Math.min(policy.cleanupMs, policy.retentionMs)
+    if (clock.monotonicMs() - this.#cleanedAtMs < pauseMs) return
+    if (this.#cleanupCount++ % CLEANUPS_PER_SWEEP === 0) await store.removeLeftovers(writer.name)
+    await writer.removeSuperseded()
+    await this.#expire(writer)
+    this.#cleanedAtMs = clock.monotonicMs()
+  }
+
   async #relist(writer: TimelineWriter): Promise<void> {
-    await writer.relist()
+    const { clock, policy, log, store } = this.#options
+    // The clock of a second archiver, which also removes expired files, may be a little ahead.
+    const lost = await writer.relist(
+      () => Math.max(...this.#clocksMs()) + SKEW_MS_MAX - policy.retentionMs,
+    )
+    this.#listedAtMs = clock.monotonicMs()
+    if (lost.length > 0) {
+      this.#lostFileCount += lost.length
+      const facts = {
+        location: store.location,
+        fileCount: lost.length,
+        baseCount: lost.filter(isBase).length,
+        first: lost[0]!.name,
+        last: lost.at(-1)!.name,
+        cure: "check the volume's mount, cleanup jobs and the bucket's lifecycle rules",
+      }
+      log.error(facts, 'files have disappeared from the archive, taking a new base')
+    }
     const { gaps, files } = writer.timeline
-    const loss = gaps.findLast(({ isLoss }) => isLoss)
-    if (loss !== undefined)
-      this.#options.log.error(toSpan(loss), 'gap in the archive: files are lost')
+    const losses = gaps.filter(({ isLoss }) => isLoss)
+    for (const loss of losses.filter(({ from }) => !this.#loggedLosses.includes(from.timeMs))) {
+      log.error(toSpan(loss), 'gap in the archive: files are lost')
+    }
+    this.#loggedLosses = losses.map(({ from }) => from.timeMs)
     for (const name of this.#unreadable.keys()) {
       if (!files.some((file) => file.name === name)) this.#unreadable.delete(name)
     }
@@ -219,11 +255,12 @@ export class Archiver {
 
   /** Older files go only after the base that replaces them has been read back. */
   async #expire(writer: TimelineWriter): Promise<void> {
-    const { clock, policy, log } = this.#options
-    const clocksMs = [clock.wallMs(), this.#follower.seen!.head.timeMs]
-    const found = findExpired(writer.timeline, { ...policy, clocksMs })
+    const { policy, log } = this.#options
+    const found = findExpired(writer.timeline, { ...policy, clocksMs: this.#clocksMs() })
     if (found === undefined || this.#unreadable.has(found.kept.name)) return
     const { kept, expired } = found
+    await writer.removeLossRecords(kept)
+    if (expired.length === 0) return
     try {
       if (this.#checkedBase !== kept.name) {
         await checkFile(this.#options, kept, () => this.#stopping.signal.throwIfAborted())
@@ -237,6 +274,10 @@ export class Archiver {
     this.#checkedBase = kept.name
     await writer.remove(expired)
     log.info({ fileCount: expired.length, ...toPoint(kept) }, 'files before this point expired')
+  }
+
+  #clocksMs(): readonly number[] {
+    return [this.#options.clock.wallMs(), this.#follower.seen!.head.timeMs]
   }
 
   /** Ends early when the archiver stops. */

@@ -5,6 +5,7 @@
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.log      the entries behind AFTER, up to INDEX
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.merged   the same, made of several .log files
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.gap      the log begins again here, after entries were lost
+//   TIMELINE/INDEX-tTIME-rREVISION.lost           this point was restorable until files disappeared
 //
 // Files may overlap, since they all hold the same committed log.
 
@@ -27,6 +28,11 @@ export type BaseFile = Base & ListedFile
 export type LogFile = Log & ListedFile
 export type ArchiveFile = BaseFile | LogFile
 
+/** A record shows a loss that the remaining files cannot show, such as that of the first base. */
+export interface LossRecord extends Position {
+  readonly name: string
+}
+
 export interface Span {
   readonly from: Position
   readonly to: Position
@@ -48,7 +54,9 @@ export interface Timeline {
   /** In the order of the log. */
   readonly files: readonly ArchiveFile[]
   readonly windows: readonly Window[]
+  /** A gap precedes the first window only if the files at the beginning were lost. */
   readonly gaps: readonly Gap[]
+  readonly lossRecords: readonly LossRecord[]
   /** Whether the end of the log has no base to be applied to. */
   readonly needsBase: boolean
 }
@@ -63,10 +71,24 @@ interface Run {
 const NAME =
   /^([\da-f]{16}-[1-9]\d{0,8})\/(\d{16})-t(\d{1,15})-r(\d{1,16})-(?:([\da-f]{16})\.base|(\d{1,16})\.(log|merged|gap))$/
 
+const LOSS_NAME = /^([\da-f]{16}-[1-9]\d{0,8})\/(\d{16})-t(\d{1,15})-r(\d{1,16})\.lost$/
+
 export function nameOf(timeline: string, file: FileFacts): string {
-  const index = String(file.index).padStart(16, '0')
   const last = file.kind === 'base' ? file.clusterId : file.after
-  return `${timeline}/${index}-t${file.timeMs}-r${file.revision}-${last}.${file.kind}`
+  return `${stemOf(timeline, file)}-${last}.${file.kind}`
+}
+
+export function lossRecordOf(timeline: string, { index, timeMs, revision }: Position): LossRecord {
+  const position = { index, timeMs, revision }
+  return { ...position, name: `${stemOf(timeline, position)}.lost` }
+}
+
+export function lossRecordsIn(timeline: string, listed: readonly ListedFile[]): LossRecord[] {
+  return listed.flatMap(({ name }) => {
+    const [, folder, index, timeMs, revision] = LOSS_NAME.exec(name) ?? []
+    if (folder !== timeline) return []
+    return [{ name, index: Number(index), timeMs: Number(timeMs), revision: Number(revision) }]
+  })
 }
 
 /** A cluster gets a further branch when all its members return to an earlier state of their disks. */
@@ -75,10 +97,10 @@ export function branchOf(timeline: string): number {
 }
 
 /** Returns the timelines, the oldest first. Files with other names are not the archive's. */
-export function timelinesOf(listed: Iterable<ListedFile>): Timeline[] {
+export function timelinesOf(listed: readonly ListedFile[]): Timeline[] {
   const found = new Map<string, ArchiveFile[]>()
-  for (const { name, sizeBytes } of listed) {
-    const match = NAME.exec(name)
+  for (const file of listed) {
+    const match = NAME.exec(file.name)
     if (match === null) continue
     const [, timeline = '', index, timeMs, revision, clusterId, after, kind] = match
     const position = { index: Number(index), timeMs: Number(timeMs), revision: Number(revision) }
@@ -87,14 +109,19 @@ export function timelinesOf(listed: Iterable<ListedFile>): Timeline[] {
         ? { ...position, kind: kind as Log['kind'], after: Number(after) }
         : { ...position, kind: 'base', clusterId }
     if (!found.has(timeline)) found.set(timeline, [])
-    found.get(timeline)!.push({ ...facts, name, sizeBytes })
+    found.get(timeline)!.push({ ...facts, ...file })
   }
-  return Array.from(found, ([name, files]) => timelineOf(name, files)).toSorted(
-    (a, b) => a.files[0]!.timeMs - b.files[0]!.timeMs,
-  )
+  const records = listed.filter(({ name }) => name.endsWith('.lost'))
+  return Array.from(found, ([name, files]) =>
+    timelineOf(name, files, lossRecordsIn(name, records)),
+  ).toSorted((a, b) => a.files[0]!.timeMs - b.files[0]!.timeMs)
 }
 
-export function timelineOf(name: string, files: readonly ArchiveFile[]): Timeline {
+export function timelineOf(
+  name: string,
+  files: readonly ArchiveFile[],
+  records: readonly LossRecord[] = [],
+): Timeline {
   const windows: Window[] = []
   const gaps: Gap[] = []
   let open: Gap | undefined
@@ -115,7 +142,19 @@ export function timelineOf(name: string, files: readonly ArchiveFile[]): Timelin
   }
   if (open !== undefined) gaps.push(open)
   const needsBase = windows.length === 0 || open !== undefined
-  return { name, files: files.toSorted(inLogOrder), windows, gaps, needsBase }
+  const lossRecords = records.toSorted(inLogOrder)
+  const found = { name, files: files.toSorted(inLogOrder), windows, gaps, lossRecords, needsBase }
+  return { ...found, gaps: gapsWithLosses(found) }
+}
+
+export function isRestorable({ windows }: Timeline, position: Position): boolean {
+  return windows.some(
+    ({ from, to }) => inLogOrder(from, position) <= 0 && position.index <= to.index,
+  )
+}
+
+export function isWithin({ from, to }: Span, position: Position): boolean {
+  return inLogOrder(from, position) <= 0 && inLogOrder(position, to) <= 0
 }
 
 export function isBase(file: ArchiveFile): file is BaseFile {
@@ -140,6 +179,31 @@ export function toPoint({ revision, timeMs }: Position): ArchivePoint {
 
 export function toSpan({ from, to }: Span): ArchiveSpan {
   return { from: toPoint(from), to: toPoint(to) }
+}
+
+function stemOf(timeline: string, { index, timeMs, revision }: Position): string {
+  return `${timeline}/${String(index).padStart(16, '0')}-t${timeMs}-r${revision}`
+}
+
+/** Adds what the loss records show to the gaps. A record has no effect once its files are back. */
+function gapsWithLosses(timeline: Timeline): readonly Gap[] {
+  const { files, windows, gaps, lossRecords, needsBase } = timeline
+  const lost = lossRecords.filter((record) => !isRestorable(timeline, record))
+  const [first, last] = [lost[0], lost.at(-1)]
+  if (first === undefined || last === undefined) return gaps
+  const end = [last, ...files.slice(-1)].toSorted(inLogOrder).at(-1)!
+  if (windows.length === 0) return [{ from: first, to: end, isLoss: true }]
+  const [{ from }, { to }] = [windows[0]!, windows.at(-1)!]
+  const all = gaps.map((gap) => ({
+    ...gap,
+    isLoss: gap.isLoss || lost.some((record) => isWithin(gap, record)),
+  }))
+  if (last.index > to.index) {
+    // The timeline already ends in a gap if it needs a base.
+    if (needsBase) all.pop()
+    all.push({ from: to, to: end, isLoss: true })
+  }
+  return inLogOrder(first, from) < 0 ? [{ from: first, to: from, isLoss: true }, ...all] : all
 }
 
 function runsOf(files: readonly ArchiveFile[]): Run[] {
@@ -171,6 +235,6 @@ function startOf(file: ArchiveFile): number {
   return isBase(file) ? file.index : file.after
 }
 
-function inLogOrder(a: Position, b: Position): number {
+export function inLogOrder(a: Position, b: Position): number {
   return a.index - b.index || a.timeMs - b.timeMs
 }

@@ -120,6 +120,7 @@ export class DirectoryStore implements ArchiveStore {
         if ((await statOf(folder)) === undefined) continue
         await this.#fs.flushDirectory(folder)
         const stays = ['ENOTEMPTY', 'EEXIST', 'EBUSY', 'EACCES', 'EPERM']
+        if (folder === this.#durableFolder) this.#durableFolder = undefined
         await tolerating([...GONE, ...stays], rmdir(folder))
       } catch (error) {
         throw this.#failure(error, folder, whyUnwritable)
@@ -150,7 +151,8 @@ export class DirectoryStore implements ArchiveStore {
     const files: ListedFile[] = []
     const add = async (name: string): Promise<void> => {
       const found = await tolerating(GONE, stat(join(this.location, name)))
-      if (found?.isFile() === true) files.push({ name, sizeBytes: found.size })
+      if (found?.isFile() !== true) return
+      files.push({ name, sizeBytes: found.size, modifiedMs: found.mtimeMs })
     }
     for (let start = 0; start < names.length; start += STAT_BATCH_SIZE) {
       this.#context.signal.throwIfAborted()
@@ -161,8 +163,14 @@ export class DirectoryStore implements ArchiveStore {
 
   async #makeFolder(folder: string): Promise<void> {
     try {
-      if ((await statOf(folder)) !== undefined && folder === this.#durableFolder) return
+      const isThere = (await statOf(folder)) !== undefined
+      const wasDurable = folder === this.#durableFolder
+      if (isThere && wasDurable) return
       this.#durableFolder = undefined
+      if (wasDurable) {
+        const cure = 'check that the volume is mounted, and that nothing else deletes files there'
+        throw new BackupFailure('BACKUP_NOT_FOUND', `${folder} has disappeared`, { cure })
+      }
       await this.#fs.makeDirectory(folder)
       this.#durableFolder = folder
     } catch (error) {

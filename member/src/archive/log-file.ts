@@ -1,4 +1,4 @@
-// The content of a log file: one batch for each upload, so merging files is concatenating them.
+// The content of a log file: consecutive batches, so merging files is concatenating them.
 // A batch is six varints (after, index, revision, time, whether it ends at the cluster's head, and
 // its checksum plus one or 0), and then its entries as the WAL encodes them, each behind its length.
 

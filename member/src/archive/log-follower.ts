@@ -7,7 +7,7 @@ import { requestIn } from '../apply/request.ts'
 import { isFailure } from '../backup/failure.ts'
 import { checksumOf, type LogHead, type LogPage } from '../node/log-page.ts'
 import type { Entry } from '../raft/types.ts'
-import { branchOf, isLog, type Timeline, timelinesOf, toPoint } from './catalog.ts'
+import { branchOf, isLog, type Timeline, timelineOf, timelinesOf, toPoint } from './catalog.ts'
 import { type BatchEnd, batchesOf, readLogContent } from './log-file.ts'
 import type { ArchiveSource } from './ports.ts'
 import { STEP_BACK_MS } from './restore-plan.ts'
@@ -17,8 +17,6 @@ import { TimelineWriter, type WriterOptions } from './timeline-writer.ts'
 const ENTRY_OVERHEAD_BYTES = 200
 /** A change waits for this share of the interval. The rest is left for the poll and the upload. */
 const WAIT_SHARE = 0.6
-/** An idle cluster gets an empty batch after this many intervals, to show that nothing changed. */
-const IDLE_INTERVALS = 3
 
 export interface FollowerOptions extends WriterOptions {
   readonly source: ArchiveSource
@@ -31,6 +29,8 @@ interface Following {
   stored: BatchEnd
   /** How far the log was read. `entries` lie between the two. */
   read: BatchEnd
+  /** The last head before `entries`, unless it is stored. No entry was committed by its time. */
+  idleUntil: BatchEnd | undefined
   /** The monotonic time at which the last page was asked for. */
   readAtMs: number
   /** The last timestamp among the entries that were read, in the cluster's time, or 0. */
@@ -42,8 +42,10 @@ interface Following {
 export class LogFollower {
   /** The last head that the cluster gave, with its difference from this machine's clock. */
   seen: { readonly head: LogHead; readonly skewMs: number } | undefined
-  /** When the archive last had the whole log. */
+  /** When the archive last had the whole log. In an idle cluster, that needs no new file. */
   completeAtMs: number
+  /** When the last head that reached the storage was read. */
+  headStoredAtMs = -Infinity
   /** When the cluster last proved to continue this timeline. */
   confirmedAtMs = -Infinity
   readonly #options: FollowerOptions
@@ -80,11 +82,18 @@ export class LogFollower {
       return true
     }
     this.confirmedAtMs = askedAtMs
+    if (page.head.timeMs < following.read.timeMs - STEP_BACK_MS) {
+      // A restore recognizes a repeated time by the names of the files on both sides of the step.
+      await this.#store(following)
+      this.hurry()
+    }
     take(following, page, askedAtMs)
-    const intervalMs = policy.intervalMs * (following.bytes > 0 ? WAIT_SHARE : IDLE_INTERVALS)
-    if (following.bytes >= policy.batchBytes / 4 || askedAtMs - this.#storedAtMs >= intervalMs) {
+    const changeMs = following.bytes > 0 ? policy.intervalMs * WAIT_SHARE : Infinity
+    const waitMs = Math.min(changeMs, policy.idleMs)
+    if (following.bytes >= policy.batchBytes / 4 || askedAtMs - this.#storedAtMs >= waitMs) {
       await this.#store(following)
     }
+    if (page.head.index === following.stored.index) this.completeAtMs = askedAtMs
     return page.entries.length > 0 && !following.read.isHead
   }
 
@@ -103,14 +112,17 @@ export class LogFollower {
   }
 
   async #store(following: Following): Promise<void> {
-    const { writer, entries, read, readAtMs } = following
+    const { writer, entries, read, readAtMs, idleUntil } = following
     if (read === following.stored) return
-    await writer.append('log', { entries, end: read })
+    await writer.append('log', { entries, end: read }, idleUntil)
     following.stored = read
+    following.idleUntil = undefined
     following.entries = []
     following.bytes = 0
     this.#storedAtMs = readAtMs
-    if (read.isHead) this.completeAtMs = readAtMs
+    if (!read.isHead) return
+    this.completeAtMs = readAtMs
+    this.headStoredAtMs = readAtMs
   }
 
   async #open(): Promise<Following> {
@@ -123,7 +135,7 @@ export class LogFollower {
 
   async #begin(page: LogPage, branch: number): Promise<Following> {
     const { lineage, clusterId } = page.head
-    const writer = new TimelineWriter(this.#options, { name: `${lineage}-${branch}`, files: [] })
+    const writer = new TimelineWriter(this.#options, timelineOf(`${lineage}-${branch}`, []))
     const end = { ...page.head, isHead: true, checksum: page.previousChecksum }
     await writer.append('log', { entries: [], end })
     this.#options.log.info(
@@ -135,7 +147,7 @@ export class LogFollower {
 
   /** Reading the last file also refuses a missing key, before anything is stored without it. */
   async #resume(timeline: Timeline): Promise<Following> {
-    const { log, clock } = this.#options
+    const { log, clock, policy } = this.#options
     const writer = new TimelineWriter(this.#options, timeline)
     const last = timeline.files.findLast(isLog)
     let end: BatchEnd = { ...(last ?? timeline.files.at(-1)!), isHead: false, checksum: undefined }
@@ -147,8 +159,14 @@ export class LogFollower {
       log.error({ detail: err.message }, 'the last file is damaged, taking a new base')
       writer.isSuspect = true
     }
-    // A restart does not reset the lag.
-    this.completeAtMs = clock.monotonicMs() - Math.max(0, this.seen!.head.timeMs - end.timeMs)
+    if (timeline.windows.length === 0) {
+      const facts = { timeline: timeline.name, ...toPoint(end) }
+      log.warn(facts, 'the timeline has no base, so nothing up to this point can be restored')
+    }
+    // A restart does not reset the lag, but the pause between an idle cluster's files is no lag.
+    const { head } = this.seen!
+    const lagMs = head.timeMs - end.timeMs - (head.index === end.index ? policy.idleMs : 0)
+    this.completeAtMs = clock.monotonicMs() - Math.max(0, lagMs)
     log.info({ timeline: timeline.name, ...toPoint(end) }, 'timeline resumed')
     return this.#follow(writer, end)
   }
@@ -177,6 +195,7 @@ export class LogFollower {
       writer,
       stored: end,
       read: end,
+      idleUntil: undefined,
       readAtMs: 0,
       stampMs: 0,
       entries: [],
@@ -206,6 +225,8 @@ function take(following: Following, page: LogPage, askedAtMs: number): void {
   const hasSteppedBack = stampMs < following.stampMs - STEP_BACK_MS
   const timeMs = hasSteppedBack ? stampMs : Math.max(stampMs, Math.min(read.timeMs, head.timeMs))
   following.stampMs = stampMs
+  const endsIdling = last !== undefined && following.entries.length === 0
+  if (endsIdling && read !== following.stored) following.idleUntil = read
   following.read =
     index === head.index
       ? { ...head, checksum, isHead: true }

@@ -7,19 +7,26 @@ const MIB = 1024 * 1024
 const ENTRY_COST_BYTES = 256
 /** A time this far ahead of every clock came from a wrong one. */
 const FUTURE_MS = 3_600_000
+const LISTED_FILES_PER_PAUSE = 20_000
+const LISTING_PAUSES_MAX = 5
 
 export interface ArchivePolicy {
   readonly retentionMs: number
   readonly baseIntervalMs: number
   /** The longest that a change waits for its upload. */
   readonly intervalMs: number
+  /**
+   * The longest pause between two files, whatever the interval. An idle cluster gets an empty file
+   * this often, which extends the window and shows that the timeline is in use.
+   */
+  readonly idleMs: number
   /** A base is also due once the log behind the last is this large, and twice as large as that. */
   readonly baseLogBytes: number
   /** The archiver stops reading while this much waits for the storage. */
   readonly batchBytes: number
   /** This many small files are merged into one. */
   readonly mergedFiles: number
-  /** Merged files stay this long for those who have listed them. Cleanup runs as often. */
+  /** Merged files stay this long for those who have listed them. Cleanup and listings run as often. */
   readonly cleanupMs: number
 }
 
@@ -27,6 +34,8 @@ export const DEFAULT_POLICY: ArchivePolicy = {
   retentionMs: 7 * 86_400_000,
   baseIntervalMs: 86_400_000,
   intervalMs: 1000,
+  // The extra second keeps an idle archive under one file a minute, merges and bases included.
+  idleMs: 61_000,
   baseLogBytes: 512 * MIB,
   batchBytes: 4 * MIB,
   mergedFiles: 256,
@@ -57,9 +66,14 @@ export function isBaseDue(
   return cost >= Math.max(policy.baseLogBytes, 2 * base.sizeBytes)
 }
 
+/** A listing costs a request for every 1,000 files, so a very long timeline is listed less often. */
+export function listingPauseMs(fileCount: number, { cleanupMs }: ArchivePolicy): number {
+  return cleanupMs * Math.min(LISTING_PAUSES_MAX, Math.max(1, fileCount / LISTED_FILES_PER_PAUSE))
+}
+
 /**
- * Returns the base that the oldest retained moment needs, and the files before it. `clocksMs` are
- * the cluster's time and the archiver's: a file expires only if it is old by both.
+ * Returns the base that the oldest retained moment needs, and the files before it if they include a
+ * base. `clocksMs` are the cluster's time and the archiver's: a file expires only if it is old by both.
  */
 export function findExpired(
   { files }: Timeline,
@@ -72,5 +86,5 @@ export function findExpired(
   const kept = old.filter(isBase).findLast(({ timeMs }) => timeMs <= cutoffMs)
   if (kept === undefined) return undefined
   const expired = old.slice(0, old.indexOf(kept))
-  return expired.some(isBase) ? { kept, expired } : undefined
+  return { kept, expired: expired.some(isBase) ? expired : [] }
 }

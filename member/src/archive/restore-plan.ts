@@ -10,6 +10,7 @@ import {
   type Timeline,
   type Window,
 } from './catalog.ts'
+import { DEFAULT_POLICY } from './policy.ts'
 
 /** Members' times differ a little. Only a larger step back repeats a time. */
 export const STEP_BACK_MS = 1000
@@ -44,7 +45,10 @@ export function planRestore(timelines: readonly Timeline[], wanted: RestorePoint
   const [plan] = plans
   if (plan === undefined) {
     const detail = `${showPoint(wanted)} cannot be restored: ${describeReach(timelines, point)}`
-    const cure = 'choose a point that "raftbase archive status" shows'
+    const wait = isJustAfterEnd(timelines, point)
+      ? ', or try again in a minute: that is how often an archiver extends the window of an idle cluster'
+      : ''
+    const cure = `choose a point that "raftbase archive status" shows${wait}`
     throw new BackupFailure('POINT_UNAVAILABLE', detail, { cure })
   }
   mustBeOne(
@@ -91,7 +95,16 @@ export function describeReach(timelines: readonly Timeline[], point: ExactPoint)
 /** This is the end of all files, so that a hole before it is an error and not an earlier state. */
 function endOf(timelines: readonly Timeline[]): ExactPoint {
   mustBeOne(timelines, { kind: 'latest' })
-  return { kind: 'index', index: timelines[0]?.files.at(-1)?.index ?? 0 }
+  const ends = [timelines[0]?.files.at(-1), timelines[0]?.lossRecords.at(-1)]
+  return { kind: 'index', index: Math.max(...ends.map((end) => end?.index ?? 0)) }
+}
+
+function isJustAfterEnd(timelines: readonly Timeline[], point: ExactPoint): boolean {
+  if (point.kind !== 'time') return false
+  return timelines.some(({ windows, needsBase }) => {
+    const afterMs = needsBase ? 0 : point.timeMs - windows.at(-1)!.to.timeMs
+    return afterMs > 0 && afterMs <= DEFAULT_POLICY.idleMs
+  })
 }
 
 function mustBeOne(timelines: readonly Timeline[], point: RestorePoint): void {

@@ -27,6 +27,10 @@ export async function serveStatus(
   for (const [name, help, read] of GAUGES) {
     registry.gaugeFrom({ name: `raftbase_archive_${name}`, help }, () => read(report()))
   }
+  registry.counterFrom(
+    { name: 'raftbase_archive_lost_files_total', help: 'Files that disappeared from the storage.' },
+    () => report().lostFileCount ?? 0,
+  )
   const server = answeringServer({
     answer: async ({ path }) => {
       if (path === '/status')

@@ -1,19 +1,25 @@
 // The archiver's own timeline: it writes, merges and removes files, and knows which ones exist.
 
+import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../lib/clock.ts'
-import { isFailure } from '../backup/failure.ts'
+import { BackupFailure, isFailure } from '../backup/failure.ts'
 import {
   type ArchiveFile,
   type FileFacts,
+  inLogOrder,
   isBase,
   isLog,
   type LogFile,
+  type LossRecord,
+  lossRecordsIn,
   nameOf,
+  type Position,
   type Timeline,
   timelineOf,
   timelinesOf,
 } from './catalog.ts'
-import { type Archive, type Batch, encodeBatch } from './log-file.ts'
+import { type Archive, type Batch, type BatchEnd, encodeBatch } from './log-file.ts'
+import { findLoss } from './losses.ts'
 import type { ArchivePolicy } from './policy.ts'
 import type { ArchiveStore, Chunks } from './ports.ts'
 import { STEP_BACK_MS } from './restore-plan.ts'
@@ -33,37 +39,55 @@ interface SmallFile {
   readonly content: Uint8Array
 }
 
+interface Merge {
+  readonly atMs: number
+  readonly name: string
+  readonly originals: readonly LogFile[]
+}
+
 export class TimelineWriter {
   readonly name: string
-  /** This is set when a file was found damaged, and cleared by the next base. */
+  /** This is set when a file was found damaged or lost, and cleared by the next base. */
   isSuspect = false
+  /** This is set when a write finds the folder gone, and cleared by the next listing. */
+  needsListing = false
   readonly #options: WriterOptions
   readonly #files: Map<string, ArchiveFile>
+  #lossRecords: readonly LossRecord[]
+  /** These records count already, but are not in the storage yet. */
+  #unstoredRecords: LossRecord[] = []
   #timeline: Timeline | undefined
   /** Consecutive files that are not merged yet. */
   #small: SmallFile[] = []
   /** One group at most waits to be merged. If merging is slower than that, files stay small. */
   #mergeable: readonly SmallFile[] = []
-  readonly #superseded: { readonly atMs: number; readonly files: readonly LogFile[] }[] = []
+  readonly #superseded: Merge[] = []
   /** This is false while the storage refuses to delete, when merging would only add files. */
   #canRemove = true
   #lastTimeMs: number
 
-  constructor(options: WriterOptions, { name, files }: Pick<Timeline, 'name' | 'files'>) {
+  constructor(options: WriterOptions, { name, files, lossRecords }: Timeline) {
     this.#options = options
     this.name = name
     this.#lastTimeMs = files.findLast(isLog)?.timeMs ?? 0
     this.#files = new Map(files.map((file) => [file.name, file]))
+    this.#lossRecords = lossRecords
+  }
+
+  get fileCount(): number {
+    return this.#files.size
   }
 
   get timeline(): Timeline {
-    this.#timeline ??= timelineOf(this.name, [...this.#files.values()])
+    this.#timeline ??= timelineOf(this.name, [...this.#files.values()], this.#lossRecords)
     return this.#timeline
   }
 
-  async append(kind: 'log' | 'gap', batch: Batch): Promise<void> {
+  /** `idleUntil` is the last head before the batch's entries, which is stored as an empty batch. */
+  async append(kind: 'log' | 'gap', batch: Batch, idleUntil?: BatchEnd): Promise<void> {
     const { index, revision, timeMs } = batch.end
-    const content = encodeBatch(batch)
+    const idle = idleUntil && encodeBatch({ entries: [], end: idleUntil })
+    const content = idle ? Buffer.concat([idle, encodeBatch(batch)]) : encodeBatch(batch)
     const facts = { kind, after: index - batch.entries.length, index, revision, timeMs }
     const file = { ...(await this.write(facts, [content])), ...facts }
     // The names must keep showing where the time stepped back.
@@ -79,14 +103,8 @@ export class TimelineWriter {
   }
 
   async write(facts: FileFacts, content: Chunks): Promise<ArchiveFile> {
-    const { store, keys } = this.#options
     const name = nameOf(this.name, facts)
-    const sizeBytes = await store.write(name, seal(content, { name, keys })).catch((error) => {
-      // The answer to an earlier attempt was lost. The next listing has the size.
-      if (isFailure(error, 'BACKUP_EXISTS')) return 0
-      throw error
-    })
-    const file = { ...facts, name, sizeBytes }
+    const file = { ...facts, name, sizeBytes: await this.#store(name, content) }
     this.#files.set(name, file)
     this.#timeline = undefined
     return file
@@ -97,18 +115,20 @@ export class TimelineWriter {
     this.#mergeable = []
     if (group.length === 0 || !this.#canRemove) return
     const files = group.map(({ file }) => file)
-    await this.write(
+    const { name } = await this.write(
       { ...files.at(-1)!, kind: 'merged', after: files[0]!.after },
       group.map(({ content }) => content),
     )
-    this.#superseded.push({ atMs: this.#options.clock.monotonicMs(), files })
+    this.#superseded.push({ atMs: this.#options.clock.monotonicMs(), name, originals: files })
   }
 
   async removeSuperseded(): Promise<void> {
     const { clock, policy } = this.#options
     while (clock.monotonicMs() - (this.#superseded[0]?.atMs ?? Infinity) >= policy.cleanupMs) {
+      const { name, originals } = this.#superseded[0]!
       this.#canRemove = false
-      await this.remove(this.#superseded[0]!.files)
+      // If the merged file was lost, the originals are the only copy.
+      if (this.#files.has(name)) await this.remove(originals)
       this.#canRemove = true
       this.#superseded.shift()
     }
@@ -120,13 +140,60 @@ export class TimelineWriter {
     this.#timeline = undefined
   }
 
-  /** Notices what others have added or deleted. It must not run beside `remove`. */
-  async relist(): Promise<void> {
-    const before = [...this.#files.keys()]
-    const [listed] = timelinesOf(await this.#options.store.list(`${this.name}/`))
-    for (const name of before) this.#files.delete(name)
-    for (const file of listed?.files ?? []) this.#files.set(file.name, file)
+  /**
+   * Notices what others have added or deleted, and resolves with the files that are lost (see
+   * `findLoss`). It must not run beside `remove` or the methods for loss records.
+   */
+  async relist(cutoffMs: () => number): Promise<readonly ArchiveFile[]> {
+    const before = this.timeline
+    const listed = await this.#options.store.list(`${this.name}/`)
+    this.needsListing = false
+    for (const { name } of before.files) this.#files.delete(name)
+    for (const file of timelinesOf(listed)[0]?.files ?? []) this.#files.set(file.name, file)
+    this.#setRecords([...lossRecordsIn(this.name, listed), ...this.#unstoredRecords])
+    const { files, records } = findLoss(before, this.timeline, cutoffMs())
+    if (files.length === 0) return files
+    this.isSuspect = true
+    this.#unstoredRecords.push(...records)
+    this.#setRecords([...this.#lossRecords, ...records])
+    return files
+  }
+
+  async storeLossRecords(): Promise<void> {
+    while (this.#unstoredRecords.length > 0) {
+      await this.#store(this.#unstoredRecords[0]!.name, [])
+      this.#unstoredRecords.shift()
+    }
+  }
+
+  async removeLossRecords(before: Position): Promise<void> {
+    const isKept = (record: LossRecord): boolean => inLogOrder(record, before) >= 0
+    const names = this.#lossRecords.filter((one) => !isKept(one)).map(({ name }) => name)
+    if (names.length === 0) return
+    await this.#options.store.remove(names)
+    this.#unstoredRecords = this.#unstoredRecords.filter(isKept)
+    this.#setRecords(this.#lossRecords.filter(isKept))
+  }
+
+  #setRecords(records: readonly LossRecord[]): void {
+    this.#lossRecords = records
     this.#timeline = undefined
+  }
+
+  /** Resolves with the size, once the file is known to be in the storage. */
+  async #store(name: string, content: Chunks): Promise<number> {
+    const { store, keys } = this.#options
+    try {
+      return await store.write(name, seal(content, { name, keys }))
+    } catch (error) {
+      this.needsListing ||= isFailure(error, 'BACKUP_NOT_FOUND')
+      if (!isFailure(error, 'BACKUP_EXISTS')) throw error
+    }
+    // The answer to an earlier attempt may have been lost, or a second archiver was faster.
+    const found = (await store.list(name)).find((file) => file.name === name)
+    if (found !== undefined) return found.sizeBytes
+    const detail = `${store.location} says that ${name} exists, but does not list it`
+    throw new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the storage' })
   }
 }
 

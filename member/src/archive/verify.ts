@@ -5,22 +5,26 @@ import type { StateMachine } from '../apply/state-machine.ts'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
 import { hashState } from '../node/state-check/state-hash.ts'
 import { checkFile } from './base-file.ts'
-import { showPosition, sizeOf, type Timeline, type Window } from './catalog.ts'
+import { type Gap, showPosition, sizeOf, type Timeline, type Window } from './catalog.ts'
 import { differs, Replay, type ReplayOptions } from './replay.ts'
 
-/** A gap that the archiver recorded is no failure. Files that the storage lost are one. */
+const SHOWN_MAX = 4
+
+/** A gap from an archiver that fell behind is no failure. Files that the storage lost are one. */
 export async function verifyTimeline(options: ReplayOptions, timeline: Timeline): Promise<void> {
   const { name, windows, gaps } = timeline
-  if (windows.length === 0) {
+  const losses = gaps.filter(({ isLoss }) => isLoss)
+  if (windows.length === 0 && losses.length === 0) {
     const cure = 'let the archiver take one, or delete a timeline that was abandoned'
     throw new BackupFailure('VERIFY_FAILED', `timeline ${name} has no base`, { cure })
   }
   const replay = new Replay(options, timeline)
   for (const window of windows) await verifyWindow(replay, window)
   if (replay.damage !== undefined) throw replay.damage
-  const loss = gaps.find(({ isLoss }) => isLoss)
-  if (loss !== undefined) {
-    const detail = `timeline ${name} lacks files before ${showPosition(loss.to)}; the last point that can be reached before them is ${showPosition(loss.from)}`
+  if (losses.length > 0) {
+    const spans = losses.slice(0, SHOWN_MAX).map((loss) => describeLoss(timeline, loss))
+    const more = losses.length > SHOWN_MAX ? `, and in ${losses.length - SHOWN_MAX} more gaps` : ''
+    const detail = `timeline ${name} lacks files ${spans.join(', and ')}${more}`
     const cure = 'put the files back, and check that nothing but the archiver deletes there'
     throw new BackupFailure('BACKUP_NOT_FOUND', detail, { cure })
   }
@@ -37,6 +41,14 @@ export async function verifyTimeline(options: ReplayOptions, timeline: Timeline)
       if (!isFailure(error, 'BACKUP_NOT_FOUND')) throw error
     }
   }
+}
+
+function describeLoss({ windows }: Timeline, { from, to }: Gap): string {
+  if (windows.some((window) => window.to === from)) {
+    return `before ${showPosition(to)}; the last point that can be reached before them is ${showPosition(from)}`
+  }
+  const rest = windows.length === 0 ? ' and has no base' : ''
+  return `from ${showPosition(from)} to ${showPosition(to)}${rest}`
 }
 
 async function verifyWindow(replay: Replay, { bases, to }: Window): Promise<void> {

@@ -31,7 +31,7 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'interval',
     aliases: [],
-    help: 'how long a change may wait for its upload',
+    help: 'how long a change may wait for its upload; it never waits much longer than a minute',
     fallback: '1s',
     accepted: 'a duration like 500ms or 1m, from 50ms',
   },
@@ -139,7 +139,8 @@ and writes nothing before every file that it needs is verified.`,
     ],
     example: 'raftbase archive delete ./archive --timeline 3f9c0d27a1b84e65-1',
     about: `Retention applies only to the timeline that is being written. Earlier ones stay until you
-delete them. The command refuses a timeline that was written to within the last minute.`,
+delete them. The command refuses a timeline that was written to within the last three minutes,
+or for longer if its last files came far apart.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./archive.ts')).runDelete(command, argv),
   },

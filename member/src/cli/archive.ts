@@ -1,10 +1,12 @@
 // `raftbase archive status`, `verify`, `restore` and `delete`.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { ArchiveSpan } from '../../../lib/archive-report.ts'
 import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { parsePointInTime } from '../../../lib/point-in-time.ts'
 import { isBase, sizeOf, type Timeline, toSpan } from '../archive/catalog.ts'
+import { remainingUseMs } from '../archive/in-use.ts'
 import { listTimelines } from '../archive/listing.ts'
 import type { ReplayOptions } from '../archive/replay.ts'
 import type { RestorePoint } from '../archive/restore-plan.ts'
@@ -20,15 +22,13 @@ import { describeStart, readRestoreTarget } from './restore.ts'
 import { type Context, runStorageCommand } from './storage-command.ts'
 import { renderPairs, renderTable } from './table.ts'
 
-/** A timeline with a newer file than this probably has an archiver. */
-const IN_USE_MS = 60_000
 const HEADINGS = ['TIMELINE', 'CLUSTER', 'FROM', 'TO', 'REVISIONS', 'STATE']
 
 interface TimelineStatus {
   readonly timeline: string
   readonly clusterId: string | undefined
   readonly windows: readonly ArchiveSpan[]
-  /** Each follows the window at the same position. */
+  /** Each follows a window, except for a first one whose files were lost from the beginning. */
   readonly gaps: readonly (ArchiveSpan & { readonly cause: 'files missing' | 'fell behind' })[]
   readonly baseCount: number
   readonly fileCount: number
@@ -72,13 +72,16 @@ export function runDelete(command: Command, argv: readonly string[]): Promise<nu
     return {
       perform: async (context) => {
         const { store, timeline } = await open(context)
-        const { name, files } = (await listTimelines(store, timeline))[0]!
-        if (Math.abs(systemClock.wallMs() - files.at(-1)!.timeMs) < IN_USE_MS) {
-          const cure = 'stop its archiver, and wait for a minute'
+        const found = (await listTimelines(store, timeline))[0]!
+        const { name, files, lossRecords } = found
+        const waitSeconds = Math.ceil(remainingUseMs(found, systemClock.wallMs()) / 1000)
+        if (waitSeconds > 0) {
+          const cure = `if you mean this timeline, stop its archiver; it can be deleted if it gets no new file for another ${waitSeconds} s`
           throw new BackupFailure('CONFIG_INVALID', `timeline ${name} is being written`, { cure })
         }
         context.progress.begin('deleting')
         await store.removeLeftovers(name)
+        await store.remove(lossRecords.map((record) => record.name))
         await removeFiles(store, files)
         return { result: 'deleted', timeline: name }
       },
@@ -148,14 +151,17 @@ function statusOf({ name, windows, gaps, files }: Timeline): TimelineStatus {
 
 function describeStatus({ result, timelines }: ArchiveStatus): string {
   const rows = timelines.flatMap(({ timeline, clusterId = '-', windows, gaps }) => {
-    if (windows.length === 0) return [[timeline, clusterId, '-', '-', '-', 'no base']]
     const row = ({ from, to }: ArchiveSpan, state: string): string[] => {
       return [timeline, clusterId, from.time, to.time, `${from.revision}-${to.revision}`, state]
     }
-    return windows.flatMap((window, i) => [
+    const gapRows = gaps.map((gap) => row(gap, `GAP: ${gap.cause}`))
+    if (windows.length === 0) return [...gapRows, [timeline, clusterId, '-', '-', '-', 'no base']]
+    const leading = gapRows.splice(0, isDeepStrictEqual(gaps[0]?.from, windows[0]!.to) ? 0 : 1)
+    const following = windows.flatMap((window, i) => [
       row(window, result === 'listed' ? 'restorable' : result),
-      ...gaps.slice(i, i + 1).map((gap) => row(gap, `GAP: ${gap.cause}`)),
+      ...gapRows.slice(i, i + 1),
     ])
+    return [...leading, ...following]
   })
   return renderTable(HEADINGS, rows)
 }

@@ -1,7 +1,7 @@
 // The commands of `raftbase archive` on a directory, with real members, users and encryption.
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -163,6 +163,31 @@ async function expectRefusals(
   expect(await restore(archive, latest)).toMatch(damaged)
   expect(endOf(await archive.command('verify'))).toMatch(damaged)
 }
+
+test('status and verify name what was lost from an emptied directory, and delete leaves nothing', async () => {
+  const archive = new TestArchive(join(await newDirectory(), 'archive'))
+  const cluster = await ProcessCluster.create(1)
+  onTestFinished(() => cluster.destroy())
+  cluster.startAll()
+  const member = await cluster.agreedLeader()
+  const write = () => askGateway(member, 'kv/put', { body: { key: btoa('a') } })
+  const archiver = await archive.follow(cluster)
+  const { timeline } = await archiver.reaches(1)
+  await write()
+  await archiver.reaches(2)
+  rmSync(archive.location, { recursive: true })
+  await write()
+  await archiver.reports('a gap and a new base', (one) => one.gapCount === 1 && !one.needsBase)
+  const metrics = await (await fetch(`http://${archiver.address}/metrics`)).text()
+  expect(metrics).toMatch(/^raftbase_archive_lost_files_total [1-9]/m)
+  expect(await archiver.kill('SIGTERM')).toBe(0)
+
+  const { stdout } = await archive.command('status')
+  expect(stdout).toMatch(/^TIMELINE.*\n.* 1-3 +GAP: files missing\n.* 3-3 +restorable\n$/)
+  expect(endOf(await archive.command('verify'))).toMatch(/^3 .*from revision 1 .* to revision 3 /)
+  await archive.command('delete', [`--timeline=${timeline}`], AN_HOUR_LATER)
+  expect(readdirSync(archive.location)).toEqual([])
+})
 
 test('a malformed command line names each bad flag, and creates nothing', async () => {
   const archive = new TestArchive(join(await newDirectory(), 'archive'))

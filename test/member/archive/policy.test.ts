@@ -55,7 +55,7 @@ test('the files before a damaged base stay until a later base replaces it', asyn
 })
 
 test('a wrong time in one file of an idle cluster does not make bases due for ever', async () => {
-  const rig = await ArchiveRig.started()
+  const rig = await ArchiveRig.started({ idleMs: 1500 })
   rig.cluster.clockOffsetMs = YEAR_MS
   await rig.world.run(10_000, () => rig.timeline.files.at(-1)!.timeMs >= rig.cluster.timeMs - 1)
   rig.cluster.clockOffsetMs = 0

@@ -1,6 +1,6 @@
 // An archive in a directory, and the locations that name an archive.
 
-import { readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open as openFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -31,6 +31,14 @@ test('files and folders are private, and folders are fsynced even if the name is
   expect(await failureCode(store.write('t/a', SMALL))).toBe('BACKUP_EXISTS')
   expect(fsync.mock.calls).toEqual([[at('t')]])
   expect(readdirSync(at('t'))).toEqual(['a'])
+})
+
+test('a folder that has disappeared fails one write, and is then made again', async () => {
+  const { store } = await open()
+  await store.write('t/a', SMALL)
+  rmSync(store.location, { recursive: true })
+  expect(await failureCode(store.write('t/b', SMALL))).toBe('BACKUP_NOT_FOUND')
+  expect(await store.write('t/b', SMALL)).toBe(5)
 })
 
 test('a write whose close fails too reports the first error', async () => {

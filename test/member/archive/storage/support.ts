@@ -49,7 +49,9 @@ export function testStore(open: () => ReturnType<typeof openArchive>, largeBytes
       expect(await store.write('t/a', [bytes.subarray(0, 7), bytes.subarray(7)])).toBe(size)
       expect(await failureCode(store.write('t/a', [Buffer.alloc(size + 1)]))).toBe('BACKUP_EXISTS')
       expect(bytes.equals(await buffer(store.read('t/a')))).toBe(true)
-      expect(await store.list('')).toEqual([{ name: 't/a', sizeBytes: size }])
+      expect(await store.list('')).toEqual([
+        { name: 't/a', sizeBytes: size, modifiedMs: expect.closeTo(Date.now(), -6) },
+      ])
       expect(warnings).toEqual([])
     },
   )

@@ -1,0 +1,38 @@
+// Decides whether an archiver may still be writing a timeline, from the listing alone. Pure.
+
+import { isLog, type LogFile, type Timeline } from './catalog.ts'
+import { DEFAULT_POLICY } from './policy.ts'
+
+/**
+ * An archiver writes a file about every minute, whatever its interval. One of 0.3.0 may pause for
+ * three intervals. This covers an interval of a minute, and the last pauses reveal a longer one.
+ */
+const SILENCE_MS_MIN = 185_000
+const MARGIN_MS = 60_000
+/** An outage looks like a long interval, and must not protect a timeline for longer than this. */
+const SILENCE_MS_MAX = 86_400_000
+const PAUSES_COMPARED = 8
+/** An idle archiver of 0.3.0 pauses five times as long as a busy one. */
+const IDLE_PER_BUSY_PAUSE = 5
+
+/** Returns how much longer the timeline must stay unchanged to count as abandoned, or 0. */
+export function remainingUseMs({ files }: Timeline, nowMs: number): number {
+  const logs = files.filter(isLog).slice(-PAUSES_COMPARED - 1)
+  const pausesMs = logs.slice(1).map((file, i) => idlePauseMs(file, file.timeMs - logs[i]!.timeMs))
+  const expectedMs = Math.max(...pausesMs) + MARGIN_MS
+  const silenceMs = Math.min(SILENCE_MS_MAX, Math.max(SILENCE_MS_MIN, expectedMs))
+  // Names have the cluster's time, which is old if its clock is wrong or the archiver catches up.
+  const timesMs = files
+    .slice(-PAUSES_COMPARED)
+    .flatMap((file) => [file.timeMs, file.modifiedMs ?? 0])
+  const recentMs = timesMs.filter((timeMs) => Math.abs(nowMs - timeMs) < silenceMs)
+  return Math.max(0, ...recentMs.map((timeMs) => timeMs + silenceMs - nowMs))
+}
+
+/** Estimates the pause of an idle archiver from the pause that preceded one of its files. */
+function idlePauseMs({ kind, after, index }: LogFile, pauseMs: number): number {
+  if (kind === 'gap') return 0
+  // A merged file shows only the average pause of its originals, so that is doubled.
+  const eachMs = kind === 'merged' ? (2 * pauseMs) / DEFAULT_POLICY.mergedFiles : pauseMs
+  return after === index ? eachMs : eachMs * IDLE_PER_BUSY_PAUSE
+}
