@@ -1673,6 +1673,14 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]{0,3}[mhd]$')
                               message: retention is a whole number from 1 to 9999 followed by m, h or d, such as 36h or 7d
+                        interval:
+                          type: string
+                          maxLength: 6
+                          pattern: '^(([5-9][0-9]|[1-9][0-9]{2,3})ms|[1-9][0-9]{0,3}[smh])$'
+                          description: >-
+                            How long a change may wait for its upload, such as 500ms, 10s or 1m, from 50ms. A longer
+                            interval saves requests, but a disaster loses more. A change never waits much longer than a
+                            minute. Defaults to 1s.
                         encryptionKeySecretRef: &archive-key
                           type: object
                           description: >-
@@ -2265,7 +2273,7 @@ spec:
                     gapCount:
                       type: integer
                       format: int64
-                      description: How many spans after earliest cannot be restored.
+                      description: How many spans of the timeline cannot be restored.
                     lagSeconds:
                       type: integer
                       format: int64

@@ -18,6 +18,7 @@ export interface KeySecretRef {
 
 export interface ArchiveSpec {
   readonly retention?: string
+  readonly interval?: string
   readonly encryptionKeySecretRef?: KeySecretRef
   readonly resources?: Readonly<Record<string, unknown>>
 }
@@ -49,6 +50,13 @@ export interface ArchiveStatus {
   readonly lagSeconds?: number
   readonly clockSkewSeconds?: number
   readonly sizeBytes?: number
+}
+
+const UNIT_SECONDS: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600 }
+
+/** The CRD admits only a whole number with one of these units. */
+export function intervalSecondsOf({ interval = '1s' }: ArchiveSpec = {}): number {
+  return Number.parseInt(interval, 10) * (UNIT_SECONDS[interval.replace(/^\d+/, '')] ?? 0)
 }
 
 export function archiverName(cluster: string): string {

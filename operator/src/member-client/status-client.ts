@@ -163,6 +163,7 @@ const ARCHIVE_FIELDS: typeof FIELDS = {
   lastGap: optional(isSpan),
   needsBase: isFlag,
   lagSeconds: isSeconds,
+  intervalSeconds: optional(isSeconds),
   clockSkewSeconds: isSeconds,
   sizeBytes: isCount,
   failures: listOf({ task: isText, code: isText, detail: isText, cure: isText }),

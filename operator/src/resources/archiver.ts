@@ -93,7 +93,7 @@ export function buildArchiver(context: ArchiverContext): KubeObject {
 
 function podOf(context: ArchiverContext) {
   const { cluster, options, backup, endpoints } = context
-  const { retention, resources = defaultResources(cluster) } = backup.archive ?? {}
+  const { retention, interval, resources = defaultResources(cluster) } = backup.archive ?? {}
   const storage = archiveAccess(cluster, backup)
   const access = clusterAccess(cluster.metadata.name, context)
   const clientFlags = [`--endpoints=${endpoints.join(',')}`, ...access.flatMap(({ args }) => args)]
@@ -108,6 +108,7 @@ function podOf(context: ArchiverContext) {
       ...storage.args,
       ...encryptionFlags(backup),
       ...(retention === undefined ? [] : [`--retention=${retention}`]),
+      ...(interval === undefined ? [] : [`--interval=${interval}`]),
       `--status-addr=${listenHostOf(RENDERER_REVISION)}:${ARCHIVER_PORT}`,
     ],
     env: [

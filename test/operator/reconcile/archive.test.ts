@@ -166,6 +166,28 @@ test.each<[string, Partial<ArchiveReport>, string]>([
   },
 )
 
+test('an archive that has lost everything has a gap, and is not starting', async () => {
+  const life = await Life.running()
+  const { window: _, ...rest } = REPORT
+  life.report = { ...rest, needsBase: true, gapCount: 1, lastGap: span(10, 20) }
+  expect(await life.passes(2)).toMatchObject({ status: 'False', reason: 'ArchiveGap' })
+})
+
+test.each([
+  ['this version', { intervalSeconds: 60 }, 120],
+  ['0.3.0', {}, 240],
+])('the interval reaches an archiver of %s, and is no lag', async (_, reported, lateSeconds) => {
+  const life = await Life.running()
+  expect(JSON.stringify(life.pod)).not.toContain('--interval')
+  const edit = { backup: { ...VOLUME, archive: { interval: '1m' } } }
+  life.report = { ...REPORT, ...reported, lagSeconds: lateSeconds - 1 }
+  await life.passes(1, { edit })
+  expect(JSON.stringify(life.pod)).toContain('--interval=1m')
+  expect(await life.passes(2, { edit })).toMatchObject({ reason: 'Archiving' })
+  life.report = { ...life.report, lagSeconds: lateSeconds }
+  expect(await life.passes(2, { edit })).toMatchObject({ reason: 'ArchiveLate' })
+})
+
 test('a short failure is tolerated, but does not end a late archive after a restart', async () => {
   const life = await Life.running()
   for (const [lagSeconds, status] of [

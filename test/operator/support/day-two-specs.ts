@@ -32,6 +32,16 @@ export const DAY_TWO_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   ['a required backup to nowhere', { update: { backupBefore: 'Required' } }, /needs spec\.backup/],
   ['two places for backups', { backup: { ...VOLUME, ...BUCKET } }, /exactly one of s3 and pvc/],
   ['an archive to nowhere', { backup: { archive: {} } }, /exactly one of s3 and pvc/],
+  [
+    'an interval without a unit',
+    { backup: { ...VOLUME, archive: { interval: '10' } } },
+    /archive.interval/,
+  ],
+  [
+    'an interval under 50ms',
+    { backup: { ...VOLUME, archive: { interval: '49ms' } } },
+    /archive.interval/,
+  ],
   ['a retention in weeks', { backup: { ...VOLUME, archive: { retention: '2w' } } }, /m, h or d/],
   ['a time without a zone', restoreTo('2027-01-31T14:05:00'), /a time with its zone/],
   ['a point in a file', restore({ url: URL, pointInTime: { to: 1 } }), /needs location/],

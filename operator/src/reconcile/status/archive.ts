@@ -9,6 +9,7 @@ import {
   archiverName,
   type ArchiveStatus,
   type BackupSpec,
+  intervalSecondsOf,
 } from '../../api/archive.ts'
 import { urlIn } from '../../api/backup.ts'
 import { CONDITION_REASONS, conditionOf, type FindingOf } from '../../api/conditions.ts'
@@ -208,7 +209,7 @@ function seeLogs({ metadata: { name, namespace } }: RaftCluster): string {
 function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
   const { failures, lagSeconds, clockSkewSeconds, lastGap, gapCount } = report
   const cause = failures[0] && failureText(failures[0])
-  if (lagSeconds >= LATE_SECONDS) {
+  if (lagSeconds >= lateSecondsOf(report, cluster)) {
     const slow = `give the archiver more CPU in spec.backup.archive.resources, and ${seeLogs(cluster)}`
     return failing(
       'ArchiveLate',
@@ -217,7 +218,7 @@ function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
   }
   const failure = failures.find(({ task }) => task !== 'log')
   if (failure !== undefined) {
-    const what = failure.task === 'base' ? 'store a base snapshot' : 'delete expired files'
+    const what = failure.task === 'base' ? 'store a base snapshot' : 'check or clean up its files'
     return failing('ArchiveFailing', `the archiver cannot ${what}: ${failureText(failure)}`)
   }
   // A restarted archiver counts its lag from zero, which is no recovery while it still fails.
@@ -226,6 +227,9 @@ function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
     ['ArchiveLate', 'ArchiverDown', 'ArchiveStarting'].includes(
       findingBefore(cluster)?.reason ?? '',
     )
+  if (report.window === undefined && lastGap !== undefined) {
+    return failing('ArchiveGap', gapText(lastGap))
+  }
   if (report.window === undefined || isUnproven) {
     return starting(cluster, cause ?? 'the archiver is storing its first base snapshot')
   }
@@ -247,12 +251,18 @@ function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
   return { type, status: 'True', reason: 'Archiving', message }
 }
 
+/** A lag within the interval is intended. An idle archiver of 0.3.0 lags by three intervals. */
+function lateSecondsOf({ intervalSeconds }: ArchiveReport, { spec }: RaftCluster): number {
+  if (intervalSeconds !== undefined) return Math.max(LATE_SECONDS, 2 * intervalSeconds)
+  return Math.max(LATE_SECONDS, 4 * intervalSecondsOf(spec.backup?.archive))
+}
+
 function failureText({ detail, code, cure }: ArchiveReport['failures'][number]): string {
   return `${detail} (${code}): ${cure}`
 }
 
 function gapText({ from, to }: ArchiveSpan): string {
-  return `the archive lacks the log between ${from.time} (revision ${from.revision}) and ${to.time} (revision ${to.revision}): restore to a point outside this gap, and keep the archiver and its storage available`
+  return `the archive cannot restore the span between ${from.time} (revision ${from.revision}) and ${to.time} (revision ${to.revision}): restore to a point outside this gap, keep the archiver and its storage available, and let nothing else delete its files`
 }
 
 export function archiveEvents(
