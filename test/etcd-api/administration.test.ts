@@ -28,6 +28,24 @@ async function idOf(client: EtcdClient): Promise<bigint> {
 }
 
 onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
+  // This test comes first, because it needs a store without keys.
+  test('the gateway omits no number from the status of an empty store', async () => {
+    const { leader } = await running.settled()
+    const url = `${urlOf(leader)}/v3/maintenance/status`
+    const { body } = await ask(url, { method: 'POST', body: '{}' })
+    const positive = expect.stringMatching(/^[1-9]\d*$/)
+    expect(JSON.parse(body)).toMatchObject({
+      header: { revision: '1', raft_term: positive },
+      leader: positive,
+      raftTerm: positive,
+      raftIndex: positive,
+      raftAppliedIndex: positive,
+      dbSize: positive,
+      dbSizeInUse: positive,
+      dbSizeQuota: positive,
+    })
+  })
+
   test('every member lists all of them, with names and addresses, in the order of their ids', async () => {
     const { members } = running.cluster
     const expected = members.map(urlOf).toSorted()

@@ -31,7 +31,7 @@ import { status, type Status } from '../grpc/status.ts'
 export { alarmsOf } from './services/alarm.ts'
 export { registerCallMetrics } from './call-metrics.ts'
 export { failureStatus } from './error-map.ts'
-export { databaseBytes } from './services/maintenance.ts'
+export { databaseBytes, databaseBytesInUse } from './services/maintenance.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/

@@ -5,7 +5,7 @@ import { descriptorsMax } from './descriptors.ts'
 import { ETCD_VERSION } from '../config/etcd-version.ts'
 import type { Counter, Family, Gauge, Histogram, Registry, Sample } from '../../../lib/metrics.ts'
 import { countDescriptors } from '../../../lib/process-metrics.ts'
-import { alarmsOf, databaseBytes } from '../etcd-api/server.ts'
+import { alarmsOf, databaseBytes, databaseBytesInUse } from '../etcd-api/server.ts'
 import type { CountedEvent, NodeStatus } from '../node/types.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
@@ -50,8 +50,8 @@ const GAUGES: readonly StatusGauge[] = [
   ['etcd_mvcc_db_total_size_in_bytes', 'Size of the state.', databaseBytes],
   [
     'etcd_mvcc_db_total_size_in_use_in_bytes',
-    'Bytes counted against the quota.',
-    (s) => s.quotaUsedBytes,
+    'Bytes counted against the quota, and at least 4096.',
+    databaseBytesInUse,
   ],
   ['etcd_debugging_mvcc_keys_total', 'Keys that exist now.', (s) => s.keyCount],
   ['etcd_debugging_mvcc_current_revision', 'Revision of the state.', (s) => s.revision],

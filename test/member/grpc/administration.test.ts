@@ -70,7 +70,7 @@ function ask(
 test('each figure of the status is the one of its name', async () => {
   const path = '/etcdserverpb.Maintenance/Status'
   const figures = { committed: 9, applied: 8, lastIndex: 7, term: 6, revision: 5 }
-  const sizes = { stateBytes: 30, quotaUsedBytes: 20, quotaBytes: 40 }
+  const sizes = { stateBytes: 30_000, quotaUsedBytes: 20_000, quotaBytes: 40_000 }
   const { message } = await ask(path, {
     ...figures,
     ...sizes,
@@ -81,18 +81,24 @@ test('each figure of the status is the one of its name', async () => {
     raftIndex: 9,
     raftAppliedIndex: 8,
     raftTerm: 6,
-    dbSize: 30,
-    dbSizeInUse: 20,
-    dbSizeQuota: 40,
+    dbSize: 30_000,
+    dbSizeInUse: 20_000,
+    dbSizeQuota: 40_000,
     leader: 0xa1n,
     isLearner: true,
     errors: ['memberID:161 alarm:NOSPACE '],
   })
-  const alone = await ask(path, { leader: undefined, quotaBytes: undefined, quotaUsedBytes: 50 })
+  const alone = await ask(path, {
+    leader: undefined,
+    quotaBytes: undefined,
+    stateBytes: 0,
+    quotaUsedBytes: 0,
+  })
   expect(decodeStatusResponse(alone.message)).toMatchObject({
     leader: 0n,
-    dbSize: 50,
-    dbSizeQuota: 0,
+    dbSize: 4096,
+    dbSizeInUse: 4096,
+    dbSizeQuota: -1,
     errors: ['etcdserver: no leader'],
   })
 })

@@ -21,6 +21,10 @@ import { type Status, status } from '../../grpc/status.ts'
 import { onceSwept } from '../swept.ts'
 import { newMessage, type UnaryCall, unary } from '../unary.ts'
 
+const PAGE_BYTES = 4096
+/** etcd reports a disabled quota as the negative setting. The gateway would omit a zero. */
+const NO_QUOTA = -1
+
 const NOT_LEADER = status('failedPrecondition', 'etcdserver: not leader')
 const BAD_TRANSFEREE = status('failedPrecondition', 'etcdserver: bad leader transferee')
 const SILENT_TRANSFEREE = status(
@@ -47,13 +51,18 @@ export const memberStatus = unary<StatusRequest>({
 })
 
 /** What etcd calls the size of its database. Clients compare it with the quota. */
-export function databaseBytes({ stateBytes, quotaUsedBytes }: NodeStatus): number {
-  return Math.max(stateBytes, quotaUsedBytes)
+export function databaseBytes(status: NodeStatus): number {
+  return Math.max(status.stateBytes, databaseBytesInUse(status))
+}
+
+/** etcd's database uses some pages even when it is empty, so scripts divide by this number. */
+export function databaseBytesInUse({ quotaUsedBytes }: NodeStatus): number {
+  return Math.max(quotaUsedBytes, PAGE_BYTES)
 }
 
 function statusOf(member: ServingMember): StatusResponse {
   const status = member.status()
-  const { leader, quotaUsedBytes } = status
+  const { leader } = status
   return {
     header: undefined,
     version: ETCD_VERSION,
@@ -68,10 +77,10 @@ function statusOf(member: ServingMember): StatusResponse {
         ({ memberId, alarm }) => `memberID:${idNumber(memberId)} alarm:${alarm} `,
       ),
     ],
-    dbSizeInUse: quotaUsedBytes,
+    dbSizeInUse: databaseBytesInUse(status),
     isLearner: member.isLearner,
     storageVersion: ETCD_CLUSTER_VERSION,
-    dbSizeQuota: status.quotaBytes ?? 0,
+    dbSizeQuota: status.quotaBytes ?? NO_QUOTA,
     downgradeInfo: { enabled: false, targetVersion: '' },
   }
 }
