@@ -2,40 +2,74 @@
 // It is plain JavaScript, because it must run on the machine's Node.js when `make install` has failed.
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 
-const FAILURES_SHOWN_MAX = 20
+// These limits apply to each step, so that many failures in one step do not hide another step's.
+const NAMES_MAX = 50
+const ERRORS_MAX = 10
+const ERROR_LINES_MAX = 8
+const OUTPUT_LINES_MAX = 20
+const LINE_CHARS_MAX = 300
+/** `timeout` ends with the first code, or with the second if it has to kill the command. */
+const TIMEOUT_CODES = ['124', '137']
+const UNFINISHED = 'It did not finish: its process crashed, was killed or ran out of time.'
+
 const results = process.argv[2]
 
-/** The tests in a step's vitest reports. A file that failed as a whole counts as one more. */
-function testsOf(step) {
-  return readdirSync(join(results, step))
-    .flatMap((name) => JSON.parse(readFileSync(join(results, step, name), 'utf8')).testResults)
-    .flatMap(({ name, message, assertionResults }) => [
-      ...(message ? [{ title: relative('.', name), status: 'failed', error: message }] : []),
-      ...assertionResults.map(({ fullName, status, failureMessages }) => ({
-        title: `${relative('.', name)}: ${fullName}`,
-        status,
-        error: failureMessages?.[0] ?? '',
-      })),
-    ])
+function linesOf(text) {
+  return text.split('\n').filter((line) => line.trim() !== '')
 }
 
-const passed = []
-const failed = []
-const skipped = []
+/** Reads what test/support/reporters.ts has recorded. A failed file or suite counts as a test. */
+function testsOf(step) {
+  return readdirSync(join(results, step)).flatMap((name) => {
+    // A run that was killed can leave its last line incomplete.
+    const lines = readFileSync(join(results, step, name), 'utf8')
+      .split('\n')
+      .slice(0, -1)
+    const latest = new Map(lines.map((line) => JSON.parse(line)).map((test) => [test.id, test]))
+    return [...latest.values()]
+      .filter(({ status }) => status !== 'ended')
+      .map(({ title, status, error }) =>
+        status === 'pending'
+          ? { title, status: 'failed', details: [UNFINISHED] }
+          : { title, status, details: linesOf(error).slice(0, ERROR_LINES_MAX) },
+      )
+  })
+}
+
+/** Describes a step whose tests do not explain its failure, such as a linter. */
+function failureOf(step, code) {
+  const output = linesOf(readFileSync(join(results, `${step}.log`), 'utf8'))
+  const reason = TIMEOUT_CODES.includes(code) ? 'It was killed or ran out of time' : 'It failed'
+  const heading = `${reason}, with exit code ${code}. Its output ends with:`
+  return { title: step, status: 'failed', details: [heading, ...output.slice(-OUTPUT_LINES_MAX)] }
+}
+
+function printFailures(step, failures) {
+  for (const [index, { title, details }] of failures.slice(0, NAMES_MAX).entries()) {
+    console.log(`!!! FAILED: ${title}`)
+    if (index >= ERRORS_MAX) continue
+    for (const line of details) console.log(`    ${line.slice(0, LINE_CHARS_MAX)}`)
+  }
+  if (failures.length > NAMES_MAX)
+    console.log(`!!! FAILED: ${failures.length - NAMES_MAX} more in ${step}`)
+}
+
 console.log()
-for (const line of readFileSync(join(results, 'steps'), 'utf8').trim().split('\n')) {
+const steps = linesOf(readFileSync(join(results, 'steps'), 'utf8')).map((line) => {
   const [step, code, seconds] = line.split(' ')
   const status = code === '0' ? 'passed' : 'failed'
   const tests = testsOf(step)
-  if (!tests.some((test) => test.status === status))
-    tests.push({ title: step, status, error: `exit code ${code}` })
-  for (const test of tests) (({ passed, failed })[test.status] ?? skipped).push(test)
+  if (TIMEOUT_CODES.includes(code) || !tests.some((test) => test.status === status))
+    tests.unshift(code === '0' ? { title: step, status } : failureOf(step, code))
   console.log(`${step.padEnd(24)}${seconds.padStart(5)} s  ${status}`)
-}
-for (const { title } of skipped) console.log(`!!! LEFT OUT: ${title}`)
-for (const { title, error } of failed.slice(0, FAILURES_SHOWN_MAX))
-  console.log(`!!! FAILED: ${title}\n    ${error.replace(/\s+/g, ' ').slice(0, 400)}`)
-console.log(`\n${passed.length} passed, ${failed.length} failed`)
-process.exitCode = failed.length === 0 ? 0 : 1
+  const having = (wanted) => tests.filter((test) => test.status === wanted)
+  return { step, passed: having('passed'), failed: having('failed'), skipped: having('skipped') }
+})
+for (const { title } of steps.flatMap(({ skipped }) => skipped))
+  console.log(`!!! LEFT OUT: ${title}`)
+for (const { step, failed } of steps) printFailures(step, failed)
+const failedCount = steps.flatMap(({ failed }) => failed).length
+console.log(`\n${steps.flatMap(({ passed }) => passed).length} passed, ${failedCount} failed`)
+process.exitCode = failedCount === 0 ? 0 : 1

@@ -1,20 +1,74 @@
-// Where test results go beside the terminal: nowhere, or as JSON into the directory that
-// RAFTBASE_TEST_RESULTS names.
+// Records test results for .ci/summary.js in the directory that RAFTBASE_TEST_RESULTS names. Each
+// result is appended as one line at once, so a run that is killed leaves what it knew. Vitest's JSON
+// reporter writes only at the end, and omits unhandled errors and those of a suite's hooks.
 
-import { join } from 'node:path'
+import { appendFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node'
 
-export interface ResultReporters {
-  readonly reporters: string[]
-  readonly outputFile?: { readonly json: string }
+type Entity = TestModule | TestSuite | TestCase
+
+interface TestError {
+  readonly name?: string | undefined
+  readonly message: string
+  readonly diff?: string | undefined
+  readonly cause?: unknown
+  readonly VITEST_TEST_PATH?: unknown
 }
 
-/**
- * One file for each run of the test runner, so that several runs of one command never overwrite
- * each other.
- */
-export function resultReporters(): ResultReporters {
+/** A later line replaces an earlier one with the same `id`. */
+interface ResultLine {
+  readonly id: string
+  readonly title: string
+  /** `ended` is for a file that has run to its end, which does not count as a test. */
+  readonly status: 'pending' | 'passed' | 'failed' | 'skipped' | 'ended'
+  readonly error?: string
+}
+
+export function resultReporters(): { readonly reporters: ('default' | Reporter)[] } {
   const directory = process.env['RAFTBASE_TEST_RESULTS']
   if (directory === undefined || directory === '') return { reporters: ['default'] }
-  const name = `vitest-${process.pid}-${Date.now()}.json`
-  return { reporters: ['default', 'json'], outputFile: { json: join(directory, name) } }
+  // One command can start the test runner several times.
+  const path = join(directory, `vitest-${process.pid}-${Date.now()}.jsonl`)
+  return { reporters: ['default', resultReporter(path)] }
+}
+
+function resultReporter(path: string): Reporter {
+  const append = (line: ResultLine): void => appendFileSync(path, `${JSON.stringify(line)}\n`)
+  const record = (entity: Entity, status: ResultLine['status'], errors?: readonly TestError[]) =>
+    append({ id: entity.id, title: titleOf(entity), status, error: textOf(errors ?? []) })
+  return {
+    onTestModuleQueued: (file) => record(file, 'pending'),
+    onTestCaseReady: (test) => record(test, 'pending'),
+    onTestCaseResult: (test) => record(test, test.result().state, test.result().errors),
+    onTestModuleEnd(file) {
+      for (const suite of file.children.allSuites()) {
+        if (suite.errors().length > 0) record(suite, 'failed', suite.errors())
+      }
+      if (file.errors().length > 0) record(file, 'failed', file.errors())
+      else if (!['queued', 'pending'].includes(file.state())) record(file, 'ended')
+    },
+    onTestRunEnd(_, errors: readonly TestError[]) {
+      for (const [index, error] of errors.entries()) {
+        const origin = error.VITEST_TEST_PATH
+        const title = `${typeof origin === 'string' ? relative('.', origin) : 'vitest'}: unhandled error`
+        append({ id: `unhandled-${index}`, title, status: 'failed', error: textOf([error]) })
+      }
+    },
+  }
+}
+
+function titleOf(entity: Entity): string {
+  if (entity.type === 'module') return relative('.', entity.moduleId)
+  return `${titleOf(entity.module)}: ${entity.fullName}`
+}
+
+function textOf(errors: readonly TestError[]): string {
+  return errors
+    .flatMap(({ name = 'Error', message, diff, cause }) => {
+      const reason = (cause as Partial<TestError> | null | undefined)?.message
+      return [`${name}: ${message}`, reason && `Caused by: ${reason}`, diff]
+    })
+    .filter(Boolean)
+    .join('\n')
 }
