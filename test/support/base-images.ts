@@ -1,5 +1,5 @@
 // The base images of what we build, and how long each is maintained. Nobody says so when builds of an image stop: it stays where it
-// is, and its holes are no longer mended. So the dates stand here, and test/images.test.ts looks at them.
+// is, and its holes are no longer mended. So the dates stand here, and test/images.nightly.test.ts looks at them.
 
 export interface BaseImage {
   readonly name: string
