@@ -13,6 +13,8 @@ name: raftbase
 
 x-member: &member
   image: ${RAFTBASE_MEMBER_IMAGE:-raftbase/member:dev}
+  # Compose builds an image that is missing. By default it would first ask Docker Hub, where this name is not ours.
+  pull_policy: never
   build:
     context: .
     dockerfile: member/Dockerfile

@@ -26,6 +26,7 @@ function editsFor(release: Release): readonly Edit[] {
     ['charts/*/Chart.yaml', (text) => text + chartOrigin(release)],
     ['crds/*.yaml', links],
     ['examples/application.yaml', images],
+    ['examples/application.yaml', (text) => text.replace(/^ *imagePullPolicy: Never\n/m, '')],
     ['package.json', (text) => publishableManifest(text, release)],
     ['README.md', (text) => packageReadme(text, release)],
   ]

@@ -17,6 +17,7 @@ spec:
   containers:
     - name: application
       image: raftbase/member:0.3.0
+      imagePullPolicy: Never
       command:
         - /nodejs/bin/node
         - --input-type=module

@@ -55,6 +55,23 @@ describe.each([
   })
 })
 
+// The chart and the operator set the policy themselves, and have their own tests for it.
+test('no file lets a container pull an image of a checkout from Docker Hub', () => {
+  const paths = listFiles().filter((path) =>
+    /^(docs\/|examples\/|README|docker-compose)/.test(path),
+  )
+  const containers = paths.flatMap((path) => {
+    const text = readFileSync(join(ROOT, path), 'utf8')
+    const found = text.matchAll(
+      /(?<!application:\n *)image: (?:\S+:-)?raftbase\/.*\n(?: *#.*\n)*(.*)/g,
+    )
+    return Array.from(found, ([, next]) => `${path}: ${next!.trim()}`)
+  })
+  expect(containers.length).toBeGreaterThanOrEqual(3)
+  for (const line of containers)
+    expect(line).toMatch(/: (imagePullPolicy: Never|pull_policy: never)/)
+})
+
 describe('the base images', () => {
   const dockerfiles = listFiles().filter((path) => /(^|\/)Dockerfile[^/]*$/.test(path))
   const used = dockerfiles.flatMap((path) => basesOf(readFileSync(join(ROOT, path), 'utf8')))

@@ -9,7 +9,8 @@ image:
   tag: ""
   # A digest (sha256:…), which overrides the tag.
   digest: ""
-  pullPolicy: IfNotPresent
+  # Defaults to IfNotPresent, or to Never for the image that a checkout builds.
+  pullPolicy: ""
 
 # The default image for members. Its tag is the RaftCluster's spec.version.
 memberImage:

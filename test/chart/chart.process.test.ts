@@ -346,6 +346,15 @@ describe.runIf(CAN_RUN)('the chart', () => {
   })
 
   test.each([
+    ['image.repository=example.org/raftbase/operator', 'IfNotPresent'],
+    ['image.pullPolicy=IfNotPresent', 'IfNotPresent'],
+    ['image.tag=dev', 'Never'],
+  ])('with %s has the pull policy %s', async (set, policy) => {
+    const policies = (await render('--set', set)).match(/(?<=imagePullPolicy: )\w+/g)
+    expect(policies).toEqual([policy, policy])
+  })
+
+  test.each([
     { set: 'replicaCount=-1', said: 'replicaCount' },
     { set: 'replicas=2', said: 'replicas' },
     { set: 'image.pullPolicy=Sometimes', said: 'pullPolicy' },

@@ -30,6 +30,12 @@ test('the chart names its origin, its images and the manual of its version', () 
   })
 })
 
+test('the example pod pulls the published image', () => {
+  const [container] = parse(files.get('examples/application.yaml')!).spec.containers
+  expect(container.image).toContain(`${registry}/member:`)
+  expect(container).not.toHaveProperty('imagePullPolicy')
+})
+
 test('the package can be published, and its README has no relative link', () => {
   const manifest: unknown = JSON.parse(files.get('package.json')!)
   expect(manifest).toMatchObject({ repository: { url: `git+${repositoryUrl}.git` } })

@@ -392,7 +392,7 @@ spec:
                     pullPolicy:
                       type: string
                       enum: [Always, IfNotPresent, Never]
-                      description: The image pull policy. If unset, the Kubernetes default applies.
+                      description: The image pull policy. Defaults to Never for images named raftbase/NAME, and otherwise as in Kubernetes.
                     pullSecrets:
                       type: array
                       maxItems: 8

@@ -37,6 +37,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{/* A checkout builds images named raftbase/NAME. That namespace on Docker Hub is not ours. */}}
+{{- define "operator.pullPolicy" -}}
+{{- .Values.image.pullPolicy | default (hasPrefix "raftbase/" .Values.image.repository | ternary "Never" "IfNotPresent") -}}
+{{- end -}}
+
 {{/*
 Name of what is not in a namespace. Fixed for an operator of the whole cluster, so that a second one collides at install;
 otherwise as unique as the release.

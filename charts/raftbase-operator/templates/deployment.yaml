@@ -44,7 +44,7 @@ spec:
       containers:
         - name: operator
           image: {{ include "operator.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          imagePullPolicy: {{ include "operator.pullPolicy" . }}
           env:
             - name: RAFTBASE_OPERATOR_MEMBER_IMAGE
               value: {{ .Values.memberImage.repository | quote }}

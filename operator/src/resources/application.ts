@@ -58,11 +58,10 @@ export function withApplication(template: Json, { application, version }: RaftCl
 }
 
 function containerOf(member: Container, application: ApplicationSpec): Json {
-  const { image, command, args, ports = [] } = application
+  const { command, args, ports = [] } = application
   const drain = { preStop: { sleep: { seconds: DRAIN_SECONDS } } }
   return defined({
     ...member,
-    image,
     // The API server drops empty lists, which would look like drift.
     command: command?.length === 0 ? undefined : command,
     args: args?.length === 0 ? undefined : args,

@@ -27,7 +27,12 @@ import {
   podSecurityOf,
   withAdditions,
 } from './platform.ts'
-import { CONFIG_FILE_RENDERER, REQUESTS_RENDERER, type TemplateContext } from './render.ts'
+import {
+  CONFIG_FILE_RENDERER,
+  LOCAL_IMAGES_RENDERER,
+  REQUESTS_RENDERER,
+  type TemplateContext,
+} from './render.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -96,11 +101,24 @@ export function placeOf(cluster: RaftCluster): Json {
 }
 
 export function imageOf({ cluster, options }: Pick<TemplateContext, 'cluster' | 'options'>): Json {
-  const { image, version } = cluster.spec
-  return {
-    image: imageName(cluster, { ...options, version }),
-    ...optional('imagePullPolicy', image.pullPolicy),
-  }
+  const image = imageName(cluster, { ...options, version: cluster.spec.version })
+  return { image, ...optional('imagePullPolicy', pullPolicyOf(cluster, image)) }
+}
+
+/**
+ * A checkout builds images named raftbase/NAME, which the user loads onto the nodes. A node that
+ * lacks one would ask Docker Hub, where anybody could publish under that name.
+ */
+export function pullPolicyOf({ spec }: RaftCluster, image: string): string | undefined {
+  return spec.image.pullPolicy ?? (image.startsWith('raftbase/') ? 'Never' : undefined)
+}
+
+function memberImageOf({ cluster, options, renderer }: TemplateContext): Json {
+  const { spec } = cluster
+  const image = spec.application?.image ?? imageName(cluster, { ...options, version: spec.version })
+  const policy =
+    renderer < LOCAL_IMAGES_RENDERER ? spec.image.pullPolicy : pullPolicyOf(cluster, image)
+  return { image, ...optional('imagePullPolicy', policy) }
 }
 
 export function imageName(
@@ -125,7 +143,7 @@ function memberContainer({ cluster, options, renderer }: TemplateContext): OwnCo
   const resources = resourcesOf(cluster, renderer)
   return {
     name: MEMBER_CONTAINER,
-    ...imageOf({ cluster, options }),
+    ...memberImageOf({ cluster, options, renderer }),
     args: memberArguments(cluster, renderer, listenHostOf(renderer)),
     env: memberEnvironment(cluster),
     ports: Object.entries(PORTS).map(([name, containerPort]) => ({

@@ -69,9 +69,9 @@ export interface Builder {
  * them anew, or somebody approves (reconcile/operations/renderer.ts).
  *
  * 1: every setting on the command line. 2: what may change without a restart is in a mounted file. 3: members listen on IPv6 too.
- * 4: members request CPU and memory by default.
+ * 4: members request CPU and memory by default. 5: images that a checkout builds are never pulled.
  */
-export const RENDERER_REVISION = 4
+export const RENDERER_REVISION = 5
 
 /** From which on members have a configuration file. */
 export const CONFIG_FILE_RENDERER = 2
@@ -81,6 +81,9 @@ export const IPV6_RENDERER = 3
 
 /** From this revision on, members have default resource requests. */
 export const REQUESTS_RENDERER = 4
+
+/** From this revision on, members never pull an image that a checkout builds. */
+export const LOCAL_IMAGES_RENDERER = 5
 
 export function childMeta(
   { cluster }: Pick<RenderContext, 'cluster'>,

@@ -8,7 +8,7 @@ import { leafName } from '../api/certificates.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { type LocationAccess, SECRET_MODE } from './backup-location.ts'
 import { containerSecurityOf, jobPlatformOf, podSecurityOf, withAdditions } from './platform.ts'
-import { imageName } from './pod-template.ts'
+import { imageName, pullPolicyOf } from './pod-template.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -25,9 +25,10 @@ export function runnerOf(
   // During a rolling upgrade the status lists every version that runs.
   const running = status.version?.split(', ').at(-1) ?? spec.version
   const version = /^0\.[01]\./.test(running) ? options.version : running
+  const image = imageName(cluster, { ...options, version })
   return defined({
-    image: imageName(cluster, { ...options, version }),
-    pullPolicy: spec.image.pullPolicy,
+    image,
+    pullPolicy: pullPolicyOf(cluster, image),
     pullSecrets: spec.image.pullSecrets,
     nodeSelector: spec.scheduling.nodeSelector,
     // A time that JSON cannot hold exactly means for ever, and so does none.

@@ -45,6 +45,16 @@ test('a member keeps its heap limit, settings and restrictions beside the additi
   expect(resources).toEqual({ requests: { cpu: '100m' }, limits: { memory: '1Gi' } })
 })
 
+test.each([
+  [{}, 'Never'],
+  [{ image: { pullPolicy: 'Always' } }, 'Always'],
+  [{ image: { repository: 'example.org/raftbase/member' } }, undefined],
+  [{ application: { image: 'example.org/jobs:1' } }, undefined],
+  [{ image: { repository: 'example.org/a' }, application: { image: 'raftbase/jobs:1' } }, 'Never'],
+])('only the images of a checkout are never pulled: %j gives %s', (spec, policy) => {
+  expect(podOf(statefulSetOf(spec)).containers[0]!['imagePullPolicy']).toBe(policy)
+})
+
 test('a rollback returns to the digest of the previous version', () => {
   const spec = { version: '0.2.0', image: { digests: DIGESTS } }
   const statusEdit = { rollbackVersion: '0.1.0', failedVersion: '0.2.0' }

@@ -24,6 +24,7 @@ const FROZEN: Readonly<Record<number, string>> = {
   2: '18cfe9092fb099bdd8516caa47cb9e79905251de12e0949326e69598af5ffcd9',
   3: '1cc33007ab44684f40d1912578db2b4540f3104a8673d4e1cd6f2e026ac601ea',
   4: 'a4fcfd10456c27b3f68b7d0240b16705522c62d9feb88ef0ca9d6190bca058e3',
+  5: 'c18b018419973afea0dcf7cf0f00baa7af4cdf48f087c978d841fe8d4860697d',
 }
 
 /** Of the whole StatefulSets of revision 1: their mark is of everything in them, and tells a changed spec from the same one. */

@@ -109,7 +109,7 @@ spec:
     - name: test
       # The operator's image, for its Node.js: nothing of the operator runs in it.
       image: {{ include "operator.image" . | quote }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      imagePullPolicy: {{ include "operator.pullPolicy" . }}
       command: [/nodejs/bin/node, /test/helm-test.mjs]
       env:
         - name: NODE_EXTRA_CA_CERTS

@@ -314,7 +314,7 @@ spec:
       containers:
         - name: operator
           image: "raftbase/operator:(version)"
-          imagePullPolicy: IfNotPresent
+          imagePullPolicy: Never
           env:
             - name: RAFTBASE_OPERATOR_MEMBER_IMAGE
               value: "raftbase/member"
@@ -775,7 +775,7 @@ spec:
     - name: test
       # The operator's image, for its Node.js: nothing of the operator runs in it.
       image: "raftbase/operator:(version)"
-      imagePullPolicy: IfNotPresent
+      imagePullPolicy: Never
       command: [/nodejs/bin/node, /test/helm-test.mjs]
       env:
         - name: NODE_EXTRA_CA_CERTS

@@ -42,6 +42,7 @@ template:
     containers:
       - name: backup
         image: raftbase/member:0.2.0
+        imagePullPolicy: Never
         args:
           - backup
           - delete
@@ -133,6 +134,7 @@ template:
     containers:
       - name: backup
         image: raftbase/member:0.2.0
+        imagePullPolicy: Never
         args:
           - backup
           - take

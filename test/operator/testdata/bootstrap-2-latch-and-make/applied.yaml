@@ -232,9 +232,9 @@ metadata:
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
-    raftbase.io/renderer: "4"
-    raftbase.io/template: ae40aebc05ed85cd
-    raftbase.io/applied: 7387b1ffdf43a153
+    raftbase.io/renderer: "5"
+    raftbase.io/template: eac98302384e885e
+    raftbase.io/applied: 6cbe64656c684a1a
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 8Gi
   ownerReferences:
@@ -268,7 +268,7 @@ spec:
         app.kubernetes.io/managed-by: raftbase-operator
       annotations:
         kubectl.kubernetes.io/default-container: member
-        raftbase.io/renderer: "4"
+        raftbase.io/renderer: "5"
     spec:
       serviceAccountName: demo-member
       automountServiceAccountToken: false
@@ -295,6 +295,7 @@ spec:
       containers:
         - name: member
           image: raftbase/member:0.1.0
+          imagePullPolicy: Never
           args:
             - -name=$(POD_NAME)
             - -data-dir=/data/member

@@ -287,9 +287,9 @@ metadata:
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
-    raftbase.io/renderer: "4"
-    raftbase.io/template: 6bf02178db844fac
-    raftbase.io/applied: 8eff5f0618db7fc3
+    raftbase.io/renderer: "5"
+    raftbase.io/template: 2280c8b6331e1ec2
+    raftbase.io/applied: c16f574bdab262f9
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 20Gi fast
   ownerReferences:
@@ -325,7 +325,7 @@ spec:
       annotations:
         note: x
         kubectl.kubernetes.io/default-container: member
-        raftbase.io/renderer: "4"
+        raftbase.io/renderer: "5"
     spec:
       serviceAccountName: demo-member
       automountServiceAccountToken: false

@@ -18,7 +18,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: c9849fe244c3fe82
+    raftbase.io/applied: bc298db4a3b9d337
 spec:
   backoffLimit: 2
   podFailurePolicy:
@@ -60,6 +60,7 @@ spec:
       containers:
         - name: restore
           image: raftbase/member:0.1.0
+          imagePullPolicy: Never
           args:
             - backup
             - verify

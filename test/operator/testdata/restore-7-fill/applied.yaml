@@ -18,7 +18,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: a369cae4d8c7772f
+    raftbase.io/applied: 5b2a7cd3dd69eddf
 spec:
   backoffLimit: 2
   podFailurePolicy:
@@ -60,6 +60,7 @@ spec:
       containers:
         - name: restore
           image: raftbase/member:0.1.0
+          imagePullPolicy: Never
           args:
             - backup
             - restore

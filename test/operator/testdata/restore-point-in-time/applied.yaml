@@ -18,7 +18,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: f8a3e2ebc1b4555a
+    raftbase.io/applied: 83dcffee9440884f
 spec:
   backoffLimit: 2
   podFailurePolicy:
@@ -69,6 +69,7 @@ spec:
       containers:
         - name: restore
           image: raftbase/member:0.1.0
+          imagePullPolicy: Never
           args:
             - archive
             - restore
