@@ -18,6 +18,8 @@ const NODE_FLAGS = [
   '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ]
+/** Every V8 up to 14.6, which Node.js 26 has, knows all of these flags. */
+const KNOWN_V8_MAX = 1406
 const isRightNode = Number(process.versions.node.split('.')[0]) >= NODE_MAJOR_MIN
 const source = new URL('src/main.ts', import.meta.url)
 const compiled = new URL('../dist/member/src/main.js', import.meta.url)
@@ -61,7 +63,20 @@ function restartWithFlags() {
   if (channel !== undefined || env.RAFTBASE_LIFELINE_FD !== undefined) return
   const settings = [...execArgv, ...argv, ...Object.values(env)].join(' ')
   if (/--inspect|\/(dev|proc\/self)\/fd\//.test(settings) || holdsFile()) return
-  process.execve(execPath, [execPath, ...flags, ...execArgv, ...process.argv.slice(1)], env)
+  const supported = supportedFlags(flags)
+  if (supported.length === 0) return
+  process.execve(execPath, [execPath, ...supported, ...execArgv, ...process.argv.slice(1)], env)
+}
+
+/** Node.js exits on a flag that V8 has removed, so a newer V8 is asked which ones it has. */
+function supportedFlags(flags) {
+  const [major, minor] = process.versions.v8.split('.').map(Number)
+  if (major * 100 + minor <= KNOWN_V8_MAX) return flags
+  const { spawnSync } = process.getBuiltinModule('node:child_process')
+  const options = { encoding: 'utf8', timeout: 10_000 }
+  // A member works without the flags, so it gets none if there is no answer.
+  const listed = spawnSync(process.execPath, ['--v8-options'], options).stdout ?? ''
+  return flags.filter((flag) => listed.includes(`  --${flag.replace(/^--(no-)?|=.*/g, '')} (`))
 }
 
 /** Tells whether the parent has passed an open file or directory, as `flock` does for its lock. */

@@ -15,7 +15,7 @@ import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import type { ClientTls } from '../../rest-client/credentials.ts'
 import { certificatePaths, type DevCertificates, makeCertificates } from './certificates.ts'
-import { DevMembers, NODE_FLAGS, type MemberEnd } from './members.ts'
+import { DevMembers, type MemberEnd, supportedNodeFlags } from './members.ts'
 import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
 import { lifelineCut } from '../lifeline.ts'
@@ -99,7 +99,7 @@ class DevCluster {
     this.#client = new MemberClient({ timeoutMs: ANSWER_TIMEOUT_MS, ...tls })
     this.#members = new DevMembers({
       plan,
-      program: [process.execPath, ...NODE_FLAGS, process.argv[1]!],
+      program: [process.execPath, ...supportedNodeFlags(), process.argv[1]!],
       timers: systemTimers,
       onLogLine: (member, line) => this.#onLogLine(member, line),
       onOutput: (member, text, stream) => this.#onOutput(member, text, stream),

@@ -1,7 +1,7 @@
 // The member processes of `raftbase dev`: starts them, reads their logs, notices their ends, stops them. Each has a
 // process group of its own, so that Ctrl-C reaches only us, and a lifeline, so that none outlives us.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Timers } from '../../../../lib/clock.ts'
 import { codeOf } from '../../../../lib/connection-reason.ts'
@@ -25,7 +25,17 @@ export const NODE_FLAGS = [
   '--expose-gc',
 ] as const
 
-/** The same: several arenas of the C library keep free memory apart from one another. */
+/**
+ * Returns those of NODE_FLAGS that this Node.js has, because it exits on a flag that V8 has removed.
+ * A member works without them, so there are none if Node.js does not answer.
+ */
+export function supportedNodeFlags(): readonly string[] {
+  const options = { encoding: 'utf8', timeout: 10_000 } as const
+  const listed = spawnSync(process.execPath, ['--v8-options'], options).stdout ?? ''
+  return NODE_FLAGS.filter((flag) => listed.includes(`  --${flag.replace(/^--(no-)?|=.*/g, '')} (`))
+}
+
+/** A member also gets this: several arenas of the C library keep free memory apart from one another. */
 export const NODE_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' } as const
 
 export interface MemberEnd {
