@@ -168,6 +168,10 @@ export class RequestLedger {
     }
     const connection: Connection = { active: [], newest: request, isOver: false }
     this.#connections.set(request.socket, connection)
+    // Early versions of Node.js 24 emit no 'close' on a response that waits behind another one.
+    request.socket.once('close', () => {
+      for (const scope of connection.active.slice()) this.#leave(scope, undefined)
+    })
     return connection
   }
 

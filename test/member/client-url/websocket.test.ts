@@ -1,7 +1,8 @@
 // Who may open a WebSocket on the gateway, and what an open one may hold.
 
 import { once } from 'node:events'
-import { expect, onTestFinished, test } from 'vitest'
+import { createServer } from 'node:http'
+import { expect, onTestFinished, test as anyTest } from 'vitest'
 import { type ClientOptions, WebSocket } from 'ws'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
@@ -11,6 +12,9 @@ import { encodeWatchResponse, newWatchResponse } from '../../../member/src/wire/
 import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { ca, listenOnLoopback, own, secureServer } from '../listener/support.ts'
+
+/** The gateway accepts WebSockets only from Node.js 24.9 on (docs/etcd-api.md#websocket). */
+const test = anyTest.runIf('shouldUpgradeCallback' in createServer())
 
 const PAGE = 'https://page.example'
 const CERTIFICATE = { ca: ca.certificate, cert: own.certificate, key: own.key }
