@@ -39,6 +39,7 @@ export function releaseNotes(release: Release): string {
     ),
     '## kubectl plugin',
     shell(`kubectl krew install --manifest-url ${downloads}/raftbase.yaml`),
+    'To upgrade the plugin, run `kubectl krew uninstall raftbase` first.',
     '## Images',
     shell(...['member', 'operator'].map((name) => `docker pull ${registry}/${name}:${version}`)),
     `The [installation guide](${sourceUrl(release, 'docs/install.md')}) shows how to verify the signatures.`,

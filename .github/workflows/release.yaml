@@ -22,6 +22,14 @@ jobs:
       - run: make release-check
         env:
           TAG: ${{ github.ref_name }}
+      # Without this check, the job npm would fail only after the images and charts have been published.
+      - name: Check that the npm package exists, as trusted publishing requires
+        run: |
+          $HAS_TOKEN || npm view "$NPM_PACKAGE" name ||
+            { echo "::error::npm has no package $NPM_PACKAGE: create it as docs/releasing.md describes"; exit 1; }
+        env:
+          NPM_PACKAGE: ${{ vars.NPM_PACKAGE || 'raftbase' }}
+          HAS_TOKEN: ${{ secrets.NPM_TOKEN != '' }}
 
   ci:
     needs: tag
