@@ -5,16 +5,20 @@
 SHELL := /bin/sh
 MAKEFLAGS += --no-print-directory
 
-# Tests run on another Node.js, which npm brings as well, with make test NODE=26.
+# Tests run on another Node.js, which npm brings as well: NODE=24.0.0 is the oldest that raftbase supports, and NODE=26 the newest.
 LOCKED_NODE := node_modules/.bin/node
 NODE := 24
-NODE_26_VERSION := 26.10.0
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
-ifeq ($(NODE),26)
-OTHER_NODE := node_modules/.cache/node-$(NODE_26_VERSION)/node_modules/.bin/node
+ifneq ($(filter $(NODE),24.0.0 26),)
+OTHER_NODE := node_modules/.cache/node-$(NODE)/node_modules/.bin/node
 export PATH := $(CURDIR)/$(dir $(OTHER_NODE)):$(PATH)
 else ifneq ($(NODE),24)
-$(error NODE=$(NODE) is not a Node.js that raftbase is tested on: use 24 or 26)
+$(error NODE=$(NODE) is not a Node.js that raftbase is tested on: use 24.0.0, 24 or 26)
+endif
+
+# That version warns in every process that runs the TypeScript sources. The package's tests do not inherit this setting.
+ifeq ($(NODE),24.0.0)
+export NODE_OPTIONS := --disable-warning=ExperimentalWarning
 endif
 
 MEMBERS ?= 3
@@ -57,7 +61,7 @@ ifdef OTHER_NODE
 $(OTHER_NODE): $(INSTALLED)
 	@mkdir -p $(@D)/../..
 	@echo '{ "private": true, "allowScripts": { "node": true } }' >$(@D)/../../package.json
-	@npm install --prefix $(@D)/../.. --loglevel=error --no-audit --no-fund node@$(NODE_26_VERSION) >/dev/null
+	@npm install --prefix $(@D)/../.. --loglevel=error --no-audit --no-fund node@$(NODE) >/dev/null
 	@touch $@
 endif
 
@@ -112,7 +116,7 @@ test-sim: ## more fixed simulator seeds
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others
 	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run --project package
 
-# .ci/run and GitHub's workflows both ask for these two lists.
+# .ci/run and GitHub's workflows both ask for these two lists. Each target also has a row in .github/targets.json.
 .PHONY: list-ci list-nightly
 list-ci: ## name the targets that every commit must pass
 	@echo lint lint-workflows typecheck chart test test-integration test-sim test-package test-e2e-containers test-e2e-kind
@@ -121,7 +125,7 @@ list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
 NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory soak)
-NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-kind
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
@@ -143,6 +147,24 @@ nightly-seeds:
 
 nightly-node-26:
 	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26
+
+nightly-oldest-node:
+	@$(MAKE) --keep-going --jobs=1 test test-package NODE=24.0.0
+
+# The oldest and the newest npm each install a fresh clone of HEAD, build its package and install that.
+nightly-npm: $(INSTALLED)
+	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && for version in 10.0.0 12; do \
+	  npm install --prefix "$$staged/npm-$$version" --loglevel=error --no-audit --no-fund npm@$$version >/dev/null && \
+	  git clone --quiet . "$$staged/$$version" && \
+	  PATH="$$staged/npm-$$version/node_modules/.bin:$$PATH" make -C "$$staged/$$version" sbom test-package || exit; \
+	done
+
+# .ci/run puts Helm 3.17 into this directory. Without it, the helm on the PATH must be that version.
+nightly-oldest-helm: export PATH := $(CURDIR)/node_modules/.cache/oldest-helm/bin:$(KUBEBUILDER_ASSETS:%=%:)$(PATH)
+nightly-oldest-helm: $(INSTALLED)
+	@helm version --short | grep -q '^v3\.17\b' || { echo 'make $@: put Helm 3.17 first on the PATH' >&2; exit 1; }
+	@$(MAKE) chart
+	@KUBEBUILDER_ASSETS= vitest run --project integration test/chart/
 
 nightly-kind:
 	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-kind

@@ -1,4 +1,6 @@
 # Runs each make target of a list as one job. The lists stand in the Makefile, where .ci/run reads them too.
+# Each target has a row in .github/targets.json. Its `needs` select the steps below, and its optional `kubernetes` and `helm`
+# replace the default versions. test/ci/tools.process.test.ts takes the programs that a step installs from the step's name.
 name: targets
 
 on:
@@ -27,7 +29,9 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: make "$LIST" | jq --raw-input --raw-output '"targets=\(split(" "))"' >>"$GITHUB_OUTPUT"
+        run: |
+          make "$LIST" | jq --raw-input --raw-output --slurpfile rows .github/targets.json \
+            '"targets=\(split(" ") | map({target: .} + $rows[0][.]))"' >>"$GITHUB_OUTPUT"
         env:
           LIST: ${{ inputs.list }}
 
@@ -39,13 +43,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(needs.list.outputs.targets) }}
+        include: ${{ fromJSON(needs.list.outputs.targets) }}
     env:
       TARGET: ${{ matrix.target }}
-      # The other targets go without, which shows that they need nothing but make and npm.
-      NEEDS_TOOLS: ${{ !contains(fromJSON('["lint", "lint-workflows", "typecheck", "test", "test-sim", "test-package"]'), matrix.target) }}
       ETCD_VERSION: v3.7.3
-      KUBERNETES_VERSION: v1.36.3
+      KUBERNETES_VERSION: ${{ matrix.kubernetes || 'v1.36.3' }}
     steps:
       # The history holds the released versions, which run beside the new one.
       - uses: actions/checkout@93cb6efe18208431cddfb8368fd83d5badbf9bfd # v5.0.1
@@ -57,39 +59,52 @@ jobs:
           node-version: 24
           cache: npm
       - run: make install
-      - if: env.NEEDS_TOOLS == 'true'
+      - if: contains(matrix.needs, 'kind')
+        name: Install kind, kubectl
         uses: helm/kind-action@ef37e7f390d99f746eb8b610417061a60e82a6cc # v1.14.0
         with:
           install_only: true
           version: v0.33.0
           kubectl_version: ${{ env.KUBERNETES_VERSION }}
-      - if: env.NEEDS_TOOLS == 'true'
+      - if: contains(matrix.needs, 'helm')
+        name: Install helm
         uses: azure/setup-helm@dda3372f752e03dde6b3237bc9431cdc2f7a02a2 # v5.0.0
         with:
-          version: v4.3.1
-      - if: env.NEEDS_TOOLS == 'true'
-        name: Install etcd, kube-apiserver, fish, promtool and the S3 server
+          version: ${{ matrix.helm || 'v4.3.1' }}
+      - if: contains(matrix.needs, 'servers')
+        name: Install etcd, etcdctl, kube-apiserver, kube-controller-manager, fish, promtool, s3-server
         run: |
           tools=$RUNNER_TEMP/tools
           mkdir "$tools"
           echo "$tools" >>"$GITHUB_PATH"
-          curl -fsSL "https://github.com/etcd-io/etcd/releases/download/$ETCD_VERSION/etcd-$ETCD_VERSION-linux-amd64.tar.gz" |
-            tar -xz --strip-components=1 -C "$tools"
-          curl -fsSL -o "$tools/kube-apiserver" "https://dl.k8s.io/release/$KUBERNETES_VERSION/bin/linux/amd64/kube-apiserver"
-          chmod +x "$tools/kube-apiserver"
+          etcd=etcd-$ETCD_VERSION-linux-amd64
+          curl -fsSL "https://github.com/etcd-io/etcd/releases/download/$ETCD_VERSION/$etcd.tar.gz" |
+            tar -xz --strip-components=1 -C "$tools" "$etcd"/{etcd,etcdctl,etcdutl}
+          for program in kube-apiserver kube-controller-manager; do
+            curl -fsSL -o "$tools/$program" "https://dl.k8s.io/release/$KUBERNETES_VERSION/bin/linux/amd64/$program"
+            chmod +x "$tools/$program"
+          done
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends fish prometheus
+          command -v promtool || sudo apt-get install -y -qq promtool
           make s3-server
-      - if: matrix.target == 'lint-workflows'
+      - if: contains(matrix.needs, 'actionlint')
+        name: Install actionlint
         run: |
           go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
           echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
-      - if: matrix.target == 'nightly-release'
+      - if: contains(matrix.needs, 'release')
+        name: Install cosign
         uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
-      - if: matrix.target == 'nightly-release'
-        run: sudo apt-get install -y -qq --no-install-recommends docker-registry
-      # Tests mount small disks and create network namespaces, which takes root.
-      - if: env.NEEDS_TOOLS == 'true'
-        run: sudo env "PATH=$PATH" CI=true make "$TARGET"
-      - if: env.NEEDS_TOOLS == 'false'
+      - if: contains(matrix.needs, 'release')
+        name: Install docker-registry
+        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends docker-registry
+      # Tests mount small disks and create network namespaces, which takes root. One runs a member as another user, who must
+      # be able to reach the checkout in the runner's home directory.
+      - if: contains(matrix.needs, 'root')
+        name: Run as root
+        run: |
+          chmod o+x "$HOME"
+          sudo env "PATH=$PATH" CI=true make "$TARGET"
+      - if: ${{ !contains(matrix.needs, 'root') }}
         run: make "$TARGET"
