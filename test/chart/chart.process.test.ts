@@ -73,6 +73,11 @@ async function render(...args: readonly string[]): Promise<string> {
   return stdout
 }
 
+/** Versions of Helm differ in the blank lines that they leave at the end of a document. */
+function trimmed(yaml: string): string {
+  return yaml.replaceAll(/\s+(?=\n---\n)/g, '').trimEnd()
+}
+
 /** By arguments: several tests look at the same. */
 const renderings = new Map<string, Promise<string>>()
 
@@ -116,7 +121,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
       .replaceAll(VERSION, '(version)')
     const golden = join(TESTDATA, name, 'rendered.yaml')
     if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(golden, rendered)
-    expect(rendered).toBe(readFileSync(golden, 'utf8'))
+    expect(trimmed(rendered)).toBe(trimmed(readFileSync(golden, 'utf8')))
   })
 
   test('installs the CustomResourceDefinitions, and leaves them at an uninstall', async () => {

@@ -50,6 +50,7 @@ tests killed many:
 
 const directory = mkdtempSync(join(tmpdir(), 'raftbase-ci-run-'))
 let summary = ''
+let exitCode = 0
 
 beforeAll(async () => {
   const cwd = join(directory, 'clone')
@@ -59,10 +60,14 @@ beforeAll(async () => {
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text)
   const argv = ['.ci/run', 'many', 'lint', 'tests', 'killed']
   const { code, stdout } = await runCommand('bash', argv, { cwd, timeoutMs: 80_000 })
-  expect(code).toBe(1)
+  exitCode = code
   summary = stdout.slice(stdout.search(/^install +\d+ s {2}passed$/m))
 })
 afterAll(() => rmSync(directory, { recursive: true }))
+
+test('the run fails', () => {
+  expect(exitCode).toBe(1)
+})
 
 test.each([
   ['an assertion', /FAILED: a.tests.test.js: compares\n.*expected .*(\n {4}.*)*"term": 2/],

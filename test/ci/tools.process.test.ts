@@ -147,5 +147,5 @@ test.each(TARGETS)('the job of %s has every tool that the target needs', async (
   const wanted = ROWS[target]?.needs.match(/\S+/g) ?? []
   expect(wanted.filter((need) => stepsFor(need).length === 0)).toEqual([])
   const present = new Set([...ON_THE_RUNNER, ...wanted.flatMap(stepsFor).flatMap(toolsOf)])
-  expect([...new Set(await needsOf(target)).difference(present)]).toEqual([])
+  expect((await needsOf(target)).filter((tool) => !present.has(tool))).toEqual([])
 })

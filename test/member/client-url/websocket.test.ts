@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { expect, onTestFinished, test as anyTest } from 'vitest'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { type ClientOptions, WebSocket } from 'ws'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
@@ -13,8 +13,9 @@ import { eventually } from '../../support/eventually.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { ca, listenOnLoopback, own, secureServer } from '../listener/support.ts'
 
-/** The gateway accepts WebSockets only from Node.js 24.9 on (docs/etcd-api.md#websocket). */
-const test = anyTest.runIf('shouldUpgradeCallback' in createServer())
+beforeEach(({ skip }) => {
+  skip(!('shouldUpgradeCallback' in createServer()), 'WebSockets need Node.js 24.9 or later')
+})
 
 const PAGE = 'https://page.example'
 const CERTIFICATE = { ca: ca.certificate, cert: own.certificate, key: own.key }
