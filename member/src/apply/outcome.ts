@@ -47,7 +47,11 @@ export type ApplyOutcome =
   /** The feature level afterwards. */
   | { readonly type: 'finalize'; readonly level: number }
   | { readonly type: 'confChange'; readonly confState: ConfState }
-  | ({ readonly type: 'leaseGrant'; readonly revision: number } & LeaseGrant)
+  | ({
+      readonly type: 'leaseGrant'
+      readonly revision: number
+      readonly caller?: Caller | undefined
+    } & LeaseGrant)
   /** With the revision after all of its keys are gone. */
   | { readonly type: 'leaseRevoke'; readonly id: string; readonly revision: number }
   /** What was raised or ended. */

@@ -397,7 +397,7 @@ export class StateMachine {
         if (!this.#auth.isEnabled || caller === undefined) return this.#refused('authNotEnabled')
         return { ...request, caller, index: this.#appliedIndex, term: this.#appliedTerm }
       case 'leaseGrant':
-        return this.#grantLease(request)
+        return this.#grantLease(request, caller)
       case 'leaseRevoke': {
         const { id } = request
         if (!this.#leases.delete(id)) return this.#refused('leaseNotFound')
@@ -419,11 +419,11 @@ export class StateMachine {
     return isRaised ? { type: 'alarm', alarms: [one] } : this.#refused('tooManyAlarms')
   }
 
-  #grantLease({ id, ttlSeconds }: LeaseGrant): ApplyOutcome {
+  #grantLease({ id, ttlSeconds }: LeaseGrant, caller: DecodedRequest['caller']): ApplyOutcome {
     if (this.#leases.has(id)) return this.#refused('leaseExists')
     if (this.#leases.size >= LEASES_MAX) return this.#refused('tooManyLeases')
     this.#leases.set(id, ttlSeconds)
-    return { type: 'leaseGrant', id, ttlSeconds, revision: this.#store.revision }
+    return { type: 'leaseGrant', id, ttlSeconds, revision: this.#store.revision, caller }
   }
 
   #setAttributes(request: MemberRecord): ApplyOutcome {

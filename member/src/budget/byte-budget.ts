@@ -3,10 +3,12 @@
 // and connections that keep them waiting are closed. account.ts counts for one connection.
 //
 // All kinds share three quarters of the budget, of which watchers may take two. Requests and
-// answers can each always use a quarter, so that neither kind can shut the other out.
+// answers can each always use a quarter, so that neither kind can shut the other out. A confined
+// user gets only a share of the room for calls, requests and watchers, over all its connections.
 
 import type { Duplex } from 'node:stream'
 import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.ts'
+import { UserShares } from '../auth/user-shares.ts'
 import { CLIENT_MEMORY_BYTES_DEFAULT } from '../config/limits.ts'
 import { Account, type Disconnection, type Ledger } from './account.ts'
 
@@ -16,6 +18,8 @@ const SMALL_REQUEST_BYTES = 4096
 const FIRST_CALLS_BYTES = 24 * 1024
 /** A connection's watchers may take this multiple of what they leave to other connections. */
 const WATCHER_SHARE = 7
+/** A confined user may always hold this part of the budget in calls, and as much in requests. */
+const USER_PART_MIN = 1 / 64
 /** One answer may wait for each this many bytes of the budget. */
 const WAITER_BYTES = 1024
 /** This holds the JSON of any value within the default request limit. */
@@ -25,6 +29,12 @@ const SHARED_BYTES_MAX = 10 * 1024 * 1024
 export const POLL_MS = 10
 const STALLED_POLLS = 200
 const STARVED_POLLS = 2000
+
+/** What one call or REST request of a confined user holds of that user's share. */
+export interface CallShare {
+  readonly user: string
+  requestBytes: number
+}
 
 interface BudgetOptions {
   readonly timers?: Timers
@@ -36,6 +46,9 @@ export class ByteBudget implements Ledger {
   readonly limitBytes: number
   readonly #options: BudgetOptions
   readonly #accounts = new WeakMap<Duplex, Account>()
+  readonly #requestShares = new UserShares()
+  readonly #watcherShares = new UserShares()
+  readonly #callShares = new UserShares()
   readonly active = new Set<Account>()
   requestBytes = 0
   watcherBytes = 0
@@ -77,27 +90,50 @@ export class ByteBudget implements Ledger {
    * Notes that a request which held `before` bytes holds `now`, and returns whether it may go on.
    * The bytes count either way, until the request holds 0.
    */
-  hold(before: number, now: number): boolean {
+  hold(before: number, now: number, share?: CallShare): boolean {
     this.requestBytes += now - before
-    if (now <= SMALL_REQUEST_BYTES || now <= before) return true
-    if (this.#hasRoomFor(this.requestBytes - now)) return true
+    if (share !== undefined) {
+      // Bytes that arrived before the user was known are not in its share.
+      const bytes = Math.max(now - before, -share.requestBytes)
+      share.requestBytes += bytes
+      this.#requestShares.add(share.user, bytes)
+    }
+    if (now <= before) return true
+    const hasRoom = now <= SMALL_REQUEST_BYTES || this.#hasRoomFor(this.requestBytes - now)
+    // A user's only request passes, however large it is.
+    const isOnly =
+      share === undefined || this.#requestShares.heldBy(share.user) <= share.requestBytes
+    if (hasRoom && (isOnly || !this.isOverShare(share.user))) return true
     this.refusedCount++
     return false
   }
 
+  /** Whether a confined user's requests hold more than they leave to those of others. */
+  isOverShare(user: string): boolean {
+    const { limitBytes } = this
+    const freeBytes = Math.max(
+      limitBytes / 4 - this.requestBytes,
+      0.75 * limitBytes - this.#usedBytes,
+    )
+    return this.#requestShares.heldBy(user) > Math.max(freeBytes, USER_PART_MIN * limitBytes)
+  }
+
   /** Returns false, and charges nothing, if the watcher does not fit. */
-  maybeAddWatcher(bytes: number, account: Account | undefined): boolean {
+  maybeAddWatcher(bytes: number, account: Account | undefined, user?: string): boolean {
     const freeBytes = this.limitBytes / 2 - this.watcherBytes - bytes
-    if ((account?.watcherBytes ?? 0) > WATCHER_SHARE * freeBytes) {
+    const isOverShare = !this.#watcherShares.allows(user, bytes, freeBytes + bytes)
+    if (isOverShare || (account?.watcherBytes ?? 0) > WATCHER_SHARE * freeBytes) {
       this.refusedCount++
       return false
     }
     this.watcherBytes += bytes
+    this.#watcherShares.add(user, bytes)
     if (account !== undefined) account.watcherBytes += bytes
     return true
   }
 
-  removeWatcher(bytes: number, account: Account | undefined): void {
+  removeWatcher(bytes: number, account: Account | undefined, user?: string): void {
+    this.#watcherShares.add(user, -bytes)
     this.watcherBytes -= bytes
     if (account !== undefined) account.watcherBytes -= bytes
   }
@@ -128,6 +164,24 @@ export class ByteBudget implements Ledger {
     const repaidBytes = Math.min(bytes, account.overdraftBytes)
     account.overdraftBytes -= repaidBytes
     account.chargeConnection(-repaidBytes)
+  }
+
+  /** Adds a stream that `maybeAddCall` has charged to the share of its user, or returns false. */
+  maybeAssignCall(bytes: number, user: string): boolean {
+    const freeBytes = Math.max(
+      this.limitBytes / 4 - this.callBytes,
+      USER_PART_MIN * this.limitBytes,
+    )
+    if (!this.#callShares.allows(user, bytes, freeBytes + bytes)) {
+      this.refusedCount++
+      return false
+    }
+    this.#callShares.add(user, bytes)
+    return true
+  }
+
+  unassignCall(bytes: number, user: string): void {
+    this.#callShares.add(user, -bytes)
   }
 
   /** Subtracts what clients have read since the last measurement. */
@@ -186,9 +240,12 @@ export class ByteBudget implements Ledger {
     return this.waitingCount > 0 || this.answerBytes - this.largestBytes >= this.limitBytes / 4
   }
 
+  get #usedBytes(): number {
+    return this.callBytes + this.requestBytes + this.watcherBytes + this.answerBytes
+  }
+
   #hasRoomFor(kindBytes: number): boolean {
-    const usedBytes = this.callBytes + this.requestBytes + this.watcherBytes + this.answerBytes
-    return kindBytes < this.limitBytes / 4 || usedBytes < 0.75 * this.limitBytes
+    return kindBytes < this.limitBytes / 4 || this.#usedBytes < 0.75 * this.limitBytes
   }
 
   #schedule(): void {

@@ -114,6 +114,7 @@ export function serveJson(exchange: Exchange, route: JsonRoute, options: JsonCal
 export class JsonCall implements Call {
   readonly path: string
   readonly pieceBytes = PIECE_BYTES
+  share: Call['share']
   readonly #exchange: Omit<Exchange, 'body'>
   readonly #route: JsonRoute
   readonly #options: JsonCallOptions
@@ -261,7 +262,7 @@ export class JsonCall implements Call {
   #hold(): boolean {
     const before = this.#heldBytes
     this.#heldBytes = this.#objects.pendingBytes
-    return this.#options.budget.hold(before, this.#heldBytes)
+    return this.#options.budget.hold(before, this.#heldBytes, this.share)
   }
 
   #letGo(): void {

@@ -72,7 +72,7 @@ export function serveWebSocket(
     answer.on('drain', () => call.drained()).once('close', () => call.closed())
     webSocket.on('message', (message: Buffer) => call.receivedWhole(message.toString()))
     const timeoutMs = options.requestTimeoutMs
-    boundInput(webSocket, { socket, budget, timeoutMs, needsMessage: !route.takesMany })
+    boundInput(webSocket, { socket, budget, call, timeoutMs, needsMessage: !route.takesMany })
     account.chargeConnection(WEBSOCKET_BYTES)
   })
 }
@@ -128,6 +128,7 @@ function linesTo(webSocket: WebSocket): Writable {
 interface InputOptions {
   readonly socket: Socket
   readonly budget: ByteBudget
+  readonly call: Pick<JsonCall, 'share'>
   readonly timeoutMs: number
   /** Whether the time for the first message runs from now on. */
   readonly needsMessage: boolean
@@ -138,7 +139,7 @@ interface InputOptions {
  * so this compares each read with the messages, pings and pongs that the library has made of it.
  */
 function boundInput(webSocket: WebSocket, options: InputOptions): void {
-  const { socket, budget, timeoutMs } = options
+  const { socket, budget, call, timeoutMs } = options
   let { needsMessage } = options
   let hasEndedMessage = false
   let unparsedBytes = 0
@@ -180,13 +181,13 @@ function boundInput(webSocket: WebSocket, options: InputOptions): void {
     heldBytes = readBytes + fragmentBytes(unparsedBytes)
     // The budget never refuses its only request, and pings could pad that one without end.
     const isPadded = readBytes - unparsedBytes > budget.limitBytes / 4
-    if (!budget.hold(before, heldBytes) || isPadded) {
+    if (!budget.hold(before, heldBytes, call.share) || isPadded) {
       cut(CLOSE.tryAgainLater, TOO_MANY_REQUESTS.message)
     }
   })
   socket.once('close', () => {
     deadline?.cancel()
-    budget.hold(heldBytes, 0)
+    budget.hold(heldBytes, 0, call.share)
   })
 }
 

@@ -1,12 +1,15 @@
 // Authorizes every call before its method sees it. A call waits while its JWT is verified. One that
 // would be refused also waits until this member has caught up, because its token or permissions may
-// be newer than the state here. The messages of a waiting call are buffered.
+// be newer than the state here. The messages of a waiting call are buffered. A call that is served
+// counts towards the share of its user.
 
 import { METHOD_RULES } from '../auth/permission-table.ts'
+import { ANONYMOUS } from '../auth/user-shares.ts'
 import type { Verification } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/facade.ts'
 import { CallPermissions, credentialsOf } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
+import { refused } from './refused-call.ts'
 import { failureStatus, refusalAt } from './error-map.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { FAILURE, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
@@ -27,9 +30,47 @@ export function interceptAuth(call: Call, options: AuthInterceptorOptions): Call
   const verification = member.access.verify(credentialsOf(call))
   if (!(verification instanceof Promise)) {
     call.verifiedToken = verification
-    if (new CallPermissions(call, member).refusalOfMethod() === undefined) return options.serve()
+    const rights = new CallPermissions(call, member)
+    if (rights.refusalOfMethod() === undefined) return serveWithinShare(call, rights, options)
   }
   return new WaitingCall(call, verification, options)
+}
+
+function serveWithinShare(
+  call: Call,
+  { caller }: CallPermissions,
+  { member: { access }, budget, serve }: AuthInterceptorOptions,
+): CallHandler {
+  const isAnonymous = access.isEnabled && caller === undefined
+  const user = isAnonymous ? ANONYMOUS : access.confinedUser(caller)
+  if (user === undefined) return serve()
+  call.share = { user, requestBytes: 0 }
+  let bytes = call.chargedBytes ?? 0
+  if (bytes === 0) return serve()
+  if (!budget.maybeAssignCall(bytes, user)) return refused(call, TOO_MANY_REQUESTS)
+  const unassign = (): void => {
+    budget.unassignCall(bytes, user)
+    bytes = 0
+  }
+  let handler: CallHandler
+  try {
+    handler = serve()
+  } catch (error) {
+    unassign()
+    throw error
+  }
+  return {
+    get needsMessage() {
+      return handler.needsMessage
+    },
+    message: (message) => handler.message(message),
+    halfClosed: () => handler.halfClosed(),
+    ready: () => handler.ready(),
+    closed() {
+      unassign()
+      handler.closed()
+    },
+  }
 }
 
 class WaitingCall implements CallHandler {
@@ -81,13 +122,14 @@ class WaitingCall implements CallHandler {
   async #wait(verification: Verification): Promise<void> {
     const { member, onFailure } = this.#options
     const call = this.#call
-    const check = () => new CallPermissions(call, member).refusalOfMethod()
     try {
       if (verification instanceof Promise) call.verifiedToken = await verification
-      if (check() !== undefined) await member.access.catchUp()
+      const isRefused = new CallPermissions(call, member).refusalOfMethod() !== undefined
+      if (isRefused) await member.access.catchUp()
       if (this.#isOver) return
-      const refusal = check()
-      if (refusal === undefined || METHOD_RULES.get(call.path)?.isPerMessage) this.#serve()
+      const rights = new CallPermissions(call, member)
+      const refusal = rights.refusalOfMethod()
+      if (refusal === undefined || METHOD_RULES.get(call.path)?.isPerMessage) this.#serve(rights)
       else this.#end(refusalAt(call.path, refusal))
     } catch (error) {
       const status = failureStatus(error)
@@ -96,9 +138,9 @@ class WaitingCall implements CallHandler {
     }
   }
 
-  #serve(): void {
+  #serve(rights: CallPermissions): void {
     const messages = this.#takeMessages()
-    const handler = this.#options.serve()
+    const handler = serveWithinShare(this.#call, rights, this.#options)
     // The method may have ended the call at once.
     if (this.#isOver) {
       handler.closed()

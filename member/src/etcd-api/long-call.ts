@@ -96,12 +96,14 @@ class LongCall<Request> implements CallHandler, LastingCall {
     this.#method = method
     this.#services = services
     this.needsLeader = call.header('hasleader') === 'true'
-    if (services.longCalls >= LONG_CALLS_MAX) {
+    const free = LONG_CALLS_MAX - services.longCalls
+    if (free <= 0 || !services.longCallShares.allows(call.share?.user, 1, free)) {
       this.#end(TOO_MANY_REQUESTS)
       return
     }
     services.lasting.add(this)
     services.longCalls++
+    services.longCallShares.add(call.share?.user, 1)
   }
 
   get needsMessage(): boolean {
@@ -138,8 +140,9 @@ class LongCall<Request> implements CallHandler, LastingCall {
 
   async #answer(bytes: Uint8Array): Promise<void> {
     const deadline = this.#endAfter(this.#method.patience?.totalMs)
+    const { share } = this.#call
     try {
-      if (!this.#services.budget.hold(0, bytes.length)) throw new Ended(TOO_MANY_REQUESTS)
+      if (!this.#services.budget.hold(0, bytes.length, share)) throw new Ended(TOO_MANY_REQUESTS)
       const request = this.#method.decode(bytes)
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
@@ -156,7 +159,8 @@ class LongCall<Request> implements CallHandler, LastingCall {
           return rights.caller
         },
         mustHave: (need) => this.#mustPass(rights.refusalOf(need)),
-        inSlices: (work) => this.#services.costlyReads.resultOf(work, this.#aborter.signal),
+        inSlices: (work) =>
+          this.#services.costlyReads.resultOf(work, this.#aborter.signal, share?.user),
         begun: (revision) => {
           const w = newMessage()
           header.write(w, revision)
@@ -171,7 +175,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
     } catch (error) {
       if (!this.#isOver) this.#end(this.#endingOf(error))
     } finally {
-      this.#services.budget.hold(bytes.length, 0)
+      this.#services.budget.hold(bytes.length, 0, share)
       this.#pinned?.close()
       if (this.#reservedBytes > 0) this.#call.account?.release(this.#reservedBytes)
       deadline?.cancel()
@@ -237,7 +241,10 @@ class LongCall<Request> implements CallHandler, LastingCall {
 
   #leave(): void {
     this.#isOver = true
-    if (this.#services.lasting.delete(this)) this.#services.longCalls--
+    if (this.#services.lasting.delete(this)) {
+      this.#services.longCalls--
+      this.#services.longCallShares.add(this.#call.share?.user, -1)
+    }
     this.#aborter.abort()
     this.#onReady?.()
   }

@@ -22,11 +22,12 @@ import { NO_LEADER, STOPPED } from './error-map.ts'
 import { expectsLeader, leaderRefusal } from './leader-requirement.ts'
 import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
+import { refused } from './refused-call.ts'
 import { METHODS, unknownMethod } from './methods.ts'
 import { type ByteCounts, Pings } from '../grpc/pings.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { type Method, Services, type ServicesOptions } from './service-context.ts'
-import { status, type Status } from '../grpc/status.ts'
+import { status } from '../grpc/status.ts'
 
 export { alarmsOf } from './services/alarm.ts'
 export { registerCallMetrics } from './call-metrics.ts'
@@ -217,20 +218,7 @@ export class GrpcServer {
   }
 }
 
-const NOBODY: CallHandler = {
-  needsMessage: false,
-  message() {},
-  halfClosed() {},
-  ready() {},
-  closed() {},
-}
-
 /** Whether the bytes of a header are UTF-8. */
 function isText(value: string | undefined): boolean {
   return value === undefined || PLAIN.test(value) || isUtf8(Buffer.from(value, 'latin1'))
-}
-
-function refused(call: Call, ending: Status): CallHandler {
-  call.end(ending)
-  return NOBODY
 }

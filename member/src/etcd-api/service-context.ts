@@ -2,6 +2,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { UserShares } from '../auth/user-shares.ts'
 import { ByteBudget } from '../budget/byte-budget.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import type { Admission } from '../node/requests/admission.ts'
@@ -53,6 +54,9 @@ export class Services {
   readonly lasting = new Set<LastingCall>()
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0
+  readonly longCallShares = new UserShares()
+  /** These count the lease renewals that are not answered yet. */
+  readonly renewalShares = new UserShares()
   readonly #messageBytesMax: () => number
   readonly #node: Pick<MemberNode, 'serving'>
   #header: Header | undefined

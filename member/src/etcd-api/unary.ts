@@ -128,6 +128,10 @@ export class UnaryCall<Request>
     return this.#rights?.caller
   }
 
+  get confinedUser(): string | undefined {
+    return this.#call.share?.user
+  }
+
   get clock(): Clock {
     return this.#services.clock
   }
@@ -337,7 +341,7 @@ export class UnaryCall<Request>
   #hold(bytes: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = bytes
-    return this.#services.budget.hold(before, bytes)
+    return this.#services.budget.hold(before, bytes, this.#call.share)
   }
 
   *#withRoom(work: Slices<void>): Slices<void> {

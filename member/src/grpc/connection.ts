@@ -6,7 +6,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Account } from '../budget/account.ts'
 import type { VerifiedToken } from '../node/auth-node.ts'
-import type { ByteBudget } from '../budget/byte-budget.ts'
+import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import type { GzipScheduler } from './gzip-reader.ts'
 import type { Code, Status } from './status.ts'
 
@@ -24,6 +24,10 @@ export interface Call {
   readonly account?: Account | undefined
   /** The auth interceptor sets this once it has verified the call's JWT. */
   verifiedToken?: VerifiedToken | undefined
+  /** What the budget is charged for its HTTP/2 stream. */
+  readonly chargedBytes?: number
+  /** The auth interceptor sets this for a confined user, before the method sees the call. */
+  share?: CallShare | undefined
   /** This is set once the caller has been identified, for the log of slow requests. */
   user?: string | undefined
   /**

@@ -17,6 +17,12 @@ export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): Cal
     commonName,
     isTrusted: call.isTrusted,
     account,
+    get share() {
+      return call.share
+    },
+    set share(share) {
+      call.share = share
+    },
     ...(pieceBytes === undefined ? {} : { pieceBytes }),
     ...(call.sendPiece === undefined ? {} : { sendPiece: (bytes) => call.sendPiece!(bytes) }),
     header: (name) => call.header(name),

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { gunzipSync } from 'node:zlib'
 import type { Timers } from '../../../lib/clock.ts'
-import type { ByteBudget } from '../budget/byte-budget.ts'
+import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import { MessageReader, type Unreadable } from './message-reader.ts'
 import { status, type Status, TOO_MANY_REQUESTS } from './status.ts'
 
@@ -17,6 +17,7 @@ const CHUNK_BYTES = 16 * 1024
 const QUEUED_BYTES = 256
 
 interface ReadCall {
+  readonly share?: CallShare | undefined
   header(name: string): string | undefined
   message(bytes: Uint8Array): void
   halfClosed(): void
@@ -94,7 +95,14 @@ export class GzipReader {
     // A client may leave some messages uncompressed. They wait too, to keep their order.
     const message = (bytes: Uint8Array) => this.#enqueue(bytes, { isCompressed: false })
     const compressed = (bytes: Uint8Array) => this.#enqueue(bytes, { isCompressed: true })
-    this.#reader = new MessageReader({ message, compressed }, budget)
+    const receiver = {
+      message,
+      compressed,
+      get share() {
+        return call.share
+      },
+    }
+    this.#reader = new MessageReader(receiver, budget)
   }
 
   get pendingBytes(): number {
@@ -156,7 +164,7 @@ export class GzipReader {
   #hold(bytes: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = bytes
-    return this.#budget.hold(before, bytes)
+    return this.#budget.hold(before, bytes, this.#call.share)
   }
 }
 

@@ -2,7 +2,7 @@
 // four with its length, and then itself. A length is judged before anything is kept for it.
 
 import { Buffer } from 'node:buffer'
-import type { ByteBudget } from '../budget/byte-budget.ts'
+import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 
 /** In front of every message, here and in what we send. */
 export const PREFIX_BYTES = 5
@@ -15,6 +15,7 @@ export type Unreadable =
   | { readonly reason: 'tooLarge'; readonly bytes: number }
 
 interface Receiver {
+  readonly share?: CallShare | undefined
   message(bytes: Uint8Array): void
   /** Without this, a compressed message is unreadable. */
   compressed?(bytes: Uint8Array): void
@@ -82,7 +83,7 @@ export class MessageReader {
   }
 
   #letGo(): void {
-    this.#budget?.hold(this.#memory.length, 0)
+    this.#budget?.hold(this.#memory.length, 0, this.#receiver.share)
     this.#memory = NOTHING
     this.#bytes = 0
   }
@@ -94,7 +95,8 @@ export class MessageReader {
     if (needed > this.#memory.length) {
       const larger = Buffer.allocUnsafe(needed >= end * TRUSTED_SHARE ? end : 2 * needed)
       larger.set(this.#memory.subarray(0, this.#bytes))
-      this.#isWithinBudget = this.#budget?.hold(this.#memory.length, larger.length) ?? true
+      const { share } = this.#receiver
+      this.#isWithinBudget = this.#budget?.hold(this.#memory.length, larger.length, share) ?? true
       this.#memory = larger
     }
     this.#memory.set(taken, this.#bytes)

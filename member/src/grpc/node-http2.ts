@@ -211,8 +211,7 @@ export class NodeConnection {
 
   #maybeCharge(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
     const { account, limits } = this.#options
-    let bytes = STREAM_BYTES
-    for (const name in headers) bytes += name.length + String(headers[name]).length
+    const bytes = streamBytes(headers)
     if (!limits.budget.maybeAddCall(bytes, account)) return false
     stream.once('close', () => limits.budget.removeCall(bytes, account))
     return true
@@ -274,6 +273,12 @@ function onWantTrailers(this: ServerHttp2Stream): void {
   this.sendTrailers((this as ServedStream).call.trailers)
 }
 
+function streamBytes(headers: IncomingHttpHeaders): number {
+  let bytes = STREAM_BYTES
+  for (const name in headers) bytes += name.length + String(headers[name]).length
+  return bytes
+}
+
 class Http2Call implements Call {
   readonly #stream: ServerHttp2Stream
   readonly #headers: IncomingHttpHeaders
@@ -281,6 +286,7 @@ class Http2Call implements Call {
   readonly #writer: SlicedWriter
   #reader: MessageReader | GzipReader | undefined
   user: string | undefined
+  share: Call['share']
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   readonly #handler: CallHandler
@@ -306,6 +312,10 @@ class Http2Call implements Call {
 
   get account(): Account {
     return this.#options.account
+  }
+
+  get chargedBytes(): number {
+    return streamBytes(this.#headers)
   }
 
   get commonName(): string | undefined {

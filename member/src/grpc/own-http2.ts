@@ -200,6 +200,7 @@ class OwnCall implements Call, StreamUser {
   readonly path: string
   #reader: MessageReader | GzipReader | undefined
   user: string | undefined
+  share: Call['share']
   readonly #meter: CallMeter | undefined
   readonly #startedMs: number
   #handler: CallHandler | undefined
@@ -239,6 +240,10 @@ class OwnCall implements Call, StreamUser {
 
   get account(): Account {
     return this.#connection.account
+  }
+
+  get chargedBytes(): number {
+    return this.#chargedBytes
   }
 
   get commonName(): string | undefined {

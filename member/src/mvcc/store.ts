@@ -31,6 +31,7 @@ import { TxnWork } from './txn-work.ts'
 import { readVersions, type VersionsQuery, type VersionsResult } from './versions.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
 
+export { PREFIXES_BYTES_MAX } from './trimmed-prefixes.ts'
 export { isReadOnlyTxn } from './txn.ts'
 export type { TxnOpResult, TxnOptions, TxnResult } from './txn.ts'
 export { checkDelete, checkPut, checkRange, validateTxn } from './request-shape.ts'

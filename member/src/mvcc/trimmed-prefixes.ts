@@ -26,7 +26,7 @@ export class TrimmedPrefixes {
   /** The result shares `prefixes` with this one unless `prefix` is new. */
   with(prefix: Uint8Array, revision: number): TrimmedPrefixes {
     let { prefixes } = this
-    if (!this.#has(prefix)) {
+    if (!this.has(prefix)) {
       const others = prefixes.filter((other) => !startsWith(other, prefix))
       prefixes = [...others, Uint8Array.from(prefix)].toSorted(compareBytes)
     } else if (revision <= this.revision) return this
@@ -36,7 +36,7 @@ export class TrimmedPrefixes {
   /** Whether a read or watch of `interval` from `revision` would miss something. */
   hides(interval: Interval, revision: number): boolean {
     if (revision >= this.revision) return false
-    if (this.#has(interval.key)) return true
+    if (this.has(interval.key)) return true
     const next = this.prefixes[this.#countUpTo(interval.key)]
     const kind = intervalKind(interval)
     if (next === undefined || kind === 'point') return false
@@ -45,7 +45,7 @@ export class TrimmedPrefixes {
 
   /** Whether the key of the record is below one of the prefixes. */
   covers(slab: Slab, word: number): boolean {
-    return this.prefixes.length > 0 && this.#has(slab.key(word))
+    return this.prefixes.length > 0 && this.has(slab.key(word))
   }
 
   /** Whether the record is history that nobody can read any more. */
@@ -53,7 +53,8 @@ export class TrimmedPrefixes {
     return !isRetained(slab, word, this.revision) && this.covers(slab, word)
   }
 
-  #has(key: Uint8Array): boolean {
+  /** Whether the key is below one of the prefixes. */
+  has(key: Uint8Array): boolean {
     const count = this.#countUpTo(key)
     return count > 0 && startsWith(key, this.prefixes[count - 1]!)
   }

@@ -43,6 +43,8 @@ export interface AuthNode {
     need: Need,
     options: CallOptions,
   ): Promise<Caller | undefined>
+  /** Returns the caller's name if it may use only a share of the limits that clients have in common. */
+  confinedUser(caller: Caller | undefined): string | undefined
   /** Why the caller may not, by the state here; undefined if it may. */
   errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined
   /**

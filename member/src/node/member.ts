@@ -420,6 +420,7 @@ export class Member implements MemberView, ServingMember {
 
   #onOutcome(outcome: ApplyOutcome): void {
     this.access.applied(outcome)
+    this.requests.storedShares.applied(outcome)
     if (outcome.type === 'memberAttributes') setPeers(this.#options, this.stateMachine)
     if (outcome.type === 'alarm') this.#changed()
     if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
@@ -430,6 +431,7 @@ export class Member implements MemberView, ServingMember {
 
   #onInstalled(): void {
     this.access.changed()
+    this.requests.storedShares.installed()
     this.watching.installed(this.stateMachine.store)
     this.firstLevel.changed()
     this.leases.wake()

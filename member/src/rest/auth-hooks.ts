@@ -32,10 +32,22 @@ export function addAuthHooks(app: FastifyInstance, services: Services): void {
       encodedKey: (request.params as { '*'?: string })['*'] ?? '',
       query: () => validatedQuery(request),
     })
+    if (!request.access.isJudged) return done()
     // oxlint-disable-next-line promise/no-callback-in-promise -- Most requests need no promise.
-    if (request.access.isJudged) authenticate(request, services).then(() => done(), done)
-    else done()
+    authenticate(request, services).then(() => admitUser(request, services, done), done)
   })
+}
+
+/** Holds an authenticated request to the share of its user, and queues it in that user's line. */
+function admitUser(
+  { scope, access }: FastifyRequest,
+  { gate, node }: Services,
+  done: (refusal?: Error) => void,
+): void {
+  const refusal = gate.assign(scope, node.access?.confinedUser(access.caller))
+  if (refusal !== undefined) done(refusal)
+  else if (scope.route.config.isQueued === true && !scope.hasPlace) gate.pass(scope, done)
+  else done()
 }
 
 /** Throws if the user has lost the permission since the request was authenticated. */

@@ -34,15 +34,28 @@ export class Gate {
     this.#options = options
   }
 
+  /** Returns the refusal for a request that finds too many others in flight. */
+  refusalOfCount(): RaftbaseError | undefined {
+    const { ledger, limits } = this.#options
+    return ledger.inFlightCount > limits.requestsInFlightMax ? this.#refusals.overloaded : undefined
+  }
+
+  /** Counts the request towards the share of a confined user, or returns the refusal. */
+  assign(scope: RequestScope, user: string | undefined): RaftbaseError | undefined {
+    const { ledger, limits } = this.#options
+    const fits = user === undefined || ledger.maybeAssign(scope, user, limits.requestsInFlightMax)
+    return fits ? undefined : this.#refusals.overloaded
+  }
+
   /** Calls `done` once the request has a place, or with the reason why it will not get one. */
   pass(scope: RequestScope, done: (refusal?: Error) => void): void {
-    const { ledger, limits } = this.#options
-    if (ledger.inFlightCount > limits.requestsInFlightMax) return done(this.#refusals.overloaded)
+    const { ledger } = this.#options
+    if (scope.isAborted) return done(this.#refusals.gone)
     if (this.#maybeEnter(scope)) return done()
     // Node.js buffers the beginning of the body while the request waits.
     if (!ledger.maybeHold(scope, unreadBytes(scope))) return done(this.#refusals.overloaded)
     this.#wait(scope, done, (waitedMs) => {
-      scope.waitedMs = waitedMs
+      scope.waitedMs += waitedMs
       ledger.release(scope)
       // A request that fails at once admits the next one, so a direct call could overflow the stack.
       queueMicrotask(done)
@@ -115,6 +128,7 @@ export class Gate {
     const { admission, limits } = this.#options
     scope.isReading = true
     admission.wait({
+      confinedUser: scope.share?.user,
       timeoutMs: Math.max(1, timeoutMsOf(scope, limits) - scope.waitedMs),
       get isAborted() {
         return scope.isAborted

@@ -33,7 +33,10 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
       reply.header('connection', 'close')
       throw new RaftbaseError('OVERLOADED', 'too many requests on one connection')
     } else if (scope.route.config.isQueued === true) {
-      return gate.pass(scope, done)
+      const refusal = gate.refusalOfCount()
+      if (refusal !== undefined) return done(refusal)
+      // With users, a request is queued once it is known whose it is (auth-hooks.ts).
+      if (services.node.access?.isEnabled !== true) return gate.pass(scope, done)
     }
     done()
   })

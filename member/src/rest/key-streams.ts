@@ -6,6 +6,7 @@ import type { ServerResponse } from 'node:http'
 import { equalBytes } from '../../../lib/bytes.ts'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { UserShares } from '../auth/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { slicesOfTexts } from '../budget/sliced-writer.ts'
 import type { Caller } from '../node/auth-node.ts'
@@ -38,6 +39,7 @@ interface KeyStreamRequest {
 export class KeyStreams {
   readonly #options: KeyStreamsOptions
   readonly #streams = new Set<KeyStream>()
+  readonly #shares = new UserShares()
   #heartbeat: TimerHandle | undefined
   /** Streams that hear of the same changes within one turn share their bytes. */
   #last: { readonly changes: readonly KeyChange[]; readonly events: Shared } | undefined
@@ -47,26 +49,32 @@ export class KeyStreams {
   }
 
   /** Throws OVERLOADED when there are too many, and as `watch` of a KeyNode. The response belongs to the stream from now on. */
-  open(request: KeyStreamRequest): (response: ServerResponse) => void {
+  open(request: KeyStreamRequest, confinedUser?: string): (response: ServerResponse) => void {
     const { keys, timers, streamsMax, budget } = this.#options
     if (this.#streams.size >= streamsMax) {
       throw new RaftbaseError('OVERLOADED', 'too many watches', {
         details: { reason: `${streamsMax} watches` },
       })
     }
+    if (!this.#shares.allows(confinedUser, 1, streamsMax - this.#streams.size)) {
+      throw new RaftbaseError('OVERLOADED', 'too many watches', {
+        details: { reason: `the user has its share of ${streamsMax} watches` },
+      })
+    }
     const bytes = STREAM_BYTES + 4 * request.prefix.length
     const stream: KeyStream = new KeyStream(
       (changes) => this.#encode(changes),
-      () => this.#leave(stream, bytes),
+      () => this.#leave(stream, bytes, confinedUser),
     )
     const watch = stream.watch(keys, request)
-    if (budget?.maybeAddWatcher(bytes, undefined) === false) {
+    if (budget?.maybeAddWatcher(bytes, undefined, confinedUser) === false) {
       watch.close()
       throw new RaftbaseError('OVERLOADED', 'too many watches', {
         details: { reason: 'watchers have used up their half of -client-memory-bytes' },
       })
     }
     this.#streams.add(stream)
+    this.#shares.add(confinedUser, 1)
     this.#heartbeat ??= timers.every(HEARTBEAT_MS, () => {
       for (const each of this.#streams) each.beat()
     })
@@ -85,8 +93,11 @@ export class KeyStreams {
     return events
   }
 
-  #leave(stream: KeyStream, bytes: number): void {
-    if (this.#streams.delete(stream)) this.#options.budget?.removeWatcher(bytes, undefined)
+  #leave(stream: KeyStream, bytes: number, confinedUser: string | undefined): void {
+    if (this.#streams.delete(stream)) {
+      this.#shares.add(confinedUser, -1)
+      this.#options.budget?.removeWatcher(bytes, undefined, confinedUser)
+    }
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()
     this.#heartbeat = undefined

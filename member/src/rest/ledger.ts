@@ -5,7 +5,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { ByteBudget } from '../budget/byte-budget.ts'
+import { UserShares } from '../auth/user-shares.ts'
+import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import type { CallOptions } from '../node/types.ts'
 
 /** Undefined status: the client had gone before it was answered. */
@@ -29,6 +30,8 @@ export class RequestScope {
   readonly startedAtMs: number
   /** Of its body, as charged to the ledger. */
   heldBytes = 0
+  /** This is set once the request is known to be a confined user's. */
+  share: CallShare | undefined
   /** The budget keeps this much room for its answer. */
   reservedBytes = 0
   /** Among those that are carried out; to be given back, see gate.ts. */
@@ -80,6 +83,7 @@ export class RequestLedger {
   readonly #pipelinedMax: number
   readonly #onLeave: OnLeave
   readonly #connections = new WeakMap<Socket, Connection>()
+  readonly #shares = new UserShares()
   #inFlightCount = 0
   #heldBytes = 0
 
@@ -117,13 +121,23 @@ export class RequestLedger {
     return scope
   }
 
+  /** Counts the request towards a confined user's share of `inFlightMax`, or returns false. */
+  maybeAssign(scope: RequestScope, user: string, inFlightMax: number): boolean {
+    // A request that has left would never be subtracted.
+    if (scope.isAborted) return false
+    if (!this.#shares.allows(user, 1, inFlightMax - this.#inFlightCount + 1)) return false
+    this.#shares.add(user, 1)
+    scope.share = { user, requestBytes: 0 }
+    return true
+  }
+
   /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */
   maybeHold(scope: RequestScope, byteCount: number): boolean {
     // A request that has left would never give the bytes back.
     if (scope.isAborted) return false
     const bytes = scope.heldBytes + byteCount
-    if (!this.#budget.hold(scope.heldBytes, bytes)) {
-      this.#budget.hold(bytes, scope.heldBytes)
+    if (!this.#budget.hold(scope.heldBytes, bytes, scope.share)) {
+      this.#budget.hold(bytes, scope.heldBytes, scope.share)
       return false
     }
     this.#heldBytes += byteCount
@@ -142,7 +156,7 @@ export class RequestLedger {
 
   /** Gives back what was charged to the request so far. */
   release(scope: RequestScope): void {
-    this.#budget.hold(scope.heldBytes, 0)
+    this.#budget.hold(scope.heldBytes, 0, scope.share)
     this.#heldBytes -= scope.heldBytes
     scope.heldBytes = 0
   }
@@ -181,6 +195,7 @@ export class RequestLedger {
     if (at < 0) return
     connection!.active.splice(at, 1)
     this.#inFlightCount--
+    this.#shares.add(scope.share?.user, -1)
     this.release(scope)
     this.reserve(scope, 0)
     if (status === undefined) scope.abort()

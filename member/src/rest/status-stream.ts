@@ -5,6 +5,7 @@ import type { ServerResponse } from 'node:http'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { UserShares } from '../auth/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { MemberNode } from '../node/facade.ts'
 import { type Application, applicationField } from './application.ts'
@@ -15,6 +16,7 @@ interface Watcher {
   readonly stream: EventStream
   /** Whether its user may still be told. */
   readonly isAllowed: () => boolean
+  readonly confinedUser: string | undefined
   /** What it has not been sent, because the connection takes no more. */
   pending: string | undefined
 }
@@ -31,6 +33,7 @@ export interface StatusStreamsOptions {
 export class StatusStreams {
   readonly #options: StatusStreamsOptions
   readonly #watchers = new Set<Watcher>()
+  readonly #shares = new UserShares()
   #unsubscribe: (() => void) | undefined
   #heartbeat: TimerHandle | undefined
   #number = 0
@@ -46,14 +49,15 @@ export class StatusStreams {
   }
 
   /** Throws OVERLOADED when there are too many. The response belongs to the stream from now on. */
-  admit(isAllowed: () => boolean): (response: ServerResponse) => void {
+  admit(isAllowed: () => boolean, confinedUser?: string): (response: ServerResponse) => void {
     const { streamsMax } = this.#options
-    if (this.#watchers.size >= streamsMax) {
+    const free = streamsMax - this.#watchers.size
+    if (free <= 0 || !this.#shares.allows(confinedUser, 1, free)) {
       throw new RaftbaseError('OVERLOADED', 'too many status streams', {
-        details: { reason: `${streamsMax} streams` },
+        details: { reason: `${free > 0 ? 'the user has its share of ' : ''}${streamsMax} streams` },
       })
     }
-    return (response) => this.#open(response, isAllowed)
+    return (response) => this.#open(response, { isAllowed, confinedUser })
   }
 
   /** Tells every watcher how it is a last time, and ends the streams. */
@@ -62,13 +66,14 @@ export class StatusStreams {
     for (const { stream } of this.#watchers) stream.end()
   }
 
-  #open(response: ServerResponse, isAllowed: () => boolean): void {
+  #open(response: ServerResponse, reader: Pick<Watcher, 'isAllowed' | 'confinedUser'>): void {
     const stream = new EventStream(response, {
       budget: this.#options.budget,
       onDrain: () => this.#drain(watcher),
       onClose: () => this.#leave(watcher),
     })
-    const watcher: Watcher = { stream, isAllowed, pending: undefined }
+    const watcher: Watcher = { ...reader, stream, pending: undefined }
+    this.#shares.add(watcher.confinedUser, 1)
     this.#watchers.add(watcher)
     this.#unsubscribe ??= this.#options.node.onChange(() => this.#tellSoon())
     this.#heartbeat ??= this.#options.timers.every(HEARTBEAT_MS, () => this.#beat())
@@ -124,7 +129,7 @@ export class StatusStreams {
   }
 
   #leave(watcher: Watcher): void {
-    this.#watchers.delete(watcher)
+    if (this.#watchers.delete(watcher)) this.#shares.add(watcher.confinedUser, -1)
     if (this.#watchers.size > 0) return
     this.#unsubscribe?.()
     this.#unsubscribe = undefined

@@ -6,6 +6,7 @@ import { systemClock } from '../../../lib/clock.ts'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { AuthChange } from '../../../member/src/auth/records.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
@@ -22,6 +23,12 @@ import { stateOf } from '../../support/snapshot-files.ts'
 
 export const ELECTION_MS = 1000
 export const PROGRESS_MS = 600_000
+
+const ADMIT_ALL = {
+  maybeRefuse: () => false,
+  maybeEnter: () => true,
+  leave() {},
+} as unknown as Admission
 
 export class ApplyingMember {
   readonly timers = new ManualTimers()
@@ -64,12 +71,13 @@ export class ApplyingMember {
 
   readonly leases = {
     ttlSecondsMin: 1,
+    freeQuestions: 200_000,
     list: () => [...this.stateMachine.leases.keys()],
     abandon: () => undefined,
     enter: (question: WaitingLease): void => void this.#answer(question),
   }
 
-  constructor({ level = 1 } = {}) {
+  constructor({ level = 1, budget = new ByteBudget(), admission = ADMIT_ALL } = {}) {
     const { members, confState } = stateOf([])
     const position = { index: 0, term: 0, membershipEpoch: 0, removed: [], leases: [] }
     const restored = { ...position, level, store: new Store() }
@@ -85,11 +93,8 @@ export class ApplyingMember {
     })
     this.server = new GrpcServer({
       node: { serving: this as unknown as ServingMember },
-      admission: {
-        maybeRefuse: () => false,
-        maybeEnter: () => true,
-        leave() {},
-      } as unknown as Admission,
+      admission,
+      budget,
       clock: timers,
       timers,
       log: { error() {}, debug() {} },

@@ -76,6 +76,7 @@ test('requests whose passwords wait to be checked keep no place from a known use
     isEnabled: true,
     revision: 1,
     admit: () => Promise.resolve(caller),
+    confinedUser: () => caller.user,
     admitByPassword: (_login, _need, { timeoutMs }) => {
       deadlines.push(timeoutMs)
       return checked.promise

@@ -42,6 +42,7 @@ function withUsers() {
     revision: 0,
     refusal: undefined as RaftbaseError | undefined,
     admit: async () => ({ user: 'root', revision: ++access.revision }),
+    confinedUser: () => undefined,
     errorOf: (): RaftbaseError | undefined => access.refusal,
   }
   return { access, ...testApp({}, undefined, undefined, access as unknown as AuthNode) }

@@ -95,7 +95,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   { root: 'member/src/mvcc/', facade: ['store.ts', 'restore.ts', 'importer.ts'], ...PURE_STATE },
   { root: 'member/src/lease/', facade: ['lessor.ts'], ...PURE_STATE },
-  { root: 'member/src/auth/', facade: ['auth-store.ts', 'permission-table.ts'], ...PURE_STATE },
+  {
+    root: 'member/src/auth/',
+    facade: ['auth-store.ts', 'permission-table.ts', 'user-shares.ts'],
+    ...PURE_STATE,
+  },
   {
     root: 'member/src/apply/',
     facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts'],
@@ -191,6 +195,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/node/' },
       TLS,
       { path: 'member/src/auth/permission-table.ts' },
+      { path: 'member/src/auth/user-shares.ts' },
       LISTENER,
       BUDGET,
       { path: 'member/src/console/' },
@@ -283,7 +288,10 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     facade: ['migration.ts'],
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
-  { root: 'member/src/budget/', imports: [LIB, LIMITS] },
+  {
+    root: 'member/src/budget/',
+    imports: [LIB, LIMITS, { path: 'member/src/auth/user-shares.ts' }],
+  },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
   { root: 'member/src/rest-client/', imports: [LIB, types('member/src/rest/contract.ts')] },
   { root: 'member/src/', imports: [LIB] },

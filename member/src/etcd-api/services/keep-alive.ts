@@ -61,7 +61,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
       return
     }
     const count = this.#renewals.length - this.#sent
-    if (count >= RENEWALS_MAX || !this.#hold(count + 1)) {
+    if (count >= RENEWALS_MAX || this.#isOverShare || !this.#hold(count + 1)) {
       this.#end(TOO_MANY_REQUESTS)
       return
     }
@@ -122,11 +122,22 @@ class KeepAliveCall implements CallHandler, LastingCall {
     if (this.#isHalfClosed && this.#renewals.length === 0) this.#end(OK)
   }
 
+  /** The budget never refuses a user's only request, but this one can grow without end. */
+  get #isOverShare(): boolean {
+    const user = this.#call.share?.user
+    if (user === undefined) return false
+    const { budget, renewalShares } = this.#services
+    const isAllowed = renewalShares.allows(user, 1, this.#member!.leases.freeQuestions)
+    return !isAllowed || budget.isOverShare(user)
+  }
+
   /** Returns whether the memory budget has room for this many renewals. */
   #hold(count: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = count * RENEWAL_BYTES
-    return this.#services.budget.hold(before, this.#heldBytes)
+    const { share } = this.#call
+    this.#services.renewalShares.add(share?.user, count - before / RENEWAL_BYTES)
+    return this.#services.budget.hold(before, this.#heldBytes, share)
   }
 
   #fail(error: unknown): void {

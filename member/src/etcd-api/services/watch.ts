@@ -157,11 +157,11 @@ class WatchCall implements CallHandler, LastingCall {
   }
 
   #maybeHold(bytes: number): boolean {
-    return this.#services.budget.maybeAddWatcher(bytes, this.#call.account)
+    return this.#services.budget.maybeAddWatcher(bytes, this.#call.account, this.#call.share?.user)
   }
 
   #release(bytes: number): void {
-    this.#services.budget.removeWatcher(bytes, this.#call.account)
+    this.#services.budget.removeWatcher(bytes, this.#call.account, this.#call.share?.user)
   }
 
   #create(request: WatchCreateRequest): void {

@@ -12,6 +12,7 @@ import {
   refusalOfNeed,
 } from '../../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
+import { confinedUserOf } from '../../auth/user-shares.ts'
 import type {
   AuthNode,
   Credentials,
@@ -106,6 +107,10 @@ export class Access implements AuthNode {
     if (caller === undefined) return 'invalidToken'
     if (!this.#auth.isVoid(caller)) return caller
     return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
+  }
+
+  confinedUser(caller: Caller | undefined): string | undefined {
+    return confinedUserOf(this.#auth, caller)
   }
 
   refusalOf(caller: Caller | undefined, need: Need): AuthRefusal | undefined {

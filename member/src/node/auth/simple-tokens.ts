@@ -9,7 +9,10 @@ import type { Caller } from '../../auth/auth-store.ts'
 
 export const TOKEN_LETTERS = 16
 const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
-/** Beyond it the token that was unused for longest is forgotten, and its client logs in again. */
+/**
+ * Beyond it the token that was unused for longest is forgotten, and its client logs in again. A user
+ * that has half of all tokens loses one of its own.
+ */
 export const TOKENS_MAX = 100_000
 
 interface Known {
@@ -28,6 +31,8 @@ export class SimpleTokens {
   readonly #start: LogPosition
   /** By log index; the one that was used last comes last. */
   readonly #known = new Map<number, Known>()
+  /** The indexes of each user's tokens, in the same order. */
+  readonly #byUser = new Map<string, Set<number>>()
 
   /** `start` is the end of the log at the start: applying it again must not bring expired tokens back. */
   constructor(clock: Clock, start: LogPosition) {
@@ -40,12 +45,16 @@ export class SimpleTokens {
     // A later leader may put a new login where that log had something else.
     if (term < this.#start.term || (term === this.#start.term && index <= this.#start.index)) return
     const nowMs = this.#clock.monotonicMs()
+    const own = this.#byUser.get(caller.user)
+    if (this.#known.size >= TOKENS_MAX && own !== undefined && own.size >= TOKENS_MAX / 2) {
+      this.#forget(own.values().next().value!)
+    }
     for (const [oldest, { usedAtMs, ttlMs }] of this.#known) {
       if (this.#known.size < TOKENS_MAX && nowMs - usedAtMs < ttlMs) break
-      this.#known.delete(oldest)
+      this.#forget(oldest)
     }
     const digest = Buffer.from(login.digest).toString('hex')
-    this.#known.set(index, { caller, digest, ttlMs: ttlSeconds * 1000, usedAtMs: nowMs })
+    this.#remember(index, { caller, digest, ttlMs: ttlSeconds * 1000, usedAtMs: nowMs })
   }
 
   /** Its caller, unless the token is unknown or has expired. Its time begins anew. */
@@ -56,10 +65,24 @@ export class SimpleTokens {
     // How far two digests agree says nothing about the letters.
     if (known === undefined || known.digest !== hash('sha256', letters!, 'hex')) return undefined
     const nowMs = this.#clock.monotonicMs()
-    this.#known.delete(index)
+    this.#forget(index)
     if (nowMs - known.usedAtMs >= known.ttlMs) return undefined
     known.usedAtMs = nowMs
-    this.#known.set(index, known)
+    this.#remember(index, known)
     return known.caller
+  }
+
+  #remember(index: number, known: Known): void {
+    const { user } = known.caller
+    this.#known.set(index, known)
+    this.#byUser.set(user, (this.#byUser.get(user) ?? new Set<number>()).add(index))
+  }
+
+  #forget(index: number): void {
+    const { user } = this.#known.get(index)!.caller
+    const own = this.#byUser.get(user)!
+    this.#known.delete(index)
+    own.delete(index)
+    if (own.size === 0) this.#byUser.delete(user)
   }
 }

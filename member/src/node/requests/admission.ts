@@ -3,7 +3,8 @@
 // not go away: then what waits would only make what comes later wait as well. How many are carried out follows from how long a
 // linearizable read of nothing takes at the moment, in which everything has its part but the disk: event loops that turn
 // slowly, here, on the leader or on a majority, and what has to be applied first. A slow disk makes requests wait without
-// being any work, and fewer of them would not make it faster.
+// being any work, and fewer of them would not make it faster. Each confined user waits in a line of its own, and
+// the lines take turns, so that one user's flood neither delays the others nor gets them refused.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { AdmissionLimits } from '../../config/limits.ts'
@@ -41,6 +42,7 @@ export type NotBegun =
 
 /** A request in line. Exactly one of the two callbacks is called, once, or none if nobody waits for it any more. */
 export interface Waiter {
+  readonly confinedUser?: string | undefined
   /** Of the request's own patience, when it began to wait. */
   readonly timeoutMs: number
   /** Whether its client has gone. */
@@ -55,20 +57,26 @@ interface Place {
   readonly sinceMs: number
 }
 
+interface Line {
+  places: Place[]
+  /** Nobody before this place waits any more. */
+  next: number
+  /** There has always been somebody in this line since then. */
+  readonly standingSinceMs: number
+  /** Whether it has refused a request for want of room. */
+  hasRefused: boolean
+}
+
 export class Admission {
   readonly #options: AdmissionOptions
   #running = 0
   #runningMax: number
   /** Somebody found no place since the last measurement: more would be carried out if they were let. */
   #wasFull = false
-  #line: Place[] = []
-  /** Since when there was always somebody in line; undefined while there is nobody. */
-  #standingSinceMs: number | undefined
-  /** Of the line, before which nobody waits any more. */
-  #next = 0
+  /** By confined user, in the order of their turns. All other clients share one. None is empty. */
+  readonly #lines = new Map<string | undefined, Line>()
+  #waiting = 0
   #refused = 0
-  /** For want of room, since the line was empty. */
-  #hasRefused = false
   #timer: TimerHandle | undefined
   #isMeasuring = false
   #measuredAtMs = Number.NEGATIVE_INFINITY
@@ -96,7 +104,7 @@ export class Admission {
   }
 
   get waiting(): number {
-    return this.#line.length - this.#next
+    return this.#waiting
   }
 
   /** Refused since the start, for having waited too long or for the length of the line. */
@@ -116,20 +124,28 @@ export class Admission {
    * requests away is kept short until it has gone: those that wait outlive the young generation, and are dear to collect.
    */
   maybeRefuse(waiter: Waiter): boolean {
-    const share = this.#hasRefused ? OVERLOADED_LINE_SHARE : 1
-    if (this.#hasPlace || this.waiting < share * this.#options.limits.waitingMax) return false
+    if (this.#hasPlace) return false
+    const line = this.#lines.get(waiter.confinedUser)
+    const shortLength = OVERLOADED_LINE_SHARE * this.#options.limits.waitingMax
+    const isKeptShort = line?.hasRefused === true && lengthOf(line) >= shortLength
+    if (!isKeptShort && this.#hasRoomFor(waiter)) return false
     this.#refuseAtOnce(waiter)
     return true
   }
 
   /** Waits for a place, when there was none. May refuse at once. */
   wait(waiter: Waiter): void {
-    if (this.waiting >= this.#options.limits.waitingMax) return this.#refuseAtOnce(waiter)
+    if (!this.#hasRoomFor(waiter)) return this.#refuseAtOnce(waiter)
     this.#wasFull = true
     this.#watch()
     const sinceMs = this.nowMs()
-    this.#standingSinceMs ??= sinceMs
-    this.#line.push({ waiter, sinceMs })
+    let line = this.#lines.get(waiter.confinedUser)
+    if (line === undefined) {
+      line = { places: [], next: 0, standingSinceMs: sinceMs, hasRefused: false }
+      this.#lines.set(waiter.confinedUser, line)
+    }
+    line.places.push({ waiter, sinceMs })
+    this.#waiting++
   }
 
   leave(): void {
@@ -141,9 +157,18 @@ export class Admission {
     return this.#running < this.#runningMax && this.waiting === 0
   }
 
+  /** A confined user's line grows no longer than the room that it leaves. */
+  #hasRoomFor({ confinedUser }: Waiter): boolean {
+    const line = confinedUser === undefined ? undefined : this.#lines.get(confinedUser)
+    return (
+      this.#waiting + (line === undefined ? 0 : lengthOf(line)) < this.#options.limits.waitingMax
+    )
+  }
+
   #refuseAtOnce(waiter: Waiter): void {
+    const line = this.#lines.get(waiter.confinedUser)
+    if (line !== undefined) line.hasRefused = true
     this.#wasFull = true
-    this.#hasRefused = true
     this.#refused++
     waiter.refuse('overloaded')
   }
@@ -157,21 +182,25 @@ export class Admission {
   #admit(): void {
     if (this.waiting === 0) return
     const nowMs = this.nowMs()
-    while (this.#running < this.#runningMax && this.#next < this.#line.length) {
-      const { waiter, sinceMs } = this.#line[this.#next++]!
+    while (this.#running < this.#runningMax && this.#waiting > 0) {
+      const { waiter, sinceMs } = this.#takeNext()
       if (waiter.isAborted) continue
       this.#enter()
       waiter.begin(nowMs - sinceMs)
     }
-    if (this.#next === this.#line.length) this.#setLine([])
   }
 
-  #setLine(line: Place[]): void {
-    this.#line = line
-    this.#next = 0
-    if (line.length > 0) return
-    this.#standingSinceMs = undefined
-    this.#hasRefused = false
+  #takeNext(): Place {
+    const line = this.#lines.values().next().value!
+    const place = line.places[line.next++]!
+    const user = place.waiter.confinedUser
+    this.#waiting--
+    if (lengthOf(line) === 0) this.#lines.delete(user)
+    else if (this.#lines.size > 1) {
+      this.#lines.delete(user)
+      this.#lines.set(user, line)
+    }
+    return place
   }
 
   #watch(): void {
@@ -203,22 +232,26 @@ export class Admission {
 
   #refuseLate(nowMs: number, holdMs: number): void {
     const { waitMsMax, waitMsStanding } = this.#options.limits
-    const isStanding = nowMs - this.#standingSinceMs! > waitMsMax
-    const waitMs = isStanding ? waitMsStanding : waitMsMax
-    const kept: Place[] = []
     let hasTime = true
-    for (const place of this.#line.slice(this.#next)) {
-      const { waiter, sinceMs } = place
-      if (waiter.isAborted) continue
-      if (!hasTime || nowMs - sinceMs < Math.min(waiter.timeoutMs, waitMs)) {
-        kept.push(place)
-        continue
+    for (const [user, line] of this.#lines) {
+      const waitMs = nowMs - line.standingSinceMs > waitMsMax ? waitMsStanding : waitMsMax
+      const kept: Place[] = []
+      for (const place of line.places.slice(line.next)) {
+        const { waiter, sinceMs } = place
+        if (waiter.isAborted) continue
+        if (!hasTime || nowMs - sinceMs < Math.min(waiter.timeoutMs, waitMs)) {
+          kept.push(place)
+          continue
+        }
+        this.#refused++
+        waiter.refuse(waiter.timeoutMs < waitMs ? 'timeout' : 'overloaded')
+        hasTime = this.nowMs() - nowMs < holdMs
       }
-      this.#refused++
-      waiter.refuse(waiter.timeoutMs < waitMs ? 'timeout' : 'overloaded')
-      hasTime = this.nowMs() - nowMs < holdMs
+      this.#waiting -= lengthOf(line) - kept.length
+      line.places = kept
+      line.next = 0
+      if (kept.length === 0) this.#lines.delete(user)
     }
-    this.#setLine(kept)
   }
 
   async #measure(nowMs: number): Promise<void> {
@@ -249,4 +282,8 @@ export class Admission {
       this.#admit()
     }
   }
+}
+
+function lengthOf({ places, next }: Line): number {
+  return places.length - next
 }

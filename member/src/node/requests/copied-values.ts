@@ -3,6 +3,7 @@
 // pending requests does not cover it.
 
 import type { RequestBody } from '../../apply/request.ts'
+import { UserShares } from '../../auth/user-shares.ts'
 import type { PutRequest, Store, TxnRequest } from '../../mvcc/store.ts'
 
 type Values = Pick<Store, 'get'>
@@ -33,21 +34,30 @@ function ofBranch(ops: TxnRequest['success'], store: Values): number {
 export class PendingCopies {
   readonly #proposals: { nextSequence(): number; has(sequence: number): boolean }
   /** The oldest request comes first. */
-  readonly #queue: { readonly sequence: number; readonly bytes: number }[] = []
+  readonly #queue: {
+    readonly sequence: number
+    readonly bytes: number
+    readonly user: string | undefined
+  }[] = []
+  readonly #shares = new UserShares()
   #bytes = 0
 
   constructor(proposals: { nextSequence(): number; has(sequence: number): boolean }) {
     this.#proposals = proposals
   }
 
-  /** Counts the next proposal unless that exceeds `bytesMax`. A single one always fits. */
-  maybeAdd(bytes: number, bytesMax: number): boolean {
+  /** Counts the next proposal unless that exceeds `bytesMax` or its user's share. A single one always fits. */
+  maybeAdd(bytes: number, bytesMax: number, user?: string): boolean {
     const queue = this.#queue
     while (queue.length > 0 && !this.#proposals.has(queue[0]!.sequence)) {
-      this.#bytes -= queue.shift()!.bytes
+      const done = queue.shift()!
+      this.#bytes -= done.bytes
+      this.#shares.add(done.user, -done.bytes)
     }
     if (queue.length > 0 && this.#bytes + bytes > bytesMax) return false
-    queue.push({ sequence: this.#proposals.nextSequence(), bytes })
+    if (!this.#shares.allows(user, bytes, bytesMax - this.#bytes)) return false
+    queue.push({ sequence: this.#proposals.nextSequence(), bytes, user })
+    this.#shares.add(user, bytes)
     this.#bytes += bytes
     return true
   }

@@ -1,8 +1,10 @@
 // Runs the reads that are too costly for one go (X12). A few take turns, slice by slice, and together hold the event loop for a
 // bounded time before other work goes on. The rest wait in line, and hold nothing of the key space until they begin.
+// Each confined user has a line of its own, and the lines take turns.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { UserShares } from '../../auth/user-shares.ts'
 import type { Slices } from '../../mvcc/store.ts'
 
 /** Each holds a list of its rows, and versions that a compaction would remove. */
@@ -13,6 +15,7 @@ const TURN_MS = 2
 const TURN_SLICES = 128
 
 export interface CostlyReader {
+  readonly confinedUser?: string | undefined
   /** Its client has gone. */
   readonly isAborted: boolean
   /** The work was refused (OVERLOADED), was given up (TIMEOUT), or has thrown. Must not throw. */
@@ -35,7 +38,11 @@ interface CostlyReadsOptions {
 export class CostlyReads {
   readonly #options: CostlyReadsOptions
   readonly #running: Read[] = []
-  readonly #waiting: Read[] = []
+  readonly #runningShares = new UserShares()
+  /** By confined user, in the order of their turns. No line is empty. */
+  readonly #lines = new Map<string | undefined, Read[]>()
+  readonly #waitingShares = new UserShares()
+  #waitingCount = 0
   #isScheduled = false
 
   constructor(options: CostlyReadsOptions) {
@@ -44,21 +51,32 @@ export class CostlyReads {
 
   /** Runs `work` to its end, or tells `reader` why not. */
   add(work: Slices<void>, reader: CostlyReader): void {
-    if (this.#waiting.length >= WAITING_MAX) {
+    const user = reader.confinedUser
+    const free = WAITING_MAX - this.#waitingCount
+    if (free <= 0 || !this.#waitingShares.allows(user, 1, free)) {
       reader.failed(new RaftbaseError('OVERLOADED', 'too many expensive reads are queued'))
       return
     }
-    this.#waiting.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
+    const line = this.#lines.get(user) ?? []
+    line.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
+    this.#lines.set(user, line)
+    this.#waitingShares.add(user, 1)
+    this.#waitingCount++
     this.#schedule()
   }
 
   /** As `add`, for a caller that awaits. */
-  resultOf<Result>(work: Slices<Result>, signal: Pick<AbortSignal, 'aborted'>): Promise<Result> {
+  resultOf<Result>(
+    work: Slices<Result>,
+    signal: Pick<AbortSignal, 'aborted'>,
+    confinedUser?: string,
+  ): Promise<Result> {
     return new Promise((resolve, failed) => {
       function* whole(): Slices<void> {
         resolve(yield* work)
       }
       this.add(whole(), {
+        confinedUser,
         get isAborted() {
           return signal.aborted
         },
@@ -74,21 +92,35 @@ export class CostlyReads {
   }
 
   #turn(): void {
-    const { clock, requestTimeoutMs } = this.#options
+    const { clock } = this.#options
     const startMs = clock.monotonicMs()
     this.#isScheduled = false
     for (let i = 0; i < TURN_SLICES && clock.monotonicMs() - startMs < TURN_MS; i++) {
-      const first = this.#waiting[0]
-      if (first !== undefined && this.#running.length < RUNNING_MAX) {
-        this.#running.push(this.#waiting.shift()!)
-      } else if (first !== undefined && startMs - first.sinceMs >= requestTimeoutMs) {
-        giveUp(this.#waiting.shift()!)
-      }
+      this.#advanceOneLine(startMs)
       const read = this.#running.shift()
       if (read === undefined) return
       if (step(read)) this.#running.push(read)
+      else this.#runningShares.add(read.reader.confinedUser, -1)
     }
     this.#schedule()
+  }
+
+  /** Begins the first read that may run, or gives up one that has waited too long. */
+  #advanceOneLine(nowMs: number): void {
+    const free = RUNNING_MAX - this.#running.length
+    for (const [user, line] of this.#lines) {
+      const mayRun = free > 0 && this.#runningShares.allows(user, 1, free)
+      if (!mayRun && nowMs - line[0]!.sinceMs < this.#options.requestTimeoutMs) continue
+      const read = line.shift()!
+      this.#lines.delete(user)
+      if (line.length > 0) this.#lines.set(user, line)
+      this.#waitingShares.add(user, -1)
+      this.#waitingCount--
+      if (!mayRun) return giveUp(read)
+      this.#running.push(read)
+      this.#runningShares.add(user, 1)
+      return
+    }
   }
 }
 

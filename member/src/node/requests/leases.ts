@@ -89,6 +89,11 @@ export class Leases {
     return Math.ceil((1.5 * this.#electionMs) / 1000)
   }
 
+  /** How many more questions may wait. */
+  get freeQuestions(): number {
+    return QUESTIONS_MAX - this.#waiting.size
+  }
+
   /** Every lease here, the one that ends first in front as far as this member can tell. */
   list(): string[] {
     const { leases } = this.#options.stateMachine()

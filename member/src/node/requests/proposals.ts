@@ -6,6 +6,7 @@
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { UserShares } from '../../auth/user-shares.ts'
 import { SerialTable } from '../serial-table.ts'
 import type { CallOptions } from '../types.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'
@@ -17,6 +18,8 @@ export interface PendingProposal<Result> {
   /** The encoded replicated request; empty for one that is proposed only once. */
   data: Uint8Array
   deadlineMs: number
+  /** It counts towards this user's share of the table. Whoever brings the object sets it. */
+  readonly confinedUser?: string | undefined
   /** Proposed when it was made, and never again: what it means depends on that moment. */
   isOnce: boolean
   /** Its entry was applied. Must not throw. This or `failed` is called, once. */
@@ -47,6 +50,8 @@ export class Proposals<Result> {
   /** Refused for now: sent again at the next tick, lest they go back and forth as fast as the network can. */
   #refused: PendingProposal<Result>[] = []
   #bytes = 0
+  readonly #countShares = new UserShares()
+  readonly #byteShares = new UserShares()
   #sequence = 0
   /** No deadline lies before it. */
   #sweepAtMs = Infinity
@@ -83,11 +88,12 @@ export class Proposals<Result> {
     data: Uint8Array
     timeoutMs: number
     signal?: CallOptions['signal']
+    confinedUser?: string | undefined
     read: (result: Result) => Answer
   }): Promise<Answer> {
-    const { data, timeoutMs, signal, read } = options
+    const { data, timeoutMs, signal, confinedUser, read } = options
     return new Promise<Answer>((resolve, reject) => {
-      const proposal = promised({ read, resolve, reject })
+      const proposal = promised({ confinedUser, read, resolve, reject })
       this.enter(proposal, data, timeoutMs)
       signal?.addEventListener('abort', () => this.abandon(proposal), { once: true })
     })
@@ -100,10 +106,8 @@ export class Proposals<Result> {
       proposal.failed(this.#closed)
       return
     }
-    if (
-      this.#pending.size >= this.#limits.proposalsMax ||
-      this.#bytes + data.length > this.#limits.proposalBytesMax
-    ) {
+    const user = proposal.confinedUser
+    if (!this.#hasRoom(data.length, user)) {
       const details = { waiting: this.#pending.size, waitingBytes: this.#bytes }
       proposal.settled = true
       proposal.failed(new RaftbaseError('OVERLOADED', 'too many requests are waiting', { details }))
@@ -119,6 +123,8 @@ export class Proposals<Result> {
     this.#pending.add(proposal.sequence, proposal)
     this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
     this.#bytes += data.length
+    this.#countShares.add(user, 1)
+    this.#byteShares.add(user, data.length)
     this.#unsent.push(proposal)
   }
 
@@ -286,6 +292,16 @@ export class Proposals<Result> {
     this.#giveUp(proposal).failed(new RaftbaseError('TIMEOUT', 'the client went away'))
   }
 
+  #hasRoom(bytes: number, user: string | undefined): boolean {
+    const freeCount = this.#limits.proposalsMax - this.#pending.size
+    const freeBytes = this.#limits.proposalBytesMax - this.#bytes
+    if (freeCount <= 0 || bytes > freeBytes) return false
+    return (
+      this.#countShares.allows(user, 1, freeCount) &&
+      this.#byteShares.allows(user, bytes, freeBytes)
+    )
+  }
+
   /** Takes out one that has not been applied. */
   #giveUp(proposal: PendingProposal<Result>): PendingProposal<Result> {
     this.#onFailed?.()
@@ -297,19 +313,23 @@ export class Proposals<Result> {
     proposal.settled = true
     this.#pending.delete(proposal.sequence)
     this.#bytes -= proposal.data.length
+    this.#countShares.add(proposal.confinedUser, -1)
+    this.#byteShares.add(proposal.confinedUser, -proposal.data.length)
     return proposal
   }
 }
 
 /** One that answers a promise. */
 function promised<Result, Answer>(options: {
+  readonly confinedUser?: string | undefined
   /** Turns the result into the answer, or throws why it is none. */
   readonly read: (result: Result) => Answer
   readonly resolve: (answer: Answer) => void
   readonly reject: (error: unknown) => void
 }): PendingProposal<Result> {
-  const { read, resolve, reject } = options
+  const { confinedUser, read, resolve, reject } = options
   return {
+    confinedUser,
     sequence: 0,
     data: NO_DATA,
     deadlineMs: 0,

@@ -7,6 +7,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
 import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
+import { confinedUserOf } from '../../auth/user-shares.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -17,6 +18,7 @@ import { historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 import type { Reads, WaitingRead } from './reads.ts'
 import { whyTooLarge } from './request-size.ts'
+import { StoredShares } from './stored-shares.ts'
 import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
 import { isFullOfHistory } from '../status.ts'
@@ -47,6 +49,7 @@ export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefi
 export class Requests {
   /** Writes are counted here. Front ends count reads, which do not all pass this class. */
   readonly load: LoadSampler
+  readonly storedShares: StoredShares
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
   readonly #copies: PendingCopies
@@ -58,6 +61,7 @@ export class Requests {
     this.#costlyReads = new CostlyReads({ clock, timers, requestTimeoutMs: QUEUED_READ_MS_MAX })
     this.load = new LoadSampler(clock)
     this.#copies = new PendingCopies(options.proposals)
+    this.storedShares = new StoredShares(options.stateMachine, options.proposals)
   }
 
   /** Not async, nor are its callers: the promise of `Proposals` is the only one of a request. */
@@ -71,7 +75,8 @@ export class Requests {
     const data = this.#encode(request, options.caller)
     if (!(data instanceof Uint8Array)) return Promise.reject(data)
     const { timeoutMs, signal } = options
-    const outcome = proposals.add({ data, timeoutMs, signal, read })
+    const confinedUser = this.#confinedUser(options.caller)
+    const outcome = proposals.add({ data, timeoutMs, signal, confinedUser, read })
     wake()
     return outcome
   }
@@ -112,19 +117,27 @@ export class Requests {
   }
 
   /** Runs a costly read between other work. Rejects with OVERLOADED or TIMEOUT. */
-  inSlices<Result>(work: Slices<Result>, { timeoutMs, signal }: CallOptions): Promise<Result> {
+  inSlices<Result>(
+    work: Slices<Result>,
+    { timeoutMs, signal, caller }: CallOptions,
+  ): Promise<Result> {
     const { clock } = this.#options
     const deadlineMs = clock.monotonicMs() + timeoutMs
-    return this.#costlyReads.resultOf(work, {
+    const patience = {
       get aborted() {
         return signal?.aborted === true || clock.monotonicMs() >= deadlineMs
       },
-    })
+    }
+    return this.#costlyReads.resultOf(work, patience, this.#confinedUser(caller))
   }
 
   /** The client has gone: what was not sent yet is dropped. */
   abandon(waiting: PendingProposal<ApplyResult>): void {
     this.#options.proposals.abandon(waiting)
+  }
+
+  #confinedUser(caller: Caller | undefined): string | undefined {
+    return confinedUserOf(this.#options.stateMachine().auth, caller)
   }
 
   #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
@@ -156,12 +169,15 @@ export class Requests {
       const refusal = whyTxnRefused(request, stateMachine, { caller, keysMax: settings.txnKeysMax })
       if (refusal !== undefined) return refusal
     }
+    const user = this.#confinedUser(caller)
+    const overShare = user === undefined ? undefined : this.storedShares.refusalOf(request, user)
+    if (overShare !== undefined) return overShare
     const copied = copiedBytes(request, stateMachine.store)
     if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
       const { footprintBytes, store } = stateMachine
       const { quotaBytes, proposalBytesMax } = settings
       if (footprintBytes + copied > quotaBytes + proposalBytesMax) return historyFull(store)
-      if (!this.#copies.maybeAdd(copied, proposalBytesMax)) {
+      if (!this.#copies.maybeAdd(copied, proposalBytesMax, user)) {
         return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
       }
     }

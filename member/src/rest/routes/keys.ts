@@ -99,7 +99,8 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
     const last = String(request.headers['last-event-id'] ?? '')
     const since = last === '' ? request.query.since : parsePositiveInteger(last, 'since')
     const prefix = Buffer.from(request.query.prefix ?? '')
-    const begin = streams.open({ prefix, ...defined({ since }), caller: request.access.caller })
+    const watched = { prefix, ...defined({ since }), caller: request.access.caller }
+    const begin = streams.open(watched, request.scope.share?.user)
     begin(reply.hijack().raw)
   })
 }

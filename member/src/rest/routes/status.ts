@@ -42,8 +42,8 @@ export async function statusRoutes(app: TypedApp, services: Services): Promise<v
   app.get('/v1/status', { schema: GET_STATUS, config: { isProbe: true } }, () => statusOf(services))
 
   const watch = { schema: WATCH_STATUS, exposeHeadRoute: false }
-  app.get('/v1/status/stream', watch, ({ access }, reply) => {
-    const begin = streams.admit(() => access.refusal() === undefined)
+  app.get('/v1/status/stream', watch, ({ access, scope }, reply) => {
+    const begin = streams.admit(() => access.refusal() === undefined, scope.share?.user)
     begin(reply.hijack().raw)
   })
 }

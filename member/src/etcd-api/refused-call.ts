@@ -1,0 +1,17 @@
+// Ends a call before any method sees it.
+
+import type { Call, CallHandler } from '../grpc/connection.ts'
+import type { Status } from '../grpc/status.ts'
+
+const NOBODY: CallHandler = {
+  needsMessage: false,
+  message() {},
+  halfClosed() {},
+  ready() {},
+  closed() {},
+}
+
+export function refused(call: Call, ending: Status): CallHandler {
+  call.end(ending)
+  return NOBODY
+}
