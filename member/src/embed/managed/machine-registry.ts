@@ -3,13 +3,21 @@
 
 import type { MachineReport } from '../../../../lib/application.ts'
 import { defined } from '../../../../lib/defined.ts'
-import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { terminationMessage } from '../../../../lib/termination-message.ts'
 import { isPassing } from '../../client/machine/follower.ts'
 import type { Machine } from '../../client/machine.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
 import { tellError } from '../told-error.ts'
+
+/** The messages and details of these errors hold only names, counts and revisions. */
+const PUBLIC_CODES: readonly ErrorCode[] = [
+  'MACHINE_DIVERGED',
+  'MACHINE_DAMAGED',
+  'LEVEL_UNSUPPORTED',
+]
+const WITHHELD = "the error may quote the machine's state, so it is only in the program's log"
 
 type OpenMachine = Pick<
   Machine<never, never, never>,
@@ -22,7 +30,8 @@ interface Tracked {
   /** This is undefined while the machine loads. */
   machine?: OpenMachine
   hasStopped?: true
-  failure?: unknown
+  /** It is shown without a login, and copied into Kubernetes objects. */
+  failure?: RaftbaseError | undefined
 }
 
 export class MachineRegistry {
@@ -36,8 +45,8 @@ export class MachineRegistry {
     this.#log = log
   }
 
-  /** The error that has stopped a machine, if there is one. */
-  get failure(): unknown {
+  /** Why a machine has stopped, if one has. It quotes nothing of the machine's state. */
+  get failure(): RaftbaseError | undefined {
     return [...this.#tracked].find(({ failure }) => failure !== undefined)?.failure
   }
 
@@ -58,7 +67,7 @@ export class MachineRegistry {
       await tracked.machine.closed
     } catch (err) {
       if (!isPassing(err)) {
-        tracked.failure = err
+        tracked.failure = withoutState(err, name)
         this.#log.error({ err, machine: name }, 'machine has stopped')
       }
     }
@@ -94,6 +103,12 @@ export class MachineRegistry {
     await machine.activateVersion(version, { timeoutMs })
     return machine.version
   }
+}
+
+function withoutState(error: unknown, machine: string): RaftbaseError {
+  const known = error instanceof RaftbaseError ? error : undefined
+  if (known !== undefined && PUBLIC_CODES.includes(known.code)) return known
+  return new RaftbaseError(known?.code ?? 'INTERNAL', WITHHELD, { details: { machine } })
 }
 
 function reportOf({ name, knownVersion, machine, failure }: Tracked): MachineReport {
