@@ -19,6 +19,9 @@ vi.setConfig({ testTimeout: 600_000 })
 
 const MIB = 2 ** 20
 const WORKERS = 64
+/** A failure prints the memory pressure and major faults of the last two minutes. */
+const PRESSURE_EVERY_MS = 3000
+const PRESSURE_SAMPLES = 40
 
 interface Status {
   readonly revision: number
@@ -135,10 +138,23 @@ async function limitedCluster(count: number, limitMib: number): Promise<ProcessC
   const sampler = systemTimers.every(10, () => {
     peakBytes = Math.max(peakBytes, ...groups.map((group) => group.anonymousBytes()))
   })
+  const timelines = groups.map((): string[] => [])
+  const record = (): void => {
+    for (const [i, timeline] of timelines.entries()) {
+      timeline.push(`${new Date().toISOString()} ${groups[i]!.pressure()}`)
+      if (timeline.length > PRESSURE_SAMPLES) timeline.shift()
+    }
+  }
+  const recorder = systemTimers.every(PRESSURE_EVERY_MS, record)
   onTestFinished(async ({ task }) => {
     sampler.cancel()
+    recorder.cancel()
     if (task.result?.state === 'fail') {
-      for (const { name, output } of cluster.members) console.log(name, output.slice(-4000))
+      record()
+      for (const [i, { name, output }] of cluster.members.entries()) {
+        const stalls = output.split('\n').filter((line) => line.includes('event loop did not run'))
+        console.log(name, [output.slice(-4000), ...stalls, ...timelines[i]!].join('\n'))
+      }
     }
     console.log(`anonymous memory reached ${Math.round(peakBytes / MIB)} of ${limitMib} MiB`)
     await cluster.destroy()

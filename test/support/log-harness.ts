@@ -1,5 +1,6 @@
 // A log under test and the plain array it is compared with.
 
+import { inspect } from 'node:util'
 import { type ErrorCode, hasCode } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import type { Entry, HardState, MemberId, SnapshotMeta } from '../../member/src/raft/types.ts'
@@ -129,6 +130,19 @@ export function snapshotAt(index: number, term: number): SnapshotMeta {
 /** A synced save of entries and, with them, the hard state. */
 export function batch(list: readonly Entry[], state?: HardState): SaveBatch {
   return { entries: list, hardState: state, sync: true }
+}
+
+/** Saves one entry at a time. A failure lists them, because Vitest prints no details of an error. */
+export async function saveEach(wal: Wal, list: readonly Entry[]): Promise<void> {
+  for (const [at, one] of list.entries()) {
+    try {
+      await wal.save(batch([one]))
+    } catch (cause) {
+      const given = list.map(({ index, term }) => `${index}/${term}`).join(' ')
+      const evidence = inspect({ ...(cause as object), node: process.version })
+      throw new Error(`save ${at + 1} of the entries ${given} failed: ${evidence}`, { cause })
+    }
+  }
 }
 
 /** Lets everything that is ready on the memory file system come to an end. */

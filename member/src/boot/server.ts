@@ -32,6 +32,7 @@ import { warnOfOpenWrites } from './open-writes.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
 import { type Logins, openLogins } from '../login/logins.ts'
 import { memoryCheck } from './memory-log.ts'
+import { stallCheck } from './stall-log.ts'
 import { MemberHost } from '../node/host.ts'
 import { isIdOf } from '../node/identity.ts'
 import { describeCluster } from '../node/start/join-plan.ts'
@@ -253,7 +254,9 @@ async function followMemory(
 ): Promise<void> {
   const check = memoryCheck(config.memoryLimitBytes, log)
   const checkFounders = founderCheck(log)
+  const checkStall = stallCheck(systemClock, log)
   const follow = (): void => {
+    checkStall()
     const status = host.status()
     check(status)
     checkFounders(status)

@@ -343,7 +343,18 @@ export class Wal {
     let next = (snapshot?.index ?? this.#lastIndex) + 1
     const first = entries[0]
     if (first === undefined) return
-    invariant(first.index <= next, 'entries leave a gap', { first: first.index, next })
+    invariant(first.index <= next, 'entries leave a gap', {
+      first: first.index,
+      firstTerm: first.term,
+      count: entries.length,
+      next,
+      snapshotIndex: snapshot?.index,
+      lastIndex: this.#lastIndex,
+      lastTerm: this.#lastTerm,
+      saveCount: this.#saveCount,
+      segment: this.#writer.header.sequence,
+      segmentAfter: this.#writer.header.lastIndex,
+    })
     next = first.index
     for (const entry of entries) {
       invariant(entry.index === next, 'entries are not consecutive', { index: entry.index, next })

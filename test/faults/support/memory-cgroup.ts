@@ -12,6 +12,8 @@ export interface MemoryCgroup {
   readonly launcher: readonly string[]
   /** Returns the memory of the processes that the kernel cannot drop. */
   anonymousBytes(): number
+  /** Returns one line of counters that show whether the group waits for memory, CPU or the disk. */
+  pressure(): string
   /** All processes of the group must have ended. */
   remove(): void
 }
@@ -33,9 +35,34 @@ export function createMemoryCgroup(limitBytes: number): MemoryCgroup {
   return {
     launcher: ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(child, 'cgroup.procs')],
     anonymousBytes: () => Number(/^(?:anon|total_rss) (\d+)/m.exec(stat())![1]),
+    pressure() {
+      const counters =
+        /^(?:total_)?(?:anon|rss|file|cache|file_dirty|dirty|file_writeback|writeback|pgmajfault|workingset_refault_file) \d+/gm
+      const own = stat()
+        .match(counters)!
+        .filter((line) => isV2 || line.startsWith('total_'))
+      const hits = readFileSync(join(path, isV2 ? 'memory.events' : 'memory.failcnt'), 'utf8')
+      // Version 1 has no pressure files, so the figures are those of the whole machine.
+      const stalls = ['memory', 'cpu', 'io'].map((kind) => {
+        const file = isV2 ? join(path, `${kind}.pressure`) : `/proc/pressure/${kind}`
+        return `${kind} stall µs ${totalsIn(file)}`
+      })
+      return [...own, `limit hits ${hits.trim().replaceAll('\n', ' ')}`, ...stalls].join(', ')
+    },
     remove() {
       rmdirSync(child)
       rmdirSync(path)
     },
+  }
+}
+
+/** Returns how long some tasks, and all tasks, have waited. A kernel may not count that. */
+function totalsIn(pressureFile: string): string {
+  try {
+    return readFileSync(pressureFile, 'utf8')
+      .match(/(?<=total=)\d+/g)!
+      .join('/')
+  } catch (error) {
+    return `unknown (${(error as NodeJS.ErrnoException).code})`
   }
 }

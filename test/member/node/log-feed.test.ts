@@ -6,7 +6,7 @@ import { LogHold } from '../../../member/src/node/feed/log-hold.ts'
 import { checksumOf, type LogPage, type LogRequest } from '../../../member/src/node/log-page.ts'
 import type { NodeSettings } from '../../../member/src/node/settings.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
-import { batch, entries, openLog, settle } from '../../support/log-harness.ts'
+import { entries, openLog, saveEach, settle } from '../../support/log-harness.ts'
 import {
   defaultSettings,
   type Host,
@@ -161,7 +161,7 @@ test('the hold follows the slower of two archivers, and gives way when space is 
     return oldest
   }
   hold.keepAfter(0)
-  for (const entry of entries(1, 9, 1, 3000)) await wal.save(batch([entry]))
+  await saveEach(wal, entries(1, 9, 1, 3000))
   // A snapshot takes all the space that was reserved for it, until the previous one is removed.
   room.freeBytes = Math.ceil(room.sizeBytes / 5) + 2 * defaultSettings().segmentBytes
   await oldestAfter(0)
