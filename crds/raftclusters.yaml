@@ -1,6 +1,10 @@
 # The RaftCluster resource, written by hand. What it accepts is applied, or shown as pending (condition UpToDate,
 # status.updatedReplicas); a field enters with the code that serves it. docs/operator.md explains the fields,
 # test/operator/crd.process.test.ts tries every rule on a real API server.
+#
+# Before Kubernetes 1.34, the estimate of a rule's cost ignores maxLength on an int-or-string field and assumes 3 MB. Each
+# string(), isQuantity() or quantity() of such a field then costs 0.3 million, times the sizes of the lists and maps around
+# it. A rule may cost 10 million and the schema 100 million. `make test-oldest-kubernetes` checks both.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -459,11 +463,20 @@ spec:
                     server.quotaBackendBytes. Where neither a request nor a limit is set, a member requests 100m of CPU
                     and 128Mi of memory.
                   x-kubernetes-validations:
-                    - &requests-within-limits
+                    # One rule for all resources would cost too much. The second cannot afford to skip a malformed quantity.
+                    - &common-requests-within-limits
                       rule: >-
-                        !has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits)
+                        !has(self.requests) || !has(self.limits) || ['cpu', 'memory', 'ephemeral-storage'].all(k,
+                        !(k in self.requests) || !(k in self.limits)
                         || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k]))
                         || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)
+                      message: a request must not exceed the limit of the same resource
+                    - &other-requests-within-limits
+                      rule: >-
+                        !has(self.requests) || !has(self.limits) || self.requests.all(k,
+                        k in ['cpu', 'memory', 'ephemeral-storage'] || !(k in self.limits)
+                        || (type(self.requests[k]) == int ? quantity('0').add(int(self.requests[k])) : quantity(self.requests[k]))
+                        .compareTo(type(self.limits[k]) == int ? quantity('0').add(int(self.limits[k])) : quantity(self.limits[k])) <= 0)
                       message: a request must not exceed the limit of the same resource
                     - rule: >-
                         !has(self.limits) || !('memory' in self.limits) || !isQuantity(string(self.limits['memory']))
@@ -478,7 +491,7 @@ spec:
                         x-kubernetes-int-or-string: true
                         maxLength: 32
                         x-kubernetes-validations:
-                          - rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
+                          - rule: "type(self) == int ? self >= 0 : isQuantity(self) && !quantity(self).isLessThan(quantity('0'))"
                             message: must be a quantity that is not negative, such as 500m or 1Gi
                     limits:
                       type: object
@@ -1000,8 +1013,22 @@ spec:
                             type: object
                             description: The resources.
                             properties:
-                              requests: { type: object, maxProperties: 8, additionalProperties: *quantity, description: The resources that the scheduler reserves. }
-                              limits: { type: object, maxProperties: 8, additionalProperties: *quantity, description: The maximum resources that the container may use. }
+                              requests:
+                                type: object
+                                maxProperties: 8
+                                description: The resources that the scheduler reserves, as quantities such as 500m or 1Gi.
+                                # This accepts the same values as the rule of spec.resources, which costs too much in a list.
+                                additionalProperties: &quantity-pattern
+                                  x-kubernetes-int-or-string: true
+                                  minimum: 0
+                                  minLength: 1
+                                  maxLength: 32
+                                  pattern: '^([+]?[0-9]*([.][0-9]*)?|-0*([.]0*)?)([numkMGTPE]|[KMGTPE]i|[eE][+-]?[0-9]+)?$'
+                              limits:
+                                type: object
+                                maxProperties: 8
+                                description: The maximum resources that the container may use, as quantities such as 500m or 1Gi.
+                                additionalProperties: *quantity-pattern
                           securityContext: *container-security
                           startupProbe: &probe
                             type: object
@@ -1703,7 +1730,8 @@ spec:
                             The resources of the archiver's container. By default it requests 50m of CPU and 128Mi of
                             memory, and may use 256Mi more memory than a member, which an undo from the archive needs.
                           x-kubernetes-validations:
-                            - *requests-within-limits
+                            - *common-requests-within-limits
+                            - *other-requests-within-limits
                           properties:
                             requests:
                               type: object
@@ -1779,7 +1807,7 @@ spec:
                               description: A time in RFC 3339, a revision, or latest.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    type(self) == int ? self > 0 : self.matches('^(latest|[1-9][0-9]{0,14}|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$')
+                                    type(self) == int ? self > 0 : self.matches(r'^(latest|[1-9]\d{0,14}|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d))$')
                                   message: must be a time with its zone such as 2027-01-31T14:05:00Z, a revision, or latest
                             timeline:
                               type: string

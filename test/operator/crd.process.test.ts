@@ -190,6 +190,23 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     }
   })
 
+  test.each([
+    ...[0, 2, '0', '-0', '+1', '.5', '1.', '500m', '1n', '1.5Gi', '1Ei', '1E', '1e3', '1E-3'].map(
+      (quantity) => [quantity, 201] as const,
+    ),
+    ...[-1, '-1', '-0.1', '', '1GB', '1gi', '1K', '1 Gi', '1,5', '1e', '1e3Mi', '1.2.3'].map(
+      (quantity) => [quantity, 422] as const,
+    ),
+  ])('answers the quantity %j with %i for a member and a sidecar alike', async (cpu, code) => {
+    const resources = { limits: { cpu } }
+    const sidecars = [{ name: 'app', image: 'app:1', resources }]
+    for (const spec of [{ resources }, { pod: { sidecars } }]) {
+      const { status, body } = await create(resource(spec))
+      expect(status).toBe(code)
+      expect(body['message'] ?? '').toMatch(code === 201 ? /^$/ : /resources\.limits[.[]cpu/)
+    }
+  })
+
   test.each(['1demo', 'demo.one', `a${'b'.repeat(45)}`])(
     'is refused under the name %s',
     async (name) => {

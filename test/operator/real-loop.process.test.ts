@@ -6,7 +6,6 @@ import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.t
 import { driftCases } from './real-loop/drift.ts'
 import { randomSpecCases } from './real-loop/random-specs.ts'
 import { reconcileCases } from './real-loop/reconcile.ts'
-import { policyFlags } from './support/admission-policies.ts'
 
 const CAN_RUN = hasApiServer('the loop on a real API server')
 
@@ -14,7 +13,7 @@ describe.runIf(CAN_RUN)('on a real API server', () => {
   let server: ApiServer
 
   beforeAll(async () => {
-    server = await ApiServer.start([...NO_WATCH_CACHE, ...(await policyFlags())])
+    server = await ApiServer.start(NO_WATCH_CACHE)
   })
 
   afterAll(() => server?.stop())

@@ -23,26 +23,29 @@ const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const YAML = 'application/yaml'
 
 /** What no test of the operator asks for. On a store under test, kube-apiserver keeps all of it, as it does for users. */
-const LEAN_FLAGS = [
-  '--enable-priority-and-fairness=false',
-  '--endpoint-reconciler-type=none',
-  '--profiling=false',
-  `--runtime-config=${[
+async function leanFlags(): Promise<readonly string[]> {
+  const groups = [
     'autoscaling/v1',
     'autoscaling/v2',
     'certificates.k8s.io/v1',
-    'flowcontrol.apiserver.k8s.io/v1',
-    'resource.k8s.io/v1',
+    // Older servers do not start without the first of these groups, and do not know the second.
+    ...((await apiServerMinorVersion()) >= 36
+      ? ['flowcontrol.apiserver.k8s.io/v1', 'resource.k8s.io/v1']
+      : []),
   ]
-    .map((group) => `${group}=false`)
-    .join()}`,
-]
+  return [
+    '--enable-priority-and-fairness=false',
+    '--endpoint-reconciler-type=none',
+    '--profiling=false',
+    `--runtime-config=${groups.map((group) => `${group}=false`).join()}`,
+  ]
+}
 
 /** For tests that run no informer. Their reads have the same answers without the cache, which is a quarter of the work. */
 export const NO_WATCH_CACHE = ['--watch-cache=false'] as const
 
 /** 36 for Kubernetes 1.36. */
-export async function apiServerMinorVersion(): Promise<number> {
+async function apiServerMinorVersion(): Promise<number> {
   const options = { timeoutMs: COMMAND_TIMEOUT_MS, env: QUICK_GO }
   const { stdout } = await runCommand(findProgram('kube-apiserver')!, ['--version'], options)
   return Number(/v1\.(\d+)/.exec(stdout)?.[1])
@@ -121,7 +124,7 @@ export class ApiServer {
     const [etcdPort, peerPort, apiPort] = await freePorts(3)
     const store = clientUrls ?? [`http://127.0.0.1:${etcdPort}`]
     const hasOwnEtcd = clientUrls === undefined
-    const all = hasOwnEtcd ? [...LEAN_FLAGS, ...flags] : flags
+    const all = hasOwnEtcd ? [...(await leanFlags()), ...flags] : flags
     const server = new ApiServer(directory, { store, port: apiPort!, hasOwnEtcd }, all)
     try {
       if (hasOwnEtcd) {

@@ -6,6 +6,7 @@
 //   E2E_LOAD_IMAGE=COMMAND  brings the images it is given to the nodes of the current cluster; without it the nodes must
 //                           have them, or be able to pull them
 //   E2E_KIND_IMAGE=IMAGE    the node image of the kind cluster, instead of the one kind was published with
+//   E2E_KUBERNETES=1.30     fails unless the API server and every kubelet have this minor version
 //   E2E_STORAGE_CLASS=NAME  a class of the current cluster that is not its default and cannot expand volumes
 //   E2E_KEEP=1              leaves cluster and release for a look around
 
@@ -83,6 +84,7 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const operators = [operatorImage, nextOperatorImage, olderOperatorImage]
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
   await loadImages([...members, ...operators, ...applications], await created)
+  await requireVersion(process.env['E2E_KUBERNETES'] ?? '')
   const namespaces = [RUN.operatorNamespace, ...SCENARIOS.map(namespaceOf)]
   if (current) undo.push(() => removeNamespaces(namespaces))
   for (const name of namespaces) await createNamespace(name)
@@ -108,7 +110,8 @@ async function buildImages(): Promise<void> {
 
 function needsJobQueue(): boolean {
   const picked = (process.env['E2E_SCENARIOS'] ?? '').trim().split(/\s+/)
-  return picked.some((prefix) => 'application.test.ts'.startsWith(prefix))
+  const files = ['application.test.ts', 'sidecar.nightly.test.ts']
+  return picked.some((prefix) => files.some((file) => file.startsWith(prefix)))
 }
 
 async function buildJobQueue(): Promise<void> {
@@ -230,6 +233,18 @@ async function requireTools(tools: readonly string[]): Promise<void> {
       '',
     ].join('\n'),
   )
+}
+
+async function requireVersion(minor: string): Promise<void> {
+  if (minor === '') return
+  const server = JSON.parse(await kubectl(['get', '--raw', '/version'])) as { gitVersion: string }
+  const path = '{.items[*].status.nodeInfo.kubeletVersion}'
+  const kubelets = await kubectl(['get', 'nodes', `--output=jsonpath=${path}`])
+  const versions = [server.gitVersion, ...kubelets.split(' ')]
+  const found = `the API server and the kubelets are ${versions.join(', ')}`
+  if (!versions.every((version) => version.startsWith(`v${minor}.`)))
+    throw new Error(`E2E_KUBERNETES is ${minor}, but ${found}`)
+  say(found)
 }
 
 /** What it printed. */

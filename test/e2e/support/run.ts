@@ -12,6 +12,7 @@ export const SHARING_SCENARIOS = [
   'restore',
   'upgrade',
   'application',
+  'sidecar',
   'backups',
   'archive',
   'platforms',

@@ -71,7 +71,7 @@ const SPECS: readonly (readonly [string, Json])[] = [
 const SETS = { group: 'apps', resource: 'statefulsets' } as const
 const MANAGER = {
   path: '/metadata/labels/app.kubernetes.io~1managed-by',
-  value: '"company"',
+  value: 'company',
 } as const
 
 /** Something of each kind of object. */
@@ -79,15 +79,15 @@ const COMPANY: readonly Mutation[] = [
   { group: '', resource: 'configmaps', ...MANAGER },
   { group: '', resource: 'secrets', ...MANAGER },
   { group: '', resource: 'services', ...MANAGER },
-  { group: '', resource: 'serviceaccounts', path: '/automountServiceAccountToken', value: 'true' },
+  { group: '', resource: 'serviceaccounts', path: '/automountServiceAccountToken', value: true },
   { group: 'policy', resource: 'poddisruptionbudgets', ...MANAGER },
-  { group: 'cert-manager.io', resource: 'certificates', path: '/spec/duration', value: '"2160h"' },
+  { group: 'cert-manager.io', resource: 'certificates', path: '/spec/duration', value: '2160h' },
   { group: 'monitoring.coreos.com', resource: 'podmonitors', ...MANAGER },
   { group: 'monitoring.coreos.com', resource: 'prometheusrules', ...MANAGER },
   {
     ...SETS,
     path: '/spec/template/spec/containers/0/resources',
-    value: '{"limits": {"memory": "3Gi"}}',
+    value: { limits: { memory: '3Gi' } },
   },
 ]
 
@@ -104,7 +104,10 @@ export function driftCases(started: () => ApiServer): void {
     await installKinds(server)
   })
 
-  afterAll(() => client?.close())
+  afterAll(() => {
+    policies?.close()
+    return client?.close()
+  })
 
   /** With three members that serve; `labels` are the namespace's. */
   async function formed(spec: Json = {}, labels: Record<string, string> = {}): Promise<RealScene> {
@@ -146,7 +149,7 @@ export function driftCases(started: () => ApiServer): void {
   test('goes on where an admission policy changes the image, and says so', async () => {
     const digest = 'mirror.example.org/member@sha256:'.padEnd(97, 'a')
     const path = '/spec/template/spec/containers/0/image'
-    await policies.change('mirror', [{ ...SETS, path, value: `"${digest}"` }])
+    await policies.change('mirror', [{ ...SETS, path, value: digest }])
     const world = await formed({}, { policy: 'mirror' })
     expect(world.reasons.filter((reason) => reason === 'FieldsOverridden')).toHaveLength(1)
     const { phase, conditions } = await world.status()

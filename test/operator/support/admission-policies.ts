@@ -1,9 +1,14 @@
 // Admission policies as companies have them, on a real API server: they change or refuse what is written in the namespaces with
-// the label `policy` of their name.
+// the label `policy` of their name. A webhook on loopback makes the changes, because every version of Kubernetes has those.
 
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { json } from 'node:stream/consumers'
 import { NAMESPACES } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
-import { type ApiAnswer, type ApiServer, apiServerMinorVersion } from '../../support/api-server.ts'
+import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
+import { authority, leaf } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -14,8 +19,7 @@ export interface Mutation {
   readonly resource: string
   /** As in a JSON patch. */
   readonly path: string
-  /** In CEL. */
-  readonly value: string
+  readonly value: unknown
 }
 
 interface Container {
@@ -23,13 +27,7 @@ interface Container {
   readonly resources?: Json
 }
 
-/** Policies that change objects are part of Kubernetes since 1.36. Before that they have to be asked for. */
-export async function policyFlags(): Promise<readonly string[]> {
-  if ((await apiServerMinorVersion()) >= 36) return []
-  return ['--feature-gates=AllBeta=true', '--runtime-config=api/beta=true']
-}
-
-const GROUP = 'admissionregistration.k8s.io'
+const API_VERSION = 'admissionregistration.k8s.io/v1'
 
 const IMAGE = 'tried/member:9.9.9'
 const LABELS = { app: 'x' }
@@ -55,9 +53,22 @@ function containersOf(statefulSet: unknown): readonly [Container] {
   return spec.template.spec.containers
 }
 
+function ruleFor({ group, resource }: Pick<Mutation, 'group' | 'resource'>): Json {
+  const operations = ['CREATE', 'UPDATE']
+  return { apiGroups: [group], apiVersions: ['*'], operations, resources: [resource] }
+}
+
+/** The response to an AdmissionReview that allows the request with one JSON patch operation. */
+function patched(review: unknown, operation: Json): Json {
+  const { request, ...kind } = review as { readonly request: { readonly uid: string } }
+  const patch = btoa(JSON.stringify([operation]))
+  return { ...kind, response: { uid: request.uid, allowed: true, patchType: 'JSONPatch', patch } }
+}
+
 export class AdmissionPolicies {
   readonly #server: ApiServer
   readonly #client: KubeClient
+  readonly #webhooks: Server[] = []
 
   constructor(options: { readonly server: ApiServer; readonly client: KubeClient }) {
     this.#server = options.server
@@ -66,17 +77,32 @@ export class AdmissionPolicies {
 
   /** Each of them for the namespaces of `name`; the last one changes StatefulSets. */
   async change(name: string, mutations: readonly Mutation[]): Promise<void> {
-    for (const [index, { group, resource, path, value }] of mutations.entries()) {
-      const expression = `[JSONPatch{op: "add", path: "${path}", value: ${value}}]`
-      await this.#make('MutatingAdmissionPolicy', `${name}-${index}`, {
-        label: name,
-        on: { group, resource },
-        spec: {
-          reinvocationPolicy: 'Never',
-          mutations: [{ patchType: 'JSONPatch', jsonPatch: { expression } }],
-        },
-      })
-    }
+    const ca = authority()
+    const { certificate, key } = leaf(ca, { usages: ['server'] })
+    const webhook = createServer({ cert: certificate, key }, (request, response) => {
+      const { path, value } = mutations[Number.parseInt(request.url!.slice(1))]!
+      response.setHeader('content-type', 'application/json')
+      json(request).then(
+        (review) => response.end(JSON.stringify(patched(review, { op: 'add', path, value }))),
+        (error: Error) => response.destroy(error),
+      )
+    })
+    this.#webhooks.push(webhook)
+    await once(webhook.listen(0, '127.0.0.1'), 'listening')
+    const origin = `https://127.0.0.1:${(webhook.address() as AddressInfo).port}`
+    await this.#create('mutatingwebhookconfigurations', {
+      kind: 'MutatingWebhookConfiguration',
+      metadata: { name },
+      webhooks: mutations.map((mutation, index) => ({
+        name: `${name}-${index}.example.org`,
+        clientConfig: { url: `${origin}/${index}`, caBundle: btoa(ca.certificate) },
+        rules: [ruleFor(mutation)],
+        namespaceSelector: { matchLabels: { policy: name } },
+        admissionReviewVersions: ['v1'],
+        sideEffects: 'None',
+        timeoutSeconds: 30,
+      })),
+    })
     await this.#inForce(name, ({ body }) => {
       const [{ image, resources = {} }] = containersOf(body)
       return image !== IMAGE || Object.keys(resources).length > 0
@@ -88,52 +114,31 @@ export class AdmissionPolicies {
     name: string,
     validation: { readonly expression: string; readonly message: string },
   ): Promise<void> {
-    await this.#make('ValidatingAdmissionPolicy', name, {
-      label: name,
-      on: { group: 'apps', resource: 'statefulsets' },
-      spec: { validations: [validation] },
+    const resourceRules = [ruleFor({ group: 'apps', resource: 'statefulsets' })]
+    await this.#create('validatingadmissionpolicies', {
+      kind: 'ValidatingAdmissionPolicy',
+      metadata: { name },
+      spec: { matchConstraints: { resourceRules }, validations: [validation] },
+    })
+    await this.#create('validatingadmissionpolicybindings', {
+      kind: 'ValidatingAdmissionPolicyBinding',
+      metadata: { name },
+      spec: {
+        policyName: name,
+        matchResources: { namespaceSelector: { matchLabels: { policy: name } } },
+        validationActions: ['Deny'],
+      },
     })
     await this.#inForce(name, ({ status }) => status === 422)
   }
 
-  async #make(
-    kind: 'MutatingAdmissionPolicy' | 'ValidatingAdmissionPolicy',
-    name: string,
-    policy: {
-      readonly label: string
-      readonly on: Pick<Mutation, 'group' | 'resource'>
-      readonly spec: Json
-    },
-  ): Promise<void> {
-    const { label, on, spec } = policy
-    const rule = {
-      apiGroups: [on.group],
-      apiVersions: ['*'],
-      operations: ['CREATE', 'UPDATE'],
-      resources: [on.resource],
-    }
-    const binding = {
-      policyName: name,
-      matchResources: { namespaceSelector: { matchLabels: { policy: label } } },
-      ...(kind === 'ValidatingAdmissionPolicy' ? { validationActions: ['Deny'] } : {}),
-    }
-    const matchConstraints = { resourceRules: [rule] }
-    const apiVersion = `${GROUP}/${await this.#versionOf(kind)}`
-    for (const object of [
-      { kind, metadata: { name }, spec: { failurePolicy: 'Fail', matchConstraints, ...spec } },
-      { kind: `${kind}Binding`, metadata: { name }, spec: binding },
-    ]) {
-      const resource = `${object.kind.toLowerCase().replace(/y$/, 'ie')}s`
-      const path = `/apis/${apiVersion}/${resource}?fieldValidation=Strict`
-      const made = await this.#server.request('POST', path, { body: { apiVersion, ...object } })
-      if (made.status !== 201) throw new Error(`${path}: ${JSON.stringify(made.body)}`)
-    }
+  close(): void {
+    for (const webhook of this.#webhooks) webhook.close().closeAllConnections()
   }
 
-  async #versionOf(kind: string): Promise<string> {
-    const { body } = await this.#server.request('GET', `/apis/${GROUP}/v1`)
-    const { resources } = body as { readonly resources: readonly { readonly kind: string }[] }
-    return resources.some((resource) => resource.kind === kind) ? 'v1' : 'v1beta1'
+  async #create(resource: string, object: Json): Promise<void> {
+    const path = `/apis/${API_VERSION}/${resource}?fieldValidation=Strict`
+    await this.#server.must('POST', path, { body: { apiVersion: API_VERSION, ...object } })
   }
 
   /** They come into force a moment after they were made. */

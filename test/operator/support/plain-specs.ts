@@ -34,6 +34,10 @@ export const ACCEPTED: readonly (readonly [string, Json])[] = [
     'requests up to the limits',
     { resources: { requests: { cpu: '1' }, limits: { cpu: '1000m' } } },
   ],
+  [
+    'a device, as a number and as text',
+    { resources: { requests: { 'example.org/gpu': 1 }, limits: { 'example.org/gpu': '1' } } },
+  ],
   ['a limit without a request', { resources: { limits: { memory: '1Gi' } } }],
   ['Required anti-affinity', { scheduling: { antiAffinity: 'Required' } }],
   [
@@ -112,6 +116,16 @@ export const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   [
     'a request above its limit',
     { resources: { requests: { memory: '2Gi' }, limits: { memory: '1Gi' } } },
+    /a request must not exceed the limit/,
+  ],
+  [
+    'more of a device than its limit',
+    { resources: { requests: { 'example.org/gpu': '2' }, limits: { 'example.org/gpu': 1 } } },
+    /a request must not exceed the limit/,
+  ],
+  [
+    'more huge pages than their limit',
+    { resources: { requests: { 'hugepages-2Mi': 2 ** 32 }, limits: { 'hugepages-2Mi': '2Gi' } } },
     /a request must not exceed the limit/,
   ],
   [
