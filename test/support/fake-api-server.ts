@@ -214,6 +214,7 @@ export class FakeApiServer {
       case 'GET':
         return target.name === '' ? this.#list(request) : store.get(target)
       case 'POST': {
+        if (query.has('dryRun')) return body
         const metadata = isRecord(body['metadata']) ? body['metadata'] : {}
         return store.create({ ...target, name: textOf(metadata['name']) }, body)
       }

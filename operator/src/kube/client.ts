@@ -136,6 +136,16 @@ export class KubeClient implements KubeApi {
     )
   }
 
+  async dryRunCreate(
+    type: ResourceType,
+    object: KubeObject,
+    options: RequestOptions = {},
+  ): Promise<void> {
+    const collection = { namespace: object.metadata.namespace ?? '', name: '' }
+    const url = this.#url(type, collection, { dryRun: 'All' })
+    await this.#ask({ verb: 'create', method: 'POST', url, body: object }, options)
+  }
+
   async replace(
     type: ResourceType,
     object: KubeObject,

@@ -54,6 +54,10 @@ export class FencedApi implements KubeApi {
     return this.#api.create(type, object, this.#fence(options))
   }
 
+  dryRunCreate(type: ResourceType, object: KubeObject, options?: RequestOptions): Promise<void> {
+    return this.#api.dryRunCreate(type, object, options)
+  }
+
   async replace(
     type: ResourceType,
     object: KubeObject,

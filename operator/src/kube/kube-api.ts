@@ -93,6 +93,9 @@ export interface KubeApi {
   /** Fails with `alreadyExists` when the name is taken. */
   create(type: ResourceType, object: KubeObject, options?: RequestOptions): Promise<KubeObject>
 
+  /** Fails as `create` would, and stores nothing. */
+  dryRunCreate(type: ResourceType, object: KubeObject, options?: RequestOptions): Promise<void>
+
   /** Replaces the whole object; its `metadata.resourceVersion` must be current, or it is a `conflict`. */
   replace(type: ResourceType, object: KubeObject, options?: RequestOptions): Promise<KubeObject>
 

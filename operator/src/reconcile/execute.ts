@@ -19,6 +19,7 @@ import { isKubeError, KubeError, saidBy } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
+import { checkPodTemplate } from './check-pod-template.ts'
 
 /** What is asked of the API server. */
 type KubeAction = Exclude<
@@ -164,6 +165,7 @@ async function applyChild(
   { api, applied, cluster, signal }: ExecuteContext,
 ): Promise<readonly PlannedEvent[]> {
   const { resource, object, over: before } = action
+  if (resource.kind === STATEFUL_SETS.kind) await checkPodTemplate(api, object, signal)
   const stored = await api.apply(resource, object, {
     fieldManager: FIELD_MANAGER,
     force: true,

@@ -87,6 +87,11 @@ export class SimApi implements KubeApi {
     )
   }
 
+  /** This store validates no object. */
+  dryRunCreate(): Promise<void> {
+    return Promise.resolve()
+  }
+
   replace(type: ResourceType, object: KubeObject): Promise<KubeObject> {
     return this.#change({ verb: 'replace', target: targetOf(type, keyOf(object)) }, (target) =>
       this.#store.replace(target, fieldsOf(object)),

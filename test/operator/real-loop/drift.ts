@@ -146,6 +146,19 @@ export function driftCases(started: () => ApiServer): void {
     expect(world.reasons).not.toContain('FieldsOverridden')
   })
 
+  test('keeps its template when the spec would make invalid pods, and names the field', async () => {
+    const world = await formed()
+    const generation = await generationOf(world)
+    const tolerations = [{ key: 'dedicated', operator: 'Exists', tolerationSeconds: 60 }]
+    await world.patch(RAFT_CLUSTERS, 'demo', { spec: { scheduling: { tolerations } } })
+    await world.passes(3)
+    expect(conditionOf((await world.status()).conditions, 'Progressing')).toMatchObject({
+      reason: 'Rejected',
+      message: expect.stringMatching(/must be 'NoExecute'.*correct spec\.scheduling\.tolerations/),
+    })
+    expect(await generationOf(world)).toBe(generation)
+  })
+
   test('goes on where an admission policy changes the image, and says so', async () => {
     const digest = 'mirror.example.org/member@sha256:'.padEnd(97, 'a')
     const path = '/spec/template/spec/containers/0/image'

@@ -76,6 +76,7 @@ export class Secrets {
         return { items: [], resourceVersion: '1', continueToken: undefined }
       },
       watch: unused,
+      dryRunCreate: unused,
       replace: unused,
       apply: async ({ resource }: ResourceType, object: KubeObject) => {
         const uid = `uid-${object.metadata.name}`
