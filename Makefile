@@ -33,6 +33,12 @@ INSTALLED := node_modules/.install-stamp
 # Clients in other languages, prepared for their test.
 CLIENTS := node_modules/.cache/raftbase-clients
 
+# The oldest Kubernetes that the chart accepts, and the tests that use a real API server. That version refuses the CRDs of
+# 0.2.0 and 0.3.0, so it cannot test an upgrade from them.
+OLDEST_KUBERNETES := $(shell sed -n 's/^kubeVersion: ">=\(1\.[0-9]*\).*/\1/p' charts/raftbase-operator/Chart.yaml)
+API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,chart operator plugin,'test/$(folder)/*.process.test.ts') \
+  ':!*/definition-upgrade.*')
+
 # Refused before anything is installed or started.
 ifneq ($(filter run,$(MAKECMDGOALS)),)
 ifeq ($(filter $(MEMBERS),1 3 5),)
@@ -108,6 +114,14 @@ test: $(INSTALLED) $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real
 test-integration: $(INSTALLED) $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
 	@vitest run --project integration $(TESTS)
 
+# .ci/run puts that version into this directory. Without it, the kube-apiserver on the PATH must be that version.
+.PHONY: test-oldest-kubernetes
+test-oldest-kubernetes: export PATH := $(CURDIR)/node_modules/.cache/oldest-kubernetes/bin:$(KUBEBUILDER_ASSETS:%=%:)$(PATH)
+test-oldest-kubernetes: $(INSTALLED) ## the tests of the operator, chart and plugin on the oldest supported API server
+	@kube-apiserver --version | grep -qF 'v$(OLDEST_KUBERNETES).' || \
+	  { echo 'make $@: put kube-apiserver $(OLDEST_KUBERNETES) first on the PATH' >&2; exit 1; }
+	@KUBEBUILDER_ASSETS= vitest run --project integration $(or $(TESTS),$(API_SERVER_TESTS))
+
 .PHONY: test-sim
 test-sim: ## more fixed simulator seeds
 	@$(MAKE) sim FROM=1 SECONDS=5000
@@ -119,13 +133,13 @@ test-package: package $(OTHER_NODE) ## the npm package, installed in an empty fo
 # .ci/run and GitHub's workflows both ask for these two lists. Each target also has a row in .github/targets.json.
 .PHONY: list-ci list-nightly
 list-ci: ## name the targets that every commit must pass
-	@echo lint lint-workflows typecheck chart test test-integration test-sim test-package test-e2e-containers test-e2e-kind
+	@echo lint lint-workflows typecheck chart test test-integration test-oldest-kubernetes test-sim test-package test-e2e-containers test-e2e-kind
 
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
 NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory soak)
-NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-kind
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
@@ -165,6 +179,10 @@ nightly-oldest-helm: $(INSTALLED)
 	@helm version --short | grep -q '^v3\.17\b' || { echo 'make $@: put Helm 3.17 first on the PATH' >&2; exit 1; }
 	@$(MAKE) chart
 	@KUBEBUILDER_ASSETS= vitest run --project integration test/chart/
+
+nightly-oldest-kubernetes:
+	@E2E_KUBERNETES=$(OLDEST_KUBERNETES) E2E_KIND_IMAGE=kindest/node:v$(OLDEST_KUBERNETES).13 \
+	  $(MAKE) test-e2e-kind E2E_SCENARIOS='bootstrap sidecar'
 
 nightly-kind:
 	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-kind
@@ -217,7 +235,7 @@ lint: $(INSTALLED) ## look for mistakes and check the format
 lint-workflows: ## check GitHub's workflows and the scripts of CI and releases; needs actionlint and shellcheck
 	@for tool in actionlint shellcheck; do command -v $$tool >/dev/null || { echo "make $@: install $$tool" >&2; exit 1; }; done
 	@actionlint .github/workflows/*.yaml
-	@shellcheck .ci/run .ci/*-tools .release/*.sh
+	@shellcheck .ci/run .ci/oldest-cluster .ci/*-tools .release/*.sh
 
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types

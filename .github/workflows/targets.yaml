@@ -1,6 +1,6 @@
 # Runs each make target of a list as one job. The lists stand in the Makefile, where .ci/run reads them too.
-# Each target has a row in .github/targets.json. Its `needs` select the steps below, and its optional `kubernetes` and `helm`
-# replace the default versions. test/ci/tools.process.test.ts takes the programs that a step installs from the step's name.
+# Each target has a row in .github/targets.json. Its `needs` select the steps below, and its optional `kubernetes`, `kind` and
+# `helm` replace the default versions. test/ci/tools.process.test.ts takes the programs that a step installs from its name.
 name: targets
 
 on:
@@ -64,7 +64,7 @@ jobs:
         uses: helm/kind-action@ef37e7f390d99f746eb8b610417061a60e82a6cc # v1.14.0
         with:
           install_only: true
-          version: v0.33.0
+          version: ${{ matrix.kind || 'v0.33.0' }}
           kubectl_version: ${{ env.KUBERNETES_VERSION }}
       - if: contains(matrix.needs, 'helm')
         name: Install helm
