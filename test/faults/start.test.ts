@@ -59,6 +59,20 @@ test('a second process on a data directory is refused and the first is unharmed 
   expect(await putAndGet(member)).toBe('v')
 })
 
+test('a member that is alone although its settings list peers says so', async () => {
+  cluster = await ProcessCluster.create(1)
+  const member = cluster.members[0]!
+  cluster.startAll()
+  await cluster.agreedLeader()
+  await cluster.kill(member, 'SIGTERM')
+  expect(member.output).not.toContain('cluster of one')
+  const [port] = await freePorts(1)
+  const list = `-initial-cluster=${cluster.initialCluster},n2=http://127.0.0.1:${port}`
+  cluster.start(member, [...cluster.flags(member), list, '-initial-cluster-state=existing'])
+  await cluster.agreedLeader()
+  await expect.poll(() => member.output).toMatch(/"warn".*serving as a cluster of one/)
+})
+
 test('a data directory of another member or cluster is refused with what differs (F30)', async () => {
   cluster = await ProcessCluster.create(1)
   const c = cluster

@@ -298,6 +298,7 @@ function createStarter(
       token: config.initialClusterToken,
       advertisePeerUrls: config.advertisePeerUrls,
       initialCluster: config.initialCluster,
+      listedMembers: config.listedMembers,
       initialClusterState: config.initialClusterState,
       ...config.cluster,
     },

@@ -268,6 +268,36 @@ describe('a directory into which a snapshot was restored', () => {
     expect(plan).toMatchObject({ type: 'refuse', error: { code: 'DATA_DIR_FOREIGN' } })
   })
 
+  const alone = identityOf({ token: TOKEN, name: 'a', members: FOUNDERS.slice(0, 1) })
+
+  test.each(['new', 'existing'] as const)(
+    'for one member does not start among peers, in state %s',
+    (initialClusterState) => {
+      const plan = planStart(
+        configured({ initialClusterState }),
+        found({ restored: alone }),
+        undefined,
+      )
+      expect(plan.type === 'refuse' && plan.error.message).toContain(
+        'restored for a cluster of one',
+      )
+    },
+  )
+
+  test('for one member does not start under a membership file that lists peers', () => {
+    const plan = underFile(found({ restored: alone }), file({ clusterId: alone.clusterId }))
+    expect(said(plan)).toBe('park ForeignCluster DATA_DIR_FOREIGN')
+  })
+
+  test.each([
+    [found({ identity: alone }), 'a founded it alone'],
+    [directory, `restored with -initial-cluster ${INITIAL_CLUSTER}`],
+  ])('gets no advice that would split the cluster, like any other: %#', (there, cure) => {
+    const initialCluster = ['a', 'b'].map((name) => ({ name, peerUrls: [`http://new-${name}:1`] }))
+    const plan = planStart(configured({ initialCluster }), there, undefined)
+    expect(plan.type === 'refuse' && plan.error.message).toContain(cure)
+  })
+
   test('means nothing any more once the member has a log', () => {
     const later = found({ identity: restored })
     expect(planStart(configured(), later, undefined)).toMatchObject({ asks: 'nobody' })

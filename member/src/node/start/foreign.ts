@@ -7,6 +7,17 @@ import type { Identity } from '../identity.ts'
 
 export type Fact = 'name' | 'token' | 'initialCluster' | 'clusterId'
 
+export const RESTORED_ALONE = 'the snapshot was restored for a cluster of one'
+
+/** Whether the stored initial cluster has one member and the configured one has several. */
+export function isAloneAmongPeers(stored: string, configured: string): boolean {
+  return memberCountOf(stored) === 1 && memberCountOf(configured) > 1
+}
+
+function memberCountOf(initialCluster: string): number {
+  return new Set(splitInitialCluster(initialCluster).map(({ name }) => name)).size
+}
+
 export function differencesOf(there: Identity, here: Identity, facts: readonly Fact[]): string[] {
   return facts
     .filter((fact) => there[fact] !== here[fact])
@@ -19,8 +30,15 @@ export function foreignDirectory(options: {
   readonly here: Identity
   readonly path: string
   readonly isNewCluster: boolean
+  /** Whether the directory holds a restored snapshot on which no member has started yet. */
+  readonly isRestored?: boolean
 }): RaftbaseError | undefined {
-  const { there, here, path, isNewCluster } = options
+  const { there, here, path, isNewCluster, isRestored = false } = options
+  if (isRestored && isAloneAmongPeers(there.initialCluster, here.initialCluster)) {
+    const message = `${RESTORED_ALONE}, but -initial-cluster lists several members: restore each of them into an empty directory with the settings that it starts with; or start only this member, without -initial-cluster, and add the others with "raftbase member add"`
+    const details = { directory: path, differences: differencesOf(there, here, ['initialCluster']) }
+    return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
+  }
   // A member that joined has not recorded who the founders were.
   const facts: readonly Fact[] =
     isNewCluster && there.initialCluster !== ''
@@ -28,7 +46,7 @@ export function foreignDirectory(options: {
       : ['name', 'token']
   const differences = differencesOf(there, here, facts)
   if (differences.length === 0) return undefined
-  const message = `data directory belongs to another ${whose(differences)}: ${cureOf(there, here)}`
+  const message = `data directory belongs to another ${whose(differences)}: ${cureOf(there, here, { isRestored })}`
   const details = { directory: path, differences }
   return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
 }
@@ -40,12 +58,19 @@ export function whose(differences: readonly string[]): 'member' | 'cluster' {
 }
 
 /** What to type, of the first thing that differs: with it the others may be right. */
-function cureOf(there: Identity, here: Identity): string {
+function cureOf(there: Identity, here: Identity, { isRestored }: { isRestored: boolean }): string {
   if (there.name !== here.name) {
     return `it belongs to ${there.name}: start it with -name ${there.name}, or give ${here.name} a -data-dir of its own`
   }
   if (there.token !== here.token) {
     return `start it with -initial-cluster-token ${there.token}, or give this member a -data-dir of its own`
+  }
+  if (isRestored) {
+    return `the snapshot was restored with -initial-cluster ${there.initialCluster}: start it with that list, or restore every member into an empty directory with the new one`
+  }
+  // The stored membership would make each of the listed members a cluster of its own.
+  if (isAloneAmongPeers(there.initialCluster, here.initialCluster)) {
+    return `${there.name} founded it alone, and clusters never merge: start only this member, without -initial-cluster, and add the missing members with "raftbase member add"`
   }
   return 'if it is the right one, start it with -initial-cluster-state existing to use the stored membership'
 }

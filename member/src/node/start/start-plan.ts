@@ -6,7 +6,15 @@ import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/iden
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type MembershipDocument, splitInitialCluster } from '../../../../lib/membership-file.ts'
 import type { PeerAddress } from '../../transport/transport.ts'
-import { differencesOf, type Fact, foreignDirectory, isOwnData, whose } from './foreign.ts'
+import {
+  differencesOf,
+  type Fact,
+  foreignDirectory,
+  isAloneAmongPeers,
+  isOwnData,
+  RESTORED_ALONE,
+  whose,
+} from './foreign.ts'
 import { awaitingReplacement } from './forgotten.ts'
 import { isOrderDone } from './recovery-order.ts'
 import { type Identity, identityOf, memberIdOf } from '../identity.ts'
@@ -18,6 +26,8 @@ export interface ConfiguredStart {
   readonly token: string
   readonly advertisePeerUrls: readonly string[]
   readonly initialCluster: readonly InitialMember[]
+  /** This is etcd's --initial-cluster, which `initialCluster` omits once the member has data. */
+  readonly listedMembers?: readonly InitialMember[] | undefined
   readonly initialClusterState: 'new' | 'existing'
   /** Whether a member that has data goes by it, whatever is said above; and one without a name joins under any token. */
   readonly trustsDataDir?: boolean
@@ -127,7 +137,8 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
   const identity = { ...identityOf({ token, name: listed, members: initialCluster }), name }
   if (there !== undefined) {
     const isOwn = recorded !== undefined && isOwnData(there, identity)
-    const error = foreignDirectory({ there, here: identity, path, isNewCluster: isNew && !isOwn })
+    const [isNewCluster, isRestored] = [isNew && !isOwn, recorded === undefined]
+    const error = foreignDirectory({ there, here: identity, path, isNewCluster, isRestored })
     if (error !== undefined) return { type: 'refuse', error }
     if (recorded === undefined) return beginRestored(there, 'whoeverAnswers')
     const isOther = isNew && there.initialCluster !== identity.initialCluster
@@ -197,6 +208,10 @@ function planRestored(
   const differences = differencesOf(restored, { ...here, clusterId }, FILE_FACTS)
   if (differences.length > 0) return parkForeign(differences)
   if (document.phase === 'Bootstrapping') {
+    if (isAloneAmongPeers(restored.initialCluster, document.initialCluster)) {
+      const detail = `${RESTORED_ALONE}, but the membership file lists several members: restore each of them into an empty directory with -membership-file`
+      return park('ForeignCluster', detail, 'DATA_DIR_FOREIGN')
+    }
     return beginRestored(restored, document.formed === true ? 'aMajority' : 'whoeverAnswers')
   }
   return park('Fresh', 'a snapshot was restored here, but the cluster exists already')

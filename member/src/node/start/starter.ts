@@ -292,6 +292,7 @@ export class Starter {
       return true
     }
     if (plan.recorded !== undefined) this.#passOver(plan.recorded, member)
+    if (kind !== 'blank') this.#warnIfAlone(member)
     if (recorded !== undefined && recorded.name !== configured.name) {
       const fields = { name: recorded.name, given: configured.name }
       log.info(fields, 'member is already initialized, using the name in its data directory')
@@ -335,6 +336,16 @@ export class Starter {
     if (unknown.length === 0) return
     const names = unknown.map(({ name }) => name)
     log.warn({ names }, '-initial-cluster names unknown members: use raftbase member add')
+  }
+
+  /** The stored membership wins over the settings, but a user who listed peers expects replicas. */
+  #warnIfAlone({ stateMachine: { members }, identity }: Member): void {
+    const { log, configured } = this.#options
+    const names = (configured.listedMembers ?? configured.initialCluster).map(({ name }) => name)
+    if (names.length <= 1 || members.size > 1 || !members.has(identity.memberId)) return
+    const cure =
+      'if the others run, they are separate clusters: keep one, and add the rest to it with new data directories'
+    log.warn({ names, cure }, 'serving as a cluster of one, although -initial-cluster lists peers')
   }
 
   /** Damage is for the operator to decide on, if there is one; everything else ends the process, as before. */
