@@ -1,6 +1,6 @@
 // A point of a cluster's past as users type it: a revision, a time, or so long ago.
 
-import type { Parsed } from './typed-text.ts'
+import { type Parsed, parseDuration, parseDurationIn } from './typed-text.ts'
 
 export type PointInTime =
   | { readonly kind: 'revision'; readonly revision: number }
@@ -8,23 +8,37 @@ export type PointInTime =
 
 export const POINT_FORMS = 'a revision, a time such as 2027-01-31T14:05:00Z, or "10m ago"'
 
-const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-const AGO = /^(\d{1,6}) ?(s|secs?|seconds?|m|mins?|minutes?|h|hours?|d|days?)[ -]ago$/i
+const AGO = /^(\d.*?)[ -]ago$/i
+/** No cluster is older, and the result stays a valid date. */
+const AGO_MS_MAX = 50 * 365 * 86_400_000
 const TIME =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$/i
 
 /** Without `nowMs`, a relative time is refused. */
 export function parsePointInTime(text: string, nowMs: number | undefined): Parsed<PointInTime> {
-  if (/^\d+$/.test(text)) {
-    const revision = Number(text)
+  // Messages print a revision with the word before it.
+  const digits = /^(?:revision )?(\d+)$/i.exec(text)?.[1]
+  if (digits !== undefined) {
+    const revision = Number(digits)
     if (revision < 1 || !Number.isSafeInteger(revision)) return refused('is not a valid revision')
     return { ok: true, value: { kind: 'revision', revision } }
   }
-  const ago = AGO.exec(text)
-  if (ago === null) return parseTime(text)
+  const duration = isNow(text) ? '0s' : AGO.exec(text)?.[1]
+  if (duration === undefined) return parseTime(text)
+  const ago = parseDurationIn(duration, ['minutes', 'hours'])
+  if (!ago.ok) return ago
+  if (ago.value > AGO_MS_MAX) return refused('is more than 50 years ago')
   if (nowMs === undefined) return refused('is relative, so it would differ from member to member')
-  const unitMs = UNIT_MS[ago[2]![0]!.toLowerCase() as keyof typeof UNIT_MS]
-  return { ok: true, value: { kind: 'time', timeMs: nowMs - Number(ago[1]) * unitMs } }
+  return { ok: true, value: { kind: 'time', timeMs: nowMs - Math.round(ago.value) } }
+}
+
+export function isNow(text: string): boolean {
+  return text.toLowerCase() === 'now'
+}
+
+/** An archive always ends a little before the present, so a restore takes "now" for its end. */
+export function isLatest(text: string): boolean {
+  return text.toLowerCase() === 'latest' || isNow(text)
 }
 
 export function showTime(timeMs: number): string {
@@ -37,7 +51,10 @@ export function showPointInTime(point: PointInTime): string {
 
 function parseTime(text: string): Parsed<PointInTime> {
   const match = TIME.exec(text)
-  if (match === null) return refused('is neither a revision nor a time')
+  if (match === null) {
+    const hint = parseDuration(text).ok ? `: write "${text} ago"` : ''
+    return refused(`is neither a revision nor a time${hint}`)
+  }
   const [, day, minute, second = '00', fraction = '', zone] = match
   if (zone === undefined)
     return refused('has no time zone: add Z for UTC, or an offset like +01:00')

@@ -152,12 +152,25 @@ const DURATION_UNITS_MS: ReadonlyMap<string, number> = new Map([
   ...['m', 'min', 'mins', 'minute', 'minutes'].map((unit) => [unit, 60_000] as const),
   ...['h', 'hr', 'hrs', 'hour', 'hours'].map((unit) => [unit, 3_600_000] as const),
   ...['d', 'day', 'days'].map((unit) => [unit, 86_400_000] as const),
+  ...['w', 'week', 'weeks'].map((unit) => [unit, 604_800_000] as const),
 ])
 
 /** As Go writes a duration (30m, 1h30m, 1.5h), and as people do (500 ms, 2 days). Milliseconds. */
 export function parseDuration(text: string): Parsed<number> {
+  return parseDurationIn(text, ['seconds', 'milliseconds'])
+}
+
+const UNIT_SYMBOLS = { milliseconds: 'ms', seconds: 's', minutes: 'min', hours: 'h', days: 'd' }
+export type DurationUnit = keyof typeof UNIT_SYMBOLS
+
+/** The refusal of a bare number suggests `likelyUnits`, so list only those that are safe to try. */
+export function parseDurationIn(
+  text: string,
+  likelyUnits: readonly DurationUnit[],
+): Parsed<number> {
   if (/^[0-9.]+$/.test(text)) {
-    return refused(`has no unit: write ${text}s for seconds or ${text}ms for milliseconds`)
+    const forms = likelyUnits.map((unit) => `${text}${UNIT_SYMBOLS[unit]} for ${unit}`)
+    return refused(`has no unit: write ${forms.join(' or ')}`)
   }
   if (!/^([0-9]{1,12}(\.[0-9]{1,9})? ?[a-zµμ]+ ?)+$/i.test(text))
     return refused('is not a duration')

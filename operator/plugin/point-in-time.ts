@@ -3,7 +3,7 @@
 
 import type { ArchivePoint } from '../../lib/archive-report.ts'
 import { defined } from '../../lib/defined.ts'
-import { parsePointInTime, POINT_FORMS, showTime } from '../../lib/point-in-time.ts'
+import { isLatest, parsePointInTime, POINT_FORMS, showTime } from '../../lib/point-in-time.ts'
 import {
   archiveFolder,
   type ArchiveStatus,
@@ -50,7 +50,7 @@ export async function pointOf(api: KubeApi, flags: Flags): Promise<PointInTimeSp
     timeline,
     encryptionKeySecretRef: key === undefined ? undefined : { name: key },
   })
-  if (text === 'latest') return { to: text, ...rest }
+  if (isLatest(text)) return { to: 'latest', ...rest }
   // Any answer sets `nowMs` by the API server's clock.
   await api.json('/version')
   const parsed = parsePointInTime(text, api.nowMs())

@@ -16,6 +16,10 @@ test.for([
   ['90s ago', '2027-01-31T11:58:30.000Z'],
   ['10 Minutes ago', '2027-01-31T11:50:00.000Z'],
   ['2h-ago', '2027-01-31T10:00:00.000Z'],
+  ['revision 42', 'revision 42'],
+  ['now', '2027-01-31T12:00:00.000Z'],
+  ['1h30m ago', '2027-01-31T10:30:00.000Z'],
+  ['1w ago', '2027-01-24T12:00:00.000Z'],
   ['1 day ago', '2027-01-30T12:00:00.000Z'],
 ] as const)('"%s" is %s', ([text, shown]) => {
   const parsed = parsePointInTime(text, NOW_MS)
@@ -35,6 +39,9 @@ test.for([
   ['2027-01-31T24:00:00Z', 'not a time that exists'],
   ['2027-01-31T14:05:00+25:00', 'not a time that exists'],
   ['10m ago', 'is relative'],
+  ['1M ago', 'unknown unit M'],
+  ['10 ago', 'write 10min for minutes'],
+  ['999999999w ago', 'more than 50 years'],
 ] as const)('"%s" is refused: %s', ([text, why]) => {
   const reason = expect.stringContaining(why)
   expect(parsePointInTime(text, undefined)).toEqual({ ok: false, reason })

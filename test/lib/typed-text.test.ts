@@ -72,6 +72,7 @@ describe.each<[string, (text: string) => unknown, readonly (readonly [string, un
       ['1h30m', 5_400_000],
       ['1 h 30 min', 5_400_000],
       ['500 MS', 500],
+      ['1w', 604_800_000],
       ['10 Seconds', 10_000],
       ['5M', 'has the unknown unit M'],
       ['10', 'has no unit: write 10s for seconds or 10ms for milliseconds'],

@@ -367,7 +367,7 @@ describe('a value is refused with the field, the reason, what was given and what
     ['-auto-compaction-mode', ['hourly', '']],
     [
       '-auto-compaction-retention',
-      ['-1', '999ms', '87601', '1M', '1w', 'h', '1h-30m', '', 'NaN', '9'.repeat(30)],
+      ['-1', '999ms', '87601', '1M', '1y', 'h', '1h-30m', '', 'NaN', '9'.repeat(30)],
     ],
     ['-watch-progress-notify-interval', ['99ms', '25h', '5', '', '-1s']],
     ['-log-format', ['text']],
