@@ -67,6 +67,8 @@ export interface GatheredSettings {
   readonly switches: ReadonlySet<string>
   /** What stood between the flags, in order; empty unless arguments are taken. */
   readonly words: readonly string[]
+  /** The flags that were repeated with another value. Only the last value counts. */
+  readonly repeated: ReadonlySet<string>
   readonly problems: readonly ConfigProblem[]
   readonly warnings: readonly ConfigWarning[]
 }
@@ -94,8 +96,8 @@ export function gatherSettings(options: GatherOptions): GatheredSettings {
   }
   merge(environment)
   merge(flags.values)
-  const { switches, words } = flags
-  return { values, fileEpoch, switches, words, problems, warnings }
+  const { switches, words, repeated } = flags
+  return { values, fileEpoch, switches, words, repeated, problems, warnings }
 }
 
 /** `-field: reason, given "x"; accepted: range` on one line; control characters in the given value are escaped. */
@@ -139,6 +141,7 @@ interface FlagValues {
   readonly values: Map<string, GivenValue>
   readonly switches: Set<string>
   readonly words: string[]
+  readonly repeated: Set<string>
 }
 
 /**
@@ -151,9 +154,16 @@ function readFlags(
   problems: ConfigProblem[],
 ): FlagValues {
   const argv = plainArguments(typed)
-  const result: FlagValues = { values: new Map(), switches: new Set(), words: [] }
+  const result: FlagValues = {
+    values: new Map(),
+    switches: new Set(),
+    words: [],
+    repeated: new Set(),
+  }
   const put = ({ name }: SettingNames, text: string, field: string): void => {
-    result.values.set(name, givenValue(text, field, 'flag'))
+    const [earlier, given] = [result.values.get(name), givenValue(text, field, 'flag')]
+    if (earlier !== undefined && earlier.text !== given.text) result.repeated.add(field)
+    result.values.set(name, given)
   }
   for (let i = 0; i < argv.length; i++) {
     const argument = argv[i]!

@@ -6,6 +6,9 @@ import { BackupFailure, isFailure } from './failure.ts'
 import type { Progress } from './progress.ts'
 import type { BackupStore } from './storage.ts'
 
+/** A snapshot ends with the SHA-256 of its other bytes, which `raftbase snapshot` prints. */
+const DIGEST_BYTES = 32
+
 interface DeleteOptions {
   readonly store: BackupStore
   readonly id: string
@@ -43,17 +46,22 @@ async function checkChecksums(
   const { chunks, sizeBytes } = await store.read()
   progress.begin('verifying', sizeBytes)
   const hash = createHash('sha256')
+  let tail = Buffer.alloc(0)
   for await (const chunk of chunks) {
-    hash.update(chunk)
+    const bytes = Buffer.concat([tail, chunk])
+    hash.update(bytes.subarray(0, -DIGEST_BYTES))
+    tail = bytes.subarray(-DIGEST_BYTES)
     progress.add(chunk.length)
   }
-  const found = hash.digest('hex')
-  const other = expected.find((sha256) => sha256 !== found)
+  const digest = hash.copy().digest('hex')
+  const found = hash.update(tail).digest('hex')
+  const isIntact = tail.toString('hex') === digest
+  const other = expected.find((sha256) => sha256 !== found && !(isIntact && sha256 === digest))
   if (other !== undefined) throw foreign(`${store.location} has the SHA-256 ${found}, not ${other}`)
 }
 
 function foreign(detail: string): BackupFailure {
   return new BackupFailure('BACKUP_FOREIGN', detail, {
-    cure: 'it was not deleted: inspect it, and delete it by hand if it is not needed',
+    cure: 'it was not deleted: check the location, id and checksum, because it may be another backup',
   })
 }

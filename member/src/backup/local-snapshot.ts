@@ -13,7 +13,7 @@ import {
   remedyFor,
   whileUnchanged,
 } from './etcd/load.ts'
-import { HEAD_BYTES, kindOf } from './snapshot-kind.ts'
+import { HASH_CHECKED_ANYWAY, HEAD_BYTES, kindOf } from './snapshot-kind.ts'
 
 /** Calls `use` while the file is still open. Rejects with the codes of {@link loadSnapshot}. */
 export async function withLocalSnapshot<T>(
@@ -22,7 +22,9 @@ export async function withLocalSnapshot<T>(
   use: (loaded: LoadedSnapshot | LoadedEtcdFile) => T,
 ): Promise<T> {
   try {
-    return use(await loadSnapshot(new DiskFileSystem(), file))
+    const loaded = await loadSnapshot(new DiskFileSystem(), file)
+    if (options.hashCheck === 'skipped') options.warn(HASH_CHECKED_ANYWAY)
+    return use(loaded)
   } catch (error) {
     const isOtherFormat =
       hasCode(error, 'SNAPSHOT_CORRUPT') && (error as RaftbaseError).details['offset'] === 0

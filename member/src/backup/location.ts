@@ -3,6 +3,8 @@
 import type { Parsed } from '../../../lib/typed-text.ts'
 import { parsePath } from '../config/setting-values.ts'
 
+export const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
+
 /** How an object is addressed, and how it is encrypted. */
 export const ADDRESSINGS = ['auto', 'path', 'virtual'] as const
 export const ENCRYPTIONS = ['auto', 'none', 'AES256', 'aws:kms'] as const
@@ -12,6 +14,29 @@ const NAME_BYTES_MAX = 1024
 /** This leaves room for the names of an archive's folders and files. */
 const PREFIX_BYTES_MAX = 800
 const SHOWN_URL_LENGTH_MAX = 512
+
+const OR_LOCAL = 'begin it with ./ if it is a local path'
+/** A colon alone proves nothing, because file names often hold a time. */
+const NOT_LOCAL: readonly (readonly [form: RegExp, reason: string])[] = [
+  [
+    /^(s3|https?):\/\//i,
+    'must be a local path: "raftbase backup" reads and writes snapshots in S3, and reads URLs',
+  ],
+  [/^s3[an]?([:;]|\/\/)/i, `looks like a mistyped s3://: correct it, or ${OR_LOCAL}`],
+  [/^arn:/i, `is an ARN: write s3://BUCKET/…, or ${OR_LOCAL}`],
+  [
+    /^(https?|gs|gcs|az|b2|r2|s?ftp|ssh|nfs|smb|pvc)(:|;?\/\/)|:\/\/|^([a-z]:|\\)\\/i,
+    `looks like a mistyped URL or a path of another system: correct it, or ${OR_LOCAL}`,
+  ],
+  [
+    /^([\w.-]+@[\w.-]+:|[\w.-]+:(80|\d{3,5})?\/|s3[.-][\w.-]+\.(com|net|org|io|cloud)\/)/i,
+    `looks like the address of another machine: ${OR_LOCAL}`,
+  ],
+  [
+    /^[^/]*\.(amazonaws|googleapis|cloudflarestorage|backblazeb2|digitaloceanspaces)\.com(\/|$)/i,
+    `looks like the address of a storage service: write s3://BUCKET/…, or ${OR_LOCAL}`,
+  ],
+]
 
 export interface S3Location {
   readonly kind: 's3'
@@ -41,10 +66,19 @@ export function parseArchiveLocation(
 ): Parsed<ArchiveLocation> {
   if (text === '') return refused('is empty')
   if (isUrl(text)) return refused('is an http or https URL, whose files cannot be listed')
-  // As a path, this would put the archive on the local disk without anybody noticing.
-  if (/^s3(?::(?!\/\/)|\/\/)/i.test(text)) return refused('looks like a mistyped s3://')
   if (Buffer.byteLength(text) > PREFIX_BYTES_MAX) return refused('is too long')
   return parseStore(text.replace(/(?<=[^:/])\/+$/, ''), workingDirectory)
+}
+
+/** Returns an absolute path. Refuses an address that would silently become a path on this disk. */
+export function parseLocalPath(text: string, workingDirectory: string): Parsed<string> {
+  const why = isExplicitPath(text) ? undefined : NOT_LOCAL.find(([form]) => form.test(text))?.[1]
+  return why === undefined ? parsePath(text, workingDirectory) : refused(why)
+}
+
+/** Whether the text begins with `/`, `./` or `../`, or is `.` or `..`. */
+export function isExplicitPath(text: string): boolean {
+  return /^(\/|\.\.?(\/|$))/.test(text)
 }
 
 function isUrl(text: string): boolean {
@@ -57,7 +91,7 @@ function parseStore(text: string, workingDirectory: string): Parsed<StoreLocatio
   if (scheme === 's3') return parseObject(text.slice('s3://'.length))
   if (scheme !== undefined) return refused(`begins with ${scheme}://, which is not supported`)
   if (Buffer.byteLength(text) > NAME_BYTES_MAX) return refused('is too long')
-  const path = parsePath(text, workingDirectory)
+  const path = parseLocalPath(text, workingDirectory)
   return path.ok ? { ok: true, value: { kind: 'file', path: path.value } } : path
 }
 

@@ -6,7 +6,7 @@ import type { BackupFacts, BackupState } from '../../../lib/backup-result.ts'
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
 import { isBolt } from './etcd/bolt.ts'
 import { loadEtcdBackup } from './etcd/download.ts'
-import { HEAD_BYTES, kindOf } from './snapshot-kind.ts'
+import { HASH_CHECKED_ANYWAY, HEAD_BYTES, kindOf } from './snapshot-kind.ts'
 import { type LoadedSnapshot, SnapshotBuilder } from '../node/snapshots/restore.ts'
 import { VERSION } from '../version.ts'
 import { type PortableSnapshot, PortableSnapshotDecoder } from '../wal/portable-snapshot.ts'
@@ -122,7 +122,9 @@ export async function loadBackup(options: LoadOptions): Promise<LoadedBackup> {
   return { snapshot, contents: { ...facts, ...state } }
 }
 
-async function loadOwn({ chunks }: Content, { source }: LoadOptions): Promise<Loaded> {
+async function loadOwn({ chunks }: Content, options: LoadOptions): Promise<Loaded> {
+  const { source, skipsHashCheck, warn } = options
+  if (skipsHashCheck === true) warn(HASH_CHECKED_ANYWAY)
   const builder = new SnapshotBuilder()
   const checker = new BackupChecker(source.location, (data) => builder.add(data))
   for await (const chunk of chunks) checker.push(chunk)

@@ -3,6 +3,9 @@
 /** This much of a file is enough to tell its kind. */
 export const HEAD_BYTES = 512
 
+export const HASH_CHECKED_ANYWAY =
+  '-skip-hash-check: ignored, because it applies only to snapshots of etcd'
+
 /** Files that begin with these bytes, and what to do with them. */
 const KINDS: readonly (readonly [hex: string, offset: number, what: string])[] = [
   ['1f8b', 0, 'is compressed: unpack it with gunzip first'],
@@ -11,6 +14,11 @@ const KINDS: readonly (readonly [hex: string, offset: number, what: string])[] =
   ['425a68', 0, 'is compressed: unpack it with bunzip2 first'],
   ['504b0304', 0, 'is an archive: unpack it first'],
   ['7573746172', 257, 'is an archive: unpack it with "tar -x" first'],
+  [
+    Buffer.from('RBSEALED').toString('hex'),
+    0,
+    'is one file of a continuous archive: give the whole archive to "raftbase archive restore"',
+  ],
   // This is the magic number of bbolt in big-endian byte order.
   [
     'ed0cdaed',

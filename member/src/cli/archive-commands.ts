@@ -17,13 +17,15 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'retention',
     aliases: [],
+    isInEnvironment: true,
     help: 'how far back every point stays restorable',
     fallback: '7d',
-    accepted: 'a duration like 12h or 30d, from 1s',
+    accepted: 'a duration like 12h, 30d or 2w, from 1s',
   },
   {
     name: 'base-interval',
     aliases: [],
+    isInEnvironment: true,
     help: 'maximum time between two base snapshots; a fast-growing log triggers one sooner',
     fallback: '24h',
     accepted: 'a duration like 6h, from 1s',
@@ -31,6 +33,7 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'interval',
     aliases: [],
+    isInEnvironment: true,
     help: 'how long a change may wait for its upload; it never waits much longer than a minute',
     fallback: '1s',
     accepted: 'a duration like 500ms or 1m, from 50ms',
@@ -38,6 +41,7 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'status-addr',
     aliases: [],
+    isInEnvironment: true,
     help: 'where to serve /status, /metrics and /healthz, without TLS',
     fallback: 'nowhere',
     accepted: 'HOST:PORT',
@@ -50,7 +54,7 @@ const TO: CommandSetting = {
   help: 'required: the point to restore',
   fallback: 'none',
   accepted:
-    'a revision or a time like 2027-01-31T14:05:00Z; for one member also "10m ago" or latest',
+    'a revision or a time like 2027-01-31T14:05:00Z; for one member also "1h30m ago", now or latest',
 }
 
 function timeline(help: string, fallback: string): CommandSetting {

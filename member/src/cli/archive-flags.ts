@@ -5,13 +5,16 @@ import { type ArchiveKeys, readKeyFile } from '../archive/keys.ts'
 import { openArchiveStore } from '../archive/open-store.ts'
 import type { ArchiveStore } from '../archive/ports.ts'
 import { parseArchiveLocation } from '../backup/location.ts'
+import type { StorageSettings } from '../backup/open-storage.ts'
 import type { StorageContext } from '../backup/storage.ts'
-import { NOWHERE, readOptionalPath, readStorageSettings } from './backup-flags.ts'
+import { checkS3Flags, NOWHERE, readOptionalPath, readStorageSettings } from './backup-flags.ts'
 import type { CommandFlags } from './command-flags.ts'
 
 export interface OpenedArchive {
   readonly store: ArchiveStore
   readonly keys: ArchiveKeys
+  /** This is undefined for a directory. */
+  readonly s3: StorageSettings['s3'] | undefined
 }
 
 /** Problems are added to `flags`. The result may be called only if there are none. */
@@ -23,12 +26,15 @@ export function readArchiveFlags(
   if (!parsed.ok) {
     const accepted = 'a directory, or s3://BUCKET[/PREFIX] with the server in -s3-endpoint'
     flags.refuse({ field, reason: parsed.reason, accepted })
+  } else {
+    checkS3Flags(flags, parsed.value, { field, text })
   }
   const location = parsed.ok ? parsed.value : NOWHERE
   const settings = readStorageSettings(flags, location)
   const keyFile = readOptionalPath(flags, 'encryption-key-file')
   return async (context) => {
     const keys = keyFile === undefined ? [] : readKeyFile(keyFile)
-    return { store: await openArchiveStore(location, { ...settings, ...context }), keys }
+    const store = await openArchiveStore(location, { ...settings, ...context })
+    return { store, keys, s3: location.kind === 's3' ? settings.s3 : undefined }
   }
 }

@@ -1,18 +1,21 @@
 // `raftbase archive run`: the archiver as a process. It logs as a member does.
 
+import { existsSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { systemClock, systemTimers, type TimerHandle } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
 import { exitAtOnce, readyToExit } from '../../../lib/end-at-once.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
 import { createLogger } from '../../../lib/logger.ts'
-import { parseDuration } from '../../../lib/typed-text.ts'
+import { type DurationUnit, parseDurationIn } from '../../../lib/typed-text.ts'
 import { Archiver } from '../archive/archiver.ts'
 import { ClusterLog } from '../archive/cluster-log.ts'
 import { type ArchivePolicy, DEFAULT_POLICY } from '../archive/policy.ts'
 import { serveStatus } from '../archive/status-server.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import { type HostPort, parseListenAddress } from '../config/address.ts'
-import { readArchiveFlags } from './archive-flags.ts'
+import { type OpenedArchive, readArchiveFlags } from './archive-flags.ts'
+import { refuseMonths } from './archive-retention.ts'
 import { readClientFlags } from './client-settings.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
@@ -30,7 +33,10 @@ export async function runArchiver(command: Command, argv: readonly string[]): Pr
   const { flags } = found
   const run = readArchiver(flags)
   const reporter = new Reporter(command, flags, { isText: true })
-  if (flags.problems.length > 0) return reporter.refuse(flags)
+  if (flags.problems.length > 0) {
+    for (const warning of flags.warnings) reporter.note({ warning })
+    return reporter.refuse(flags)
+  }
   return run().then(
     () => EXIT_CLEAN,
     (error: unknown) => reporter.fail(error),
@@ -38,8 +44,7 @@ export async function runArchiver(command: Command, argv: readonly string[]): Pr
 }
 
 function readArchiver(flags: CommandFlags): () => Promise<void> {
-  // A missing argument has been reported.
-  const open = readArchiveFlags(flags, { field: 'LOCATION', text: flags.words[0] ?? '.' })
+  const open = readLocation(flags)
   const access = readClientFlags(flags)
   const policy = readPolicy(flags)
   const address = flags.read<HostPort | undefined>('status-addr', undefined, parseListenAddress)
@@ -47,10 +52,17 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
     const log = createLogger({ level: 'info' })
     const ended = new AbortController()
     const { signal } = ended
-    const archive = await open({
-      signal,
-      warn: (detail) => log.warn({ detail }, 'storage warning'),
-    })
+    const warn = (detail: string): void => log.warn({ detail }, 'storage warning')
+    const settings = { endpoints: access.endpoints, retentionSeconds: policy.retentionMs / 1000 }
+    let archive: OpenedArchive
+    try {
+      archive = await open({ signal, warn })
+      log.info({ ...describeArchive(archive), ...settings }, 'archiver starting')
+    } finally {
+      // A warning may explain why the storage could not be opened.
+      for (const detail of flags.warnings) log.warn({ detail }, 'check the command line')
+    }
+    await refuseMonths(flags, { store: archive.store, policy, log })
     const source = new ClusterLog({ access, signal })
     const world = { source, log, clock: systemClock, timers: systemTimers }
     const archiver = new Archiver({
@@ -92,16 +104,43 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
   }
 }
 
+/** "run" may be left out, so a misplaced subcommand would become the name of a new directory. */
+function readLocation(flags: CommandFlags): ReturnType<typeof readArchiveFlags> {
+  // A missing argument has been reported.
+  const [text = '.'] = flags.words
+  const subcommand = /^(run|status|verify|restore|delete)(\.+\/|$)/.exec(text)?.[1]
+  if (subcommand !== undefined && !existsSync(text)) {
+    const reason = `looks like a command: write "raftbase archive ${subcommand} LOCATION" with the flags behind it, or ./${text} for a directory`
+    flags.refuse({ field: 'LOCATION', reason })
+  }
+  return readArchiveFlags(flags, { field: 'LOCATION', text })
+}
+
+function describeArchive({ store, keys: [key], s3 }: OpenedArchive): object {
+  return defined({
+    location: store.location,
+    s3Endpoint: s3 && (s3.endpoint ?? `Amazon S3 in ${s3.region}`),
+    s3Encryption: s3?.encryption,
+    encrypted: key !== undefined,
+    keyId: key?.id,
+  })
+}
+
 function readPolicy(flags: CommandFlags): ArchivePolicy {
-  const read = (name: string, field: keyof ArchivePolicy, minMs: number): number =>
+  const read = (
+    name: string,
+    field: keyof ArchivePolicy,
+    minMs: number,
+    ...units: DurationUnit[]
+  ): number =>
     flags.read(name, DEFAULT_POLICY[field], (text) => {
-      const parsed = parseDuration(text)
+      const parsed = parseDurationIn(text, units)
       return parsed.ok && parsed.value < minMs ? { ok: false, reason: 'is too short' } : parsed
     })
   return {
     ...DEFAULT_POLICY,
-    retentionMs: read('retention', 'retentionMs', 1000),
-    baseIntervalMs: read('base-interval', 'baseIntervalMs', 1000),
-    intervalMs: read('interval', 'intervalMs', 50),
+    retentionMs: read('retention', 'retentionMs', 1000, 'days'),
+    baseIntervalMs: read('base-interval', 'baseIntervalMs', 1000, 'hours'),
+    intervalMs: read('interval', 'intervalMs', 50, 'seconds', 'milliseconds'),
   }
 }

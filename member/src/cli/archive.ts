@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ArchiveSpan } from '../../../lib/archive-report.ts'
 import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
-import { parsePointInTime } from '../../../lib/point-in-time.ts'
+import { isLatest, parsePointInTime } from '../../../lib/point-in-time.ts'
 import { isBase, sizeOf, type Timeline, toSpan } from '../archive/catalog.ts'
 import { remainingUseMs } from '../archive/in-use.ts'
 import { listTimelines } from '../archive/listing.ts'
@@ -97,6 +97,10 @@ function runSurvey(
 ): Promise<number> {
   return runStorageCommand<ArchiveStatus>(command, argv, (flags) => {
     const open = readArchive(flags)
+    if (result === 'listed') {
+      const reason = 'the status reads only file names: "raftbase archive verify" tests the key'
+      flags.warnIfGiven(['encryption-key-file'], reason)
+    }
     return {
       perform: async (context) => {
         const options = await open(context)
@@ -127,7 +131,7 @@ function readPoint(flags: CommandFlags, { members }: RestoreTarget): RestorePoin
   const isAlone = members.length === 1
   const latest = { kind: 'latest' } as const
   return flags.read<RestorePoint>('to', latest, (text) => {
-    if (text !== 'latest') return parsePointInTime(text, isAlone ? systemClock.wallMs() : undefined)
+    if (!isLatest(text)) return parsePointInTime(text, isAlone ? systemClock.wallMs() : undefined)
     const reason =
       'could differ from member to member: give the last time that "raftbase archive status" shows'
     return isAlone ? { ok: true, value: latest } : { ok: false, reason }

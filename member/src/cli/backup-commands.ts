@@ -1,6 +1,6 @@
 // The entries of `raftbase backup …` in the table of commands.
 
-import { ADDRESSINGS, ENCRYPTIONS } from '../backup/location.ts'
+import { ADDRESSINGS, ENCRYPTIONS, LOCATION_VARIABLE } from '../backup/location.ts'
 import { CLIENT_SETTINGS, OUTPUT_SETTING } from './client-settings.ts'
 import type { Command, CommandSetting } from './command.ts'
 import { RESTORE_SETTINGS, SKIP_HASH_CHECK } from './snapshot-commands.ts'
@@ -13,22 +13,26 @@ function setting(name: string, fields: Omit<CommandSetting, 'name' | 'aliases'>)
 
 export const STORAGE_SETTINGS: readonly CommandSetting[] = [
   setting('s3-endpoint', {
+    isInEnvironment: true,
     help: 'address of the S3 API',
     fallback: "AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon's",
     accepted: 'https://HOST[:PORT] or http://HOST[:PORT]',
   }),
   setting('s3-region', {
+    isInEnvironment: true,
     help: 'region of the bucket',
     fallback: 'AWS_REGION, or us-east-1',
     accepted: 'letters, digits and -',
   }),
   setting('s3-addressing', {
+    isInEnvironment: true,
     help: "put the bucket name in the URL's path or host name; auto uses the path if an endpoint is set",
     fallback: 'auto',
     accepted: ADDRESSINGS.join(', '),
     words: ADDRESSINGS,
   }),
   setting('s3-credentials-dir', {
+    isInEnvironment: true,
     help: 'directory with the files AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN',
     fallback: 'the environment variables with these names',
     accepted: 'a directory, such as a mounted Secret',
@@ -40,6 +44,7 @@ export const STORAGE_SETTINGS: readonly CommandSetting[] = [
     accepted: 'no value',
   }),
   setting('storage-cacert', {
+    isInEnvironment: true,
     help: 'CA certificates for verifying the S3 endpoint or the URL',
     fallback: 'the CAs that Node.js trusts',
     accepted: 'a PEM file',
@@ -48,12 +53,14 @@ export const STORAGE_SETTINGS: readonly CommandSetting[] = [
 
 export const S3_WRITE_SETTINGS: readonly CommandSetting[] = [
   setting('s3-encryption', {
+    isInEnvironment: true,
     help: "server-side encryption; auto uses the bucket's default, or else AES256 if it is supported",
     fallback: 'auto',
     accepted: ENCRYPTIONS.join(', '),
     words: ENCRYPTIONS,
   }),
   setting('s3-kms-key-id', {
+    isInEnvironment: true,
     help: 'key for -s3-encryption aws:kms',
     fallback: "the server's",
     accepted: 'the id, alias or ARN of a key',
@@ -74,6 +81,7 @@ export const JOB_SETTINGS: readonly CommandSetting[] = [
 ]
 
 export const KEY_FILE_SETTING: CommandSetting = setting('encryption-key-file', {
+  isInEnvironment: true,
   help: "the archive's keys, one on each line: the first encrypts, and all decrypt",
   fallback: 'no encryption',
   accepted: 'a file with 256-bit keys, as "openssl rand -hex 32" prints them',
@@ -129,7 +137,7 @@ prints one line of JSON, even on failure.`,
   {
     name: 'backup verify',
     summary: "check a backup's integrity and describe its contents",
-    arguments: [{ name: 'LOCATION', isOptional: true }],
+    arguments: [{ name: 'LOCATION', isOptional: true, variable: LOCATION_VARIABLE }],
     settings: [SKIP_HASH_CHECK, SHA256, ...COMMON],
     example: 'raftbase backup verify s3://backups/2027-01-31.snap',
     about: `${READ_FROM} The command builds the state in memory and changes nothing.`,
@@ -139,7 +147,7 @@ prints one line of JSON, even on failure.`,
   {
     name: 'backup restore',
     summary: "restore a backup into one member's data directory",
-    arguments: [{ name: 'LOCATION', isOptional: true }],
+    arguments: [{ name: 'LOCATION', isOptional: true, variable: LOCATION_VARIABLE }],
     settings: [...withoutOutput(RESTORE_SETTINGS), SHA256, ...COMMON],
     example: 'raftbase backup restore s3://backups/2027-01-31.snap -initial-cluster-token restored',
     about: `${READ_FROM} Like "raftbase snapshot restore", the command prepares a member of a new cluster, and

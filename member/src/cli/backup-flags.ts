@@ -1,19 +1,23 @@
 // Reads the arguments and flags that the commands of `raftbase backup` share. It opens no file: a restore that has nothing to do
 // must succeed after its credentials are gone.
 
+import { existsSync } from 'node:fs'
 import { type Parsed, unwrap } from '../../../lib/typed-text.ts'
 import {
   ADDRESSINGS,
   ENCRYPTIONS,
+  isExplicitPath,
   type Location,
+  LOCATION_VARIABLE,
+  parseLocalPath,
   parseLocation,
   type StoreLocation,
 } from '../backup/location.ts'
 import type { StorageSettings } from '../backup/open-storage.ts'
-import { oneOf, parsePath } from '../config/setting-values.ts'
+import { oneOf } from '../config/setting-values.ts'
 import type { CommandFlags } from './command-flags.ts'
 
-const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
+const S3_ENDPOINT_VARIABLES = ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL']
 /** Stands in for one that is refused. */
 export const NOWHERE: StoreLocation = { kind: 'file', path: '' }
 
@@ -40,10 +44,37 @@ export function readStoreLocation(flags: CommandFlags): StoreLocation {
 
 function locationOf(flags: CommandFlags, field: string, text: string): Location {
   const parsed = parseLocation(text, process.cwd())
-  if (parsed.ok) return parsed.value
+  if (parsed.ok) {
+    checkS3Flags(flags, parsed.value, { field, text })
+    return parsed.value
+  }
   const accepted = 's3://BUCKET/KEY, a file, or for reading an http or https URL'
   flags.refuse({ field, reason: parsed.reason, accepted })
   return NOWHERE
+}
+
+/** BUCKET/KEY without its scheme is a valid path, so only the S3 settings reveal the mistake. */
+export function checkS3Flags(
+  flags: CommandFlags,
+  location: Location,
+  { field, text }: { readonly field: string; readonly text: string },
+): void {
+  if (location.kind === 's3') return
+  const s3Flags = flags.settings.map(({ name }) => name).filter((name) => name.startsWith('s3-'))
+  if (location.kind === 'url') return flags.warnIfGiven(s3Flags, `${field} is not in S3`)
+  const isDoubtful = !isExplicitPath(text) && !existsSync(location.path)
+  const given = flags.fieldsOf(s3Flags)
+  const choice = `write s3://${text} for a bucket, or ./${text} for this machine`
+  if (isDoubtful && given.length > 0) {
+    return flags.refuse({ field, reason: `is a local path, but ${given[0]} is for S3: ${choice}` })
+  }
+  const reason = `${field} is the local path ${location.path}, not s3://BUCKET/…`
+  flags.warnIfGiven([...s3Flags, 'storage-cacert'], reason)
+  // These variables may be meant for another program.
+  const variable = [...S3_ENDPOINT_VARIABLES, 'AWS_ACCESS_KEY_ID'].find((name) => process.env[name])
+  if (isDoubtful && variable !== undefined) {
+    flags.warn(`${field} is a local path, although ${variable} is set: ${choice}`)
+  }
 }
 
 export function readId(flags: CommandFlags): string {
@@ -59,20 +90,22 @@ export function readSha256(flags: CommandFlags): string | undefined {
 }
 
 export function readOptionalPath(flags: CommandFlags, name: string): string | undefined {
-  return flags.read<string | undefined>(name, undefined, (text) => parsePath(text, process.cwd()))
+  return flags.read<string | undefined>(name, undefined, (text) =>
+    parseLocalPath(text, process.cwd()),
+  )
 }
 
 export function readStorageSettings(flags: CommandFlags, location: Location): StorageSettings {
   const usesAmbientCredentials = flags.isGiven('s3-ambient-credentials')
   if (usesAmbientCredentials && flags.isGiven('s3-credentials-dir')) {
-    const reason = 'is given with -s3-credentials-dir: leave one of them out'
+    const reason = `is given with ${flags.given('s3-credentials-dir')!.field}: leave one of them out`
     flags.refuse({ field: '-s3-ambient-credentials', reason })
   }
   const read = (name: string, parse: Parse, variables: readonly string[]): string | undefined => {
     if (flags.isGiven(name)) return flags.read<string | undefined>(name, undefined, parse)
     return location.kind === 's3' ? readVariable(flags, variables, parse) : undefined
   }
-  const endpoint = read('s3-endpoint', parseEndpoint, ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'])
+  const endpoint = read('s3-endpoint', parseEndpoint, S3_ENDPOINT_VARIABLES)
   const region = read('s3-region', matching(/^[a-z0-9-]{1,63}$/i, 'is not a valid region'), [
     'AWS_REGION',
   ])
@@ -98,10 +131,12 @@ function readEncryption(
   const parseKey = matching(/^[\x21-\x7e]{1,2048}$/, 'is not a valid key id')
   const kmsKeyId = flags.read<string | undefined>('s3-kms-key-id', undefined, parseKey)
   if (kmsKeyId !== undefined && encryption !== 'aws:kms') {
-    flags.refuse({ field: '-s3-kms-key-id', reason: 'needs -s3-encryption aws:kms' })
+    const { field } = flags.given('s3-kms-key-id')!
+    flags.refuse({ field, reason: 'needs -s3-encryption aws:kms' })
   }
   if (location.kind === 'file' && location !== NOWHERE && !['auto', 'none'].includes(encryption)) {
-    flags.refuse({ field: '-s3-encryption', reason: 'cannot encrypt a file: encrypt its volume' })
+    const { field } = flags.given('s3-encryption')!
+    flags.refuse({ field, reason: 'cannot encrypt a file: encrypt its volume' })
   }
   return { encryption, kmsKeyId }
 }

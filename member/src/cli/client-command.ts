@@ -45,6 +45,7 @@ export async function runClientCommand<Own>(options: {
   if ('exitCode' in found) return found.exitCode
   const client = readClientFlags(found.flags)
   const own = options.read(found.flags)
+  for (const warning of found.flags.warnings) printWarning(warning)
   const refusal = found.flags.refusal()
   if (refusal !== undefined) return refusal
   const cluster = new ClusterClient(client)
@@ -55,6 +56,10 @@ export async function runClientCommand<Own>(options: {
   } finally {
     cluster.close()
   }
+}
+
+export function printWarning(text: string): void {
+  printError(`raftbase: warning: ${escapeControls(text)}\n`)
 }
 
 interface Outlet {

@@ -51,8 +51,15 @@ export interface ClientFlags extends ClusterAccess {
 }
 
 export function readClientFlags(flags: CommandFlags): ClientFlags {
+  const endpoints = flags.read('endpoints', [ENDPOINTS_DEFAULT], listOf(parseEndpoint(flags)))
+  const tlsFields = flags.fieldsOf(['cacert', 'cert', 'key'])
+  if (tlsFields.length > 0 && endpoints.every((url) => url.startsWith('http:'))) {
+    flags.warn(
+      `${tlsFields.join(', ')}: not used for ${endpoints.join(',')}: write https:// for TLS`,
+    )
+  }
   return {
-    endpoints: flags.read('endpoints', [ENDPOINTS_DEFAULT], listOf(parseEndpoint(flags))),
+    endpoints,
     timeoutMs: flags.read('timeout', 10_000, parseTimeout),
     output: readOutput(flags),
     tls: readClientTls(flags),

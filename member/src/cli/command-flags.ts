@@ -1,8 +1,10 @@
-// Flags and arguments of the commands beside the member itself: the command line, and for a few the environment. No file.
+// Flags and arguments of the commands beside the member itself: the command line, and for some the environment.
+// The commands that restore also read a member's variables and -config file.
 
 import {
   type ConfigProblem,
   describeProblem,
+  escapeControls,
   type GatheredSettings,
   gatherSettings,
   quoteGiven,
@@ -11,10 +13,12 @@ import {
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { parseAsMeant, type Parsed, unwrap } from '../../../lib/typed-text.ts'
 import { printError, printOut } from '../../../lib/terminal.ts'
-import { parsePath } from '../config/setting-values.ts'
+import { parseLocalPath } from '../backup/location.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import type { Command } from './command.ts'
 import { commandHelp } from './help.ts'
+import { describeIgnoredVariables } from './ignored-variables.ts'
+import { withMemberSettings } from './member-sources.ts'
 
 /** What was given, or the exit code when there is nothing to run: help was shown. */
 export function readCommandFlags(
@@ -28,7 +32,7 @@ export function readCommandFlags(
       .flatMap(({ name, aliases }) => [name, ...aliases])
       .map((name) => variable(ENVIRONMENT_PREFIX, name)),
   )
-  const { values, switches, words, problems } = gatherSettings({
+  const gathered = gatherSettings({
     settings: [...settings, HELP_SWITCH],
     unsupported: new Set(),
     argv,
@@ -39,11 +43,16 @@ export function readCommandFlags(
     readFile: () => '',
     takesArguments: true,
   })
-  if (switches.has('help')) {
+  if (gathered.switches.has('help')) {
     printOut(commandHelp(command))
     return { exitCode: EXIT_CLEAN }
   }
-  return { flags: new CommandFlags({ command, values, switches, words, problems }) }
+  const flags = new CommandFlags({ command, ...withMemberSettings(command, gathered) })
+  for (const field of gathered.repeated) {
+    flags.warn(`${field} is given more than once, and only its last value counts`)
+  }
+  for (const text of describeIgnoredVariables(command, process.env)) flags.warn(text)
+  return { flags }
 }
 
 type GivenValues = GatheredSettings['values']
@@ -53,6 +62,7 @@ export class CommandFlags {
   readonly #values: GivenValues
   readonly #switches: ReadonlySet<string>
   readonly #problems: ConfigProblem[]
+  readonly #warnings: string[] = []
   /** The arguments, as many as the command takes. */
   readonly words: readonly string[]
 
@@ -69,6 +79,10 @@ export class CommandFlags {
     this.#problems = [...options.problems]
     this.words = options.words.map(unwrap)
     this.#checkArguments()
+  }
+
+  get settings(): Command['settings'] {
+    return this.#command.settings
   }
 
   read<T>(name: string, fallback: T, parse: (text: string) => Parsed<T>): T {
@@ -93,10 +107,11 @@ export class CommandFlags {
     const word = this.words[position]
     // That it is missing has been said.
     if (word === undefined) return ''
-    const parsed = parsePath(word, process.cwd())
+    const parsed = parseLocalPath(word, process.cwd())
     if (parsed.ok) return parsed.value
     const field = this.#command.arguments[position]!.name
-    this.refuse({ field, given: word, reason: parsed.reason })
+    // A URL may hold a secret, so the message does not quote it.
+    this.refuse({ field, given: word.includes(':') ? undefined : word, reason: parsed.reason })
     return ''
   }
 
@@ -113,6 +128,29 @@ export class CommandFlags {
   /** Files a problem with an argument or a flag, under the name help gives it. */
   refuse(problem: Omit<ConfigProblem, 'kind'>): void {
     this.#problems.push({ kind: 'usage', ...problem })
+  }
+
+  /** Records that something has no effect, if the command warns about that. */
+  warn(text: string): void {
+    if (this.#command.warnsOfIgnored === true) this.#warnings.push(escapeControls(text))
+  }
+
+  /** Warns about those of these settings that are given. `reason` completes "ignored, because". */
+  warnIfGiven(names: readonly string[], reason: string): void {
+    const fields = this.fieldsOf(names)
+    if (fields.length > 0) this.warn(`${fields.join(', ')}: ignored, because ${reason}`)
+  }
+
+  /** Returns those of these settings that are given, each as the user wrote it. */
+  fieldsOf(names: readonly string[]): readonly string[] {
+    return names
+      .filter((name) => this.isGiven(name))
+      .map((name) => this.#values.get(name)?.field ?? `-${name}`)
+  }
+
+  /** The command prints these after the last `read`, in its own output format. */
+  get warnings(): readonly string[] {
+    return this.#warnings
   }
 
   /** Every problem so far, each as a line. */
@@ -138,7 +176,8 @@ export class CommandFlags {
     for (const [position, word] of this.words.entries()) {
       const argument = expected[Math.min(position, expected.length - 1)]
       if (position >= expected.length && argument?.isRepeated !== true) {
-        this.refuse({ field: quoteGiven(word), reason: 'is one argument too many' })
+        const hint = word === 'ago' ? ': put the time in quotes, as in "10m ago"' : ''
+        this.refuse({ field: quoteGiven(word), reason: `is one argument too many${hint}` })
       } else if (argument?.words?.includes(word) === false) {
         const accepted = argument.words.join(', ')
         this.refuse({

@@ -1,11 +1,13 @@
 // What a command is: how it is found, what it accepts, and what `--help` and completion say about it. The table is
 // commands.ts; what a command does is loaded when it runs.
 
-import type { Setting } from '../config/settings.ts'
+import type { MemberSettingName, Setting } from '../config/settings.ts'
 
 export interface CommandSetting extends Setting {
   /** Whether the environment may give it too, as RAFTBASE_ENDPOINTS gives `endpoints`. */
   readonly isInEnvironment?: boolean
+  /** The member's setting that gives the value, from the environment or the -config file. */
+  readonly memberSetting?: MemberSettingName | undefined
   /** Every value there is, for completion; undefined where they cannot be listed. */
   readonly words?: readonly string[]
 }
@@ -14,6 +16,8 @@ interface CommandArgument {
   /** As help shows it: `MEMBER`. */
   readonly name: string
   readonly isOptional?: boolean
+  /** The environment variable that the command reads if the argument is left out. */
+  readonly variable?: string
   /** Takes all words that are left. Only the last argument. */
   readonly isRepeated?: boolean
   /** As {@link CommandSetting.words}. */
@@ -25,6 +29,8 @@ export interface Command {
   readonly name: string
   /** Whether the group's word alone calls it too, before a path or a URL. */
   readonly isDefault?: boolean
+  /** Whether it warns about flags and variables that have no effect. */
+  readonly warnsOfIgnored?: boolean
   /** One line for lists: an imperative without a full stop. */
   readonly summary: string
   readonly arguments: readonly CommandArgument[]

@@ -71,10 +71,9 @@ the members with -auto-compaction-retention.`,
     exitCodes: '0 done (or already compacted), 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
   },
-  UNDO_COMMAND,
-  ...SNAPSHOT_COMMANDS,
-  ...ARCHIVE_COMMANDS,
-  ...BACKUP_COMMANDS,
+  ...[UNDO_COMMAND, ...SNAPSHOT_COMMANDS, ...ARCHIVE_COMMANDS, ...BACKUP_COMMANDS].map(
+    (command) => ({ ...command, warnsOfIgnored: true }),
+  ),
   MIGRATE_COMMAND,
   {
     name: 'completion',

@@ -37,7 +37,10 @@ function describeFlag(setting: CommandSetting): string {
   const spellings = [name, ...aliases].map((spelling) => `-${spelling}`).join(', ')
   const lines = [help]
   if (fallback !== undefined) lines.push(`default: ${fallback}`, `accepted: ${accepted}`)
-  if (isInEnvironment) lines.push(`environment: ${variable(ENVIRONMENT_PREFIX, name)}`)
+  const inEnvironment = isInEnvironment ? name : setting.memberSetting
+  if (inEnvironment !== undefined) {
+    lines.push(`environment: ${variable(ENVIRONMENT_PREFIX, inEnvironment)}`)
+  }
   return `  ${spellings}\n${lines
     .flatMap((text) => wrap(text, INDENT))
     .map(indent)

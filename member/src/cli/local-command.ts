@@ -1,17 +1,11 @@
 // What the commands that work on files of this machine have in common: one flag for the output, no cluster.
 
-import { escapeControls } from '../../../lib/config.ts'
-import { printError } from '../../../lib/terminal.ts'
 import type { EtcdFileOptions } from '../backup/etcd/load.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { readCommandFlags } from './command-flags.ts'
-import { type Printed, printOutcome } from './client-command.ts'
+import { type Printed, printOutcome, printWarning } from './client-command.ts'
 import { readOutput } from './client-settings.ts'
 import type { Command } from './command.ts'
-
-export function printWarning(text: string): void {
-  printError(`raftbase: warning: ${escapeControls(text)}\n`)
-}
 
 export interface FileRequest extends EtcdFileOptions {
   readonly file: string
@@ -35,6 +29,7 @@ export async function runLocalCommand<Own>(options: {
   if ('exitCode' in found) return found.exitCode
   const output = readOutput(found.flags)
   const own = options.read(found.flags)
+  for (const warning of found.flags.warnings) printWarning(warning)
   const refusal = found.flags.refusal()
   if (refusal !== undefined) return refusal
   return printOutcome({ command, output }, () => options.run(own))

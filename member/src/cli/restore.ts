@@ -1,9 +1,14 @@
 // `raftbase snapshot restore`.
 
 import { resolve } from 'node:path'
-import { describeInitialCluster } from '../../../lib/identity.ts'
+import { DEFAULT_TOKEN, describeInitialCluster } from '../../../lib/identity.ts'
+import { MEMBERSHIP_BYTES_MAX, parseMembership } from '../../../lib/membership-file.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import type { Parsed } from '../../../lib/typed-text.ts'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
-import { parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
+import { isWildcard, parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
+import { etcdVariables } from '../config/etcd-variables.ts'
+import { parseLocalPath } from '../backup/location.ts'
 import type { RestoreTarget } from '../backup/restore.ts'
 import { withLayout } from '../boot/data-layout.ts'
 import { roomOf } from '../boot/disk-space.ts'
@@ -11,7 +16,7 @@ import { findStore } from '../boot/etcd-data.ts'
 import {
   integerIn,
   listOf,
-  parseDataDir,
+  literalDataDir,
   parseInitialCluster,
   parseName,
   parseToken,
@@ -22,10 +27,12 @@ import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { type FileRequest, readFileRequest, runLocalCommand } from './local-command.ts'
 import { withLocalSnapshot } from '../backup/local-snapshot.ts'
+import { shellWord } from './shell-word.ts'
 import { renderPairs } from './table.ts'
 
 /** Half of the numbers there are: no revision of ours comes near the other half. */
 const BUMP_MAX = 2 ** 52
+const ADVERTISED = 'initial-advertise-peer-urls'
 
 type RestoreRequest = RestoreTarget & FileRequest
 
@@ -38,16 +45,17 @@ export function readRestoreRequest(flags: CommandFlags): RestoreRequest {
   return { ...readRestoreTarget(flags), ...readFileRequest(flags) }
 }
 
-/** The defaults are a member's own: started with the same flags, it finds what was restored. */
+/** The sources and defaults are a member's own, so the same settings start what was restored. */
 export function readRestoreTarget(flags: CommandFlags): RestoreTarget {
   const name = flags.read('name', 'n1', parseName)
-  const peerUrls = flags.read(
-    'initial-advertise-peer-urls',
-    ['http://127.0.0.1:2380'],
-    listOf(parsePeerUrl),
-  )
-  const members = flags.read('initial-cluster', [{ name, peerUrls }], parseInitialCluster)
+  const peerUrls = readPeerUrls(flags)
+  const listed = readMembershipFile(flags)
+  const alone = [{ name, peerUrls }]
+  const members = flags.read('initial-cluster', listed?.members ?? alone, parseInitialCluster)
   checkMembers(flags, { name, peerUrls, members })
+  for (const { field, meant } of etcdVariables(process.env, (one) => !lacks(flags, one))) {
+    flags.warn(`${field}: ignored, because it is a variable of etcd: set ${meant} instead`)
+  }
   const raiseRevisionBy = flags.read('bump-revision', 0, integerIn(0, BUMP_MAX))
   const compacts = flags.isGiven('mark-compacted')
   if (raiseRevisionBy > 0 !== compacts) {
@@ -57,16 +65,57 @@ export function readRestoreTarget(flags: CommandFlags): RestoreTarget {
     flags.refuse({ field, reason: `is given without ${other}` })
   }
   return {
-    directory: flags.read('data-dir', resolve('data', name), (text) =>
-      parseDataDir(text, process.cwd()),
-    ),
+    directory: readDataDir(flags, name),
     name,
-    token: flags.read('initial-cluster-token', 'raftbase', parseToken),
+    token: flags.read('initial-cluster-token', listed?.token ?? DEFAULT_TOKEN, parseToken),
     members,
     raiseRevisionBy,
     compacts,
     ifBlank: flags.isGiven('if-blank'),
   }
+}
+
+/** Whether the restore would read this setting of a member, and no source has it. */
+function lacks(flags: CommandFlags, name: string): boolean {
+  const setting = flags.settings.find(({ memberSetting }) => memberSetting === name)
+  return setting !== undefined && !flags.isGiven(setting.name)
+}
+
+function readDataDir(flags: CommandFlags, name: string): string {
+  return (
+    literalDataDir(flags.given('data-dir')?.typed, process.cwd()) ??
+    flags.read('data-dir', resolve('data', name), (text) => parseLocalPath(text, process.cwd()))
+  )
+}
+
+/** A member advertises the URLs that it listens on, unless it is given others. */
+function readPeerUrls(flags: CommandFlags): readonly string[] {
+  const fallback = ['http://127.0.0.1:2380']
+  if (flags.isGiven(ADVERTISED)) return flags.read(ADVERTISED, fallback, listOf(parsePeerUrl))
+  const parse = (text: string): Parsed<string> => {
+    const parsed = parsePeerListenUrl(text)
+    if (!parsed.ok) return parsed
+    if (!isWildcard(parsed.value.host)) return { ok: true, value: parsed.value.url }
+    return { ok: false, reason: `listens on every address, so -${ADVERTISED} is required` }
+  }
+  return flags.read('peer-url', fallback, listOf(parse))
+}
+
+function readMembershipFile(
+  flags: CommandFlags,
+): Pick<RestoreTarget, 'members' | 'token'> | undefined {
+  return flags.read<ReturnType<typeof readMembershipFile>>('membership-file', undefined, (path) => {
+    try {
+      const parsed = parseMembership(readTextFile(resolve(path), MEMBERSHIP_BYTES_MAX))
+      if (!parsed.ok) return { ok: false, reason: parsed.problems.join('; ') }
+      const { initialCluster, token } = parsed.document
+      const members = parseInitialCluster(initialCluster)
+      return members.ok ? { ok: true, value: { members: members.value, token } } : members
+    } catch (error) {
+      if (error instanceof UnreadableFile) return { ok: false, reason: error.message }
+      throw error
+    }
+  })
 }
 
 /** As a member checks it at its start. */
@@ -76,14 +125,16 @@ function checkMembers(
 ): void {
   const { name, members, peerUrls } = options
   const own = members.find((member) => member.name === name)
+  const [list = '-initial-cluster'] = flags.fieldsOf(['initial-cluster', 'membership-file'])
   if (own === undefined) {
     const names = members.map((member) => member.name).join(', ')
-    const reason = `couldn't find local name "${name}" in the initial cluster configuration, which has ${names}`
-    flags.refuse({ field: '-initial-cluster', reason })
+    const reason = `couldn't find local name "${name}" in the initial cluster configuration, which has ${names}: give one of them as -name, or give the new cluster's -initial-cluster`
+    flags.refuse({ field: list, reason })
   } else if (own.peerUrls.toSorted().join(',') !== peerUrls.toSorted().join(',')) {
     const given = peerUrls.join(',')
-    const reason = `is ${given} but -initial-cluster has ${name}=${own.peerUrls.join(',')}`
-    flags.refuse({ field: '-initial-advertise-peer-urls', reason })
+    const reason = `is ${given} but ${list} has ${name}=${own.peerUrls.join(',')}`
+    const [field = `-${ADVERTISED}`] = flags.fieldsOf([ADVERTISED, 'peer-url'])
+    flags.refuse({ field, reason })
   }
 }
 
@@ -145,9 +196,9 @@ export function describeStart({ directory, name, token, members }: RestoreTarget
   // A name can be advertised, and not be listened on.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
   const flags = [
-    `-name ${name} -data-dir ${directory}`,
-    ...(canListen ? [`-peer-url ${peerUrls.join(',')}`] : []),
-    `-initial-cluster-token ${token} -initial-cluster ${describeInitialCluster(members)}`,
+    `-name ${name} -data-dir ${shellWord(directory)}`,
+    ...(canListen ? [`-peer-url ${shellWord(peerUrls.join(','))}`] : []),
+    `-initial-cluster-token ${shellWord(token)} -initial-cluster ${shellWord(describeInitialCluster(members))}`,
   ]
   return `Start it with: raftbase ${flags.join(' ')}\n`
 }

@@ -36,16 +36,21 @@ export const SKIP_HASH_CHECK: CommandSetting = {
 }
 
 export const RESTORE_SETTINGS: readonly CommandSetting[] = [
-  { ...memberSetting('name'), isInEnvironment: true },
-  { ...memberSetting('data-dir'), isInEnvironment: true },
+  memberSetting('name'),
+  memberSetting('data-dir'),
   memberSetting('initial-cluster'),
   {
     ...memberSetting('advertise-peer-url'),
     name: 'initial-advertise-peer-urls',
-    aliases: ['advertise-peer-url'],
-    fallback: 'http://127.0.0.1:2380',
+    aliases: ['advertise-peer-url', 'advertise-peer-urls'],
   },
+  memberSetting('peer-url'),
   memberSetting('initial-cluster-token'),
+  {
+    ...memberSetting('membership-file'),
+    help: "the member's membership file, which has the default initial cluster and token",
+  },
+  memberSetting('config'),
   {
     name: 'bump-revision',
     aliases: [],
@@ -109,7 +114,8 @@ hash. FILE may also come from etcd 3.4 to 3.7.`,
     -initial-cluster-token restored -initial-advertise-peer-urls http://127.0.0.1:2380 \\
     -initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384`,
     about: `Run the command for each member with the same file, token and initial cluster, then start the
-members with those settings. The result is a new cluster: its members and those of the old cluster reject
+members with those settings. Like a member, it reads them from flags, RAFTBASE_ variables and the
+-config file. The result is a new cluster: its members and those of the old cluster reject
 each other, even if they have the same names. Use a new token for each restore. FILE may also come from etcd
 3.4 to 3.7.
 
@@ -121,5 +127,5 @@ space for twice the file's size. If it is interrupted, run it again.`,
 ]
 
 function memberSetting(name: MemberSettingName): CommandSetting {
-  return MEMBER_SETTINGS.find((setting) => setting.name === name)!
+  return { ...MEMBER_SETTINGS.find((setting) => setting.name === name)!, memberSetting: name }
 }

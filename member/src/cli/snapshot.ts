@@ -57,8 +57,13 @@ export function runVerify(command: Command, argv: readonly string[]): Promise<nu
 
 /** Tries members one after the other, as long as it is they who fail. */
 async function save(cluster: ClusterClient, request: SaveRequest): Promise<Printed> {
-  if (statSync(request.path, { throwIfNoEntry: false })?.isDirectory() === true) {
+  const existing = statSync(request.path, { throwIfNoEntry: false })
+  if (existing?.isDirectory() === true) {
     throw new CommandError(`${request.path} is a directory: name a file in it`)
+  }
+  // With --force, the rename would replace the device or the link to it.
+  if (existing?.isFile() === false || /^\/dev\/(std(in|out|err)$|fd\/)/.test(request.path)) {
+    throw new CommandError(`${request.path} is not a regular file: save to a file, and copy that`)
   }
   const interrupted = new AbortController()
   const onSignal = (): void => interrupted.abort(new CommandError('interrupted'))

@@ -1,16 +1,19 @@
 // Runs a command of `backup` or `archive`. However it ends, it prints one result and leaves the
 // same as its termination message. Progress and warnings go to the standard error.
 
+import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { type BackupProgress, EXIT_REFUSED } from '../../../lib/backup-result.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
 import { type CommandResult, writeTerminationMessage } from '../../../lib/termination-message.ts'
 import { printError, printOut } from '../../../lib/terminal.ts'
+import type { Parsed } from '../../../lib/typed-text.ts'
 import { BackupFailure, describeFailure, failureOf } from '../backup/failure.ts'
+import { parseLocalPath } from '../backup/location.ts'
 import { Progress } from '../backup/progress.ts'
+import { HEAD_BYTES } from '../backup/snapshot-kind.ts'
 import type { StorageContext } from '../backup/storage.ts'
 import { type HostPort, parseListenAddress } from '../config/address.ts'
 import { formatBytes } from '../console/page/format.ts'
-import { readOptionalPath } from './backup-flags.ts'
 import { readOutput } from './client-settings.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
@@ -40,6 +43,7 @@ export async function runStorageCommand<Result extends CommandResult>(
   const address = flags.read<HostPort | undefined>('progress-addr', undefined, parseListenAddress)
   const isText = describe !== undefined && readOutput(flags) === 'table'
   const reporter = new Reporter(command, flags, { isText })
+  for (const warning of flags.warnings) reporter.note({ warning })
   if (flags.problems.length > 0) return reporter.refuse(flags)
   const progress = new Progress((line) => reporter.note(line), isText ? TEXT_PERIOD_MS : undefined)
   // A signal lets the work clean up behind itself.
@@ -73,7 +77,11 @@ export class Reporter {
   constructor(command: Command, flags: CommandFlags, { isText }: { readonly isText: boolean }) {
     this.#command = command
     this.#isText = isText
-    this.#terminationLog = readOptionalPath(flags, 'termination-log')
+    this.#terminationLog = flags.read<string | undefined>(
+      'termination-log',
+      undefined,
+      parseTerminationLog,
+    )
   }
 
   note(line: BackupProgress | { readonly warning: string }): void {
@@ -111,6 +119,29 @@ export class Reporter {
     const unwritten = writeTerminationMessage(message, this.#terminationLog)
     if (unwritten !== undefined) this.note({ warning: `${unwritten.file} ${unwritten.reason}` })
     return unwritten === undefined
+  }
+}
+
+/** If the flag's value is forgotten, it takes the backup's path, which the result would overwrite. */
+function parseTerminationLog(text: string): Parsed<string> {
+  const path = parseLocalPath(text, process.cwd())
+  if (!path.ok || !isBinaryFile(path.value)) return path
+  return { ok: false, reason: 'would overwrite a file that is not a log: give another path' }
+}
+
+function isBinaryFile(path: string): boolean {
+  let fd: number | undefined
+  try {
+    // Opening a pipe would block.
+    if (!statSync(path).isFile()) return false
+    fd = openSync(path, 'r')
+    const head = Buffer.alloc(HEAD_BYTES)
+    return head.subarray(0, readSync(fd, head)).includes(0)
+  } catch {
+    // The file usually does not exist yet. Any other failure is reported when it is written.
+    return false
+  } finally {
+    if (fd !== undefined) closeSync(fd)
   }
 }
 

@@ -1,15 +1,18 @@
 // Reads the flags of `raftbase undo`, and writes them out again as the commands that resume an undo
 // or take it back. Those commands never contain a password.
 
-import { Buffer } from 'node:buffer'
-import { escapeControls } from '../../../lib/config.ts'
-import { parsePointInTime, POINT_FORMS } from '../../../lib/point-in-time.ts'
+import { isNow, parsePointInTime, POINT_FORMS } from '../../../lib/point-in-time.ts'
+import { parseBoolean, unwrap } from '../../../lib/typed-text.ts'
 import { invariant } from '../../../lib/assert.ts'
 import { listOf } from '../config/setting-values.ts'
 import type { GivenPoint, UndoOptions } from '../undo/undo.ts'
+import { KEY_FILE_SETTING, STORAGE_SETTINGS } from './backup-commands.ts'
 import { type ClientFlags, parseEndpoint, readClientFlags } from './client-settings.ts'
 import type { CommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
+import { shellWord } from './shell-word.ts'
+
+const DRY_RUN_VARIABLE = 'RAFTBASE_DRY_RUN'
 
 export interface UndoFlags
   extends Pick<UndoOptions, 'access' | 'prefix' | 'to' | 'from' | 'timeline'> {
@@ -30,12 +33,22 @@ export function readUndoFlags(flags: CommandFlags): UndoFlags {
   if (flags.isGiven('timeline') && !flags.isGiven('archive')) {
     flags.refuse({ field: '-timeline', reason: 'needs -archive as well' })
   }
+  if (!flags.isGiven('archive')) {
+    const names = [KEY_FILE_SETTING, ...STORAGE_SETTINGS].map(({ name }) => name)
+    flags.warnIfGiven(names, '-archive is not given')
+  }
+  // A warning would come too late for a user who expects that nothing is written.
+  const dryRun = unwrap(process.env[DRY_RUN_VARIABLE] ?? '')
+  const parsedDryRun = parseBoolean(dryRun || 'false')
+  if ((!parsedDryRun.ok || parsedDryRun.value) && !flags.isGiven('dry-run')) {
+    flags.refuse({ field: DRY_RUN_VARIABLE, reason: 'is not read: give -dry-run, or unset it' })
+  }
   return {
     access: { ...client, clientUrls },
     output,
     prefix,
     to: readPoint(flags, 'to')!,
-    from: readPoint(flags, 'from'),
+    from: isNow(flags.given('from')?.text ?? '') ? undefined : readPoint(flags, 'from'),
     timeline: flags.read<string | undefined>('timeline', undefined, (value) => ({
       ok: true,
       value,
@@ -51,7 +64,8 @@ function readPrefix(flags: CommandFlags): string {
     if (prefix !== undefined)
       flags.refuse({ field: '-all-keys', reason: 'contradicts -prefix: leave one of them out' })
   } else if (prefix === undefined || prefix === '') {
-    const reason = `is ${prefix === undefined ? 'missing' : 'empty'}: name a prefix, or give -all-keys to put back every key`
+    // The refusal does not suggest -all-keys, which would turn a typing error into a rollback.
+    const reason = `is ${prefix === undefined ? 'missing' : 'empty, like an unset variable'}: name the prefix of the keys to revert`
     flags.refuse({ field: '-prefix', reason })
   }
   return prefix ?? ''
@@ -89,10 +103,4 @@ export function commandLine(
 function flagWords(name: string, value: string | undefined): readonly string[] {
   if (value === undefined) return []
   return [`--${name}${value.startsWith('-') ? '=' : ' '}${shellWord(value)}`]
-}
-
-function shellWord(text: string): string {
-  if (/^[\w@%+:,./-]+$/.test(text)) return text
-  if (escapeControls(text) === text) return `'${text.replaceAll("'", String.raw`'\''`)}'`
-  return `$'${Buffer.from(text).toString('hex').replaceAll(/../g, String.raw`\x$&`)}'`
 }

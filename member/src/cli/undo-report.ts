@@ -49,6 +49,17 @@ export function* outcomeLines(attempted: readonly Change[], listing: Listing): G
   yield* exceptionLines(attempted, listing)
 }
 
+/** Says why a plan has no key to write, so that the user can recognize a wrong point. */
+export function whyUnchanged({ changes, toRevision, fromRevision, timeline }: Plan): string {
+  if (changes.length > 0) return 'No key is left to change.'
+  const cause =
+    toRevision === fromRevision && timeline === undefined
+      ? `The undo begins and ends at revision ${toRevision}, so it covers no write.`
+      : `The keys are the same at revision ${toRevision} and at revision ${fromRevision}.`
+  return `${cause}
+--to names the last write to keep, not the mistake. "raftbase history KEY" lists the writes of a key.`
+}
+
 /** The lines form one JSON object, which has `fields` and every key. */
 export function* jsonLines(plan: Plan, fields: object): Generator<string> {
   const { changes, ...points } = plan

@@ -9,13 +9,12 @@ import { printError, printOut } from '../../../lib/terminal.ts'
 import { type Change, isBackWithLease, isPending } from '../undo/change.ts'
 import type { Plan } from '../undo/plan.ts'
 import { type Outcome, undo } from '../undo/undo.ts'
-import { CommandError, describeFailure } from './client-command.ts'
+import { CommandError, describeFailure, printWarning } from './client-command.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
-import { printWarning } from './local-command.ts'
 import { counted } from './migrate-progress.ts'
 import { commandLine, readUndoFlags } from './undo-flags.ts'
-import { countOf, jsonLines, outcomeLines, planLines } from './undo-report.ts'
+import { countOf, jsonLines, outcomeLines, planLines, whyUnchanged } from './undo-report.ts'
 
 const EXIT_INCOMPLETE = 3
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
@@ -34,6 +33,7 @@ export async function runUndo(command: Command, argv: readonly string[]): Promis
   const archive = flags.isGiven('archive')
     ? (await import('./undo-archive.ts')).readUndoArchive(flags, { signal, warn, tell })
     : undefined
+  for (const warning of flags.warnings) warn(warning)
   const refusal = flags.refusal()
   if (refusal !== undefined) return refusal
   const bytesMax = HEAP_SHARE * getHeapStatistics().heap_size_limit
@@ -143,7 +143,7 @@ class Dialog {
 
   *#lastLines(outcome: Outcome): Generator<string> {
     const { plan, isConfirmed, reversal } = outcome
-    if (this.#attempted.length === 0) yield 'There is nothing to change.'
+    if (this.#attempted.length === 0) yield whyUnchanged(plan)
     else if (isConfirmed) yield* outcomeLines(this.#attempted, this.#listing)
     else yield `Nothing was changed. To make exactly these changes:\n  ${this.#resumeCommand(plan)}`
     if (reversal === undefined) return

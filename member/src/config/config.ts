@@ -2,7 +2,7 @@
 // anything starts, and every problem is reported, under the name its user wrote.
 
 import { DEFAULT_TOKEN, type InitialMember } from '../../../lib/identity.ts'
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import {
   type ConfigProblem,
@@ -33,6 +33,7 @@ import {
 import { type ClusterConfig, parseExistingCluster, readCluster } from './cluster-config.ts'
 import { type AutoCompaction, readAutoCompaction } from './compaction-config.ts'
 import { etcdVariables } from './etcd-variables.ts'
+import { isForeignVariable } from './foreign-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
   CLIENT_CONNECTIONS_MAX,
@@ -62,6 +63,7 @@ import {
   inRange,
   integerIn,
   listOf,
+  literalDataDir,
   oneOf,
   parseDataDir,
   parseHosts,
@@ -215,12 +217,6 @@ export function loadMemberConfig(sources: ConfigSources): LoadedConfig {
   return { kind: 'config', config: deepFreeze(config), warnings, given, file, fileEpoch }
 }
 
-/** Kubernetes adds variables named after services (RAFTBASE_PEER_PORT, …); the others are ours but no settings. */
-function isForeignVariable(field: string): boolean {
-  if (/^RAFTBASE_(LIFELINE_FD|GIT_SHA|READY_URL|TEST_RESULTS)$/.test(field)) return true
-  return /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/.test(field)
-}
-
 function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfig {
   const { workingDirectory, isEtcd = false } = sources
   const name = reader.read('name', 'n1', parseName)
@@ -314,11 +310,9 @@ function firstHost(urls: readonly string[]): string {
   return first === undefined ? '127.0.0.1' : hostOf(first)
 }
 
-/** Version 0.1.0 took quotes and spaces around the path for a part of it: what it stored there is still found. */
 function readDataDir(reader: SettingsReader, fallback: string, workingDirectory: string): string {
-  const typed = reader.typed('data-dir')
-  const literal = typed === undefined ? undefined : resolve(workingDirectory, typed)
-  if (literal !== undefined && existsSync(literal)) return literal
+  const literal = literalDataDir(reader.typed('data-dir'), workingDirectory)
+  if (literal !== undefined) return literal
   return reader.read('data-dir', fallback, (text) => parseDataDir(text, workingDirectory))
 }
 

@@ -101,6 +101,15 @@ export function parseDataDir(text: string, workingDirectory: string): Parsed<str
   return reason === undefined || existsSync(path) ? { ok: true, value: path } : refused(reason)
 }
 
+/** Version 0.1.0 kept the quotes and spaces around a path. Returns such a path if it exists. */
+export function literalDataDir(
+  typed: string | undefined,
+  workingDirectory: string,
+): string | undefined {
+  const literal = typed === undefined ? undefined : resolve(workingDirectory, typed)
+  return literal !== undefined && existsSync(literal) ? literal : undefined
+}
+
 export function integerIn(low: number, high: number): (text: string) => Parsed<number> {
   return inRange(parseInteger, low, high)
 }

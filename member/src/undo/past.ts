@@ -65,7 +65,8 @@ export async function openView(past: Past, point: PointInTime, flag: string): Pr
     return historyView(cluster, revision)
   } catch (cause) {
     if (hasCode(cause, 'REVISION_FUTURE') || isRefusal(cause, 'REVISION_FUTURE')) {
-      const message = `${named}, which is in the future: the cluster is at revision ${latest}, and its time is ${time}`
+      const earlier = '; a revision of an earlier cluster needs --archive and --timeline'
+      const message = `${named}, which is in the future: the cluster is at revision ${latest}, and its time is ${time}${point.kind === 'revision' ? earlier : ''}`
       throw new RaftbaseError('INVALID_ARGUMENT', message, { cause })
     }
     if (isRefusal(cause, 'INVALID_ARGUMENT')) {

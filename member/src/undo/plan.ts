@@ -1,16 +1,17 @@
 // Compares two revisions and lists the changes that lead back, without writing anything. The plan
 // holds all its values, so what was shown can be written even after a compaction.
 
+import { quoteGiven } from '../../../lib/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
-import { kindOfKey } from '../client/machine/layout.ts'
+import { kindOfKey, MACHINES_PREFIX } from '../client/machine/layout.ts'
 import { TIME_TO_LIVE } from '../client/methods.ts'
 import { pairPages } from '../client/pages.ts'
 import { inParallel } from '../client/parallel.ts'
 import { type Change, changeOf, isPending, pack, statusGiven } from './change.ts'
 import type { Cluster } from './cluster.ts'
 import { archiveView, historyView, machineRefusal, openView, type Past, type View } from './past.ts'
-import { rangesOf } from './scope.ts'
+import { enclosesMachines, rangesOf } from './scope.ts'
 
 /** A change takes about this much heap beside its key and value, in all lists that hold it. */
 const CHANGE_BYTES = 200
@@ -94,10 +95,12 @@ async function differences(
   { to, from }: Readonly<Record<'to' | 'from', View>>,
 ): Promise<readonly Change[]> {
   const changes: Change[] = []
+  let hasKeys = false
   let bytes = 0
   for (const range of rangesOf(prefix)) {
     for await (const pairs of pairPages({ source: to.pages(range), target: from.pages(range) })) {
       for (const pair of pairs) {
+        hasKeys = true
         const change = changeOf(pair)
         if (change === undefined) continue
         if (kindOfKey(change.key) !== undefined) throw machineRefusal()
@@ -107,7 +110,18 @@ async function differences(
       }
     }
   }
+  if (!hasKeys && prefix !== '') throw noKeys(prefix, { to, from })
   return changes
+}
+
+/** A prefix without any key is far more often mistyped than in need of no change. */
+function noKeys(
+  prefix: string,
+  { to, from }: Readonly<Record<'to' | 'from', View>>,
+): RaftbaseError {
+  const keys = enclosesMachines(prefix) ? `key outside ${MACHINES_PREFIX}` : 'key'
+  const message = `--prefix ${quoteGiven(prefix)} matches no ${keys} at revision ${to.revision} or at revision ${from.revision}: check the points and the prefix, which is compared byte by byte, without wildcards, quotes, escapes or base64`
+  return new RaftbaseError('NOT_FOUND', message)
 }
 
 function tooLarge(bytesMax: number): RaftbaseError {

@@ -65,6 +65,11 @@ async function run(cluster: Cluster, options: UndoOptions): Promise<Outcome> {
   })
   if (enclosesMachines(prefix))
     warn(`the keys below ${MACHINES_PREFIX} are left out, because state machines live there`)
+  if (options.archive !== undefined && plan.timeline === undefined) {
+    warn(
+      "--archive was not read, because this cluster's history has the point; add --timeline if the point belongs to an earlier cluster",
+    )
+  }
   const gap = `history after revision ${plan.fromRevision} has been compacted, so a key that was created and deleted again since then may come back`
   const wasComplete = options.from === undefined || (await markDeletedSince(cluster, plan))
   if (!wasComplete) warn(gap)

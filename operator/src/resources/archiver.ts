@@ -107,7 +107,8 @@ function podOf(context: ArchiverContext) {
       'run',
       ...storage.args,
       ...encryptionFlags(backup),
-      ...(retention === undefined ? [] : [`--retention=${retention}`]),
+      // The command may take a bare "m" for mistyped months. In the CRD it always means minutes.
+      ...(retention === undefined ? [] : [`--retention=${retention.replace(/m$/, 'min')}`]),
       ...(interval === undefined ? [] : [`--interval=${interval}`]),
       `--status-addr=${listenHostOf(RENDERER_REVISION)}:${ARCHIVER_PORT}`,
     ],

@@ -1,7 +1,7 @@
 // The commands of `raftbase archive` on a directory, with real members, users and encryption.
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -95,6 +95,10 @@ test('a cluster comes back as it was before a mistake, and archives to its own t
   const inBase = await put(source, 'a', 1)
   const archiver = await archive.follow(cluster, AS_ROOT)
   await archiver.reaches(inBase)
+  expect(JSON.parse(archiver.output.split('\n')[0]!)).toMatchObject({
+    location: archive.location,
+    encrypted: true,
+  })
   await ask(source, 'lease/grant', { ID: 2, TTL: 7200 })
   await ask(source, 'kv/compaction', { revision: inBase, physical: true })
   await admin.addUser('bob', [{ may: 'READ', prefix: 'b' }])
@@ -202,4 +206,17 @@ test('a malformed command line names each bad flag, and creates nothing', async 
     expect(endOf(await archive.command(name, flags))).toMatch(expected)
   }
   expect(existsSync(archive.location)).toBe(false)
+})
+
+test('a retention of "6m" does not cut an archive of days down to minutes', async () => {
+  const archive = new TestArchive(join(await newDirectory(), 'archive'))
+  const timeline = join(archive.location, `${'f'.repeat(16)}-1`)
+  mkdirSync(timeline, { recursive: true })
+  for (const name of [`1-t1-r1-${'c'.repeat(16)}.base`, '2-t200000000-r2-1.log']) {
+    writeFileSync(join(timeline, '0'.repeat(15) + name), '')
+  }
+  const result = await archive.command('run', ['--retention=6m', '--endpoints=127.0.0.1:1'])
+  expect(endOf(result)).toMatch(
+    /^3 .*"encrypted":false.*would delete most .* write 180d for months/,
+  )
 })

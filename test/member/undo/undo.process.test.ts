@@ -228,7 +228,7 @@ test.each([
 })
 
 test.each([
-  [['--prefix', ''], 2, 'give -all-keys'],
+  [['--prefix', ''], 2, 'is empty, like an unset variable: name the prefix'],
   [['--all-keys'], 2, 'contradicts'],
   [['--to', '2027-01-31T14:05'], 2, 'no time zone'],
   [['--timeline', 'x'], 2, 'needs -archive'],
@@ -241,6 +241,32 @@ test.each([
     stdout: '',
     stderr: expect.stringContaining(words),
   })
+})
+
+test('an undo that changes no key says why, and fails if its prefix matches none', async () => {
+  const to = await put('n/0', 'mistake')
+  expect((await site.command('n/', to)).stdout).toContain(`begins and ends at revision ${to}`)
+  await put('other', '')
+  expect(await site.command('n/', `revision ${to}`, '--from=now', '--archive=./none')).toEqual({
+    code: 0,
+    stdout: expect.stringContaining(`The keys are the same at revision ${to} and`),
+    stderr: expect.stringContaining('--archive was not read'),
+  })
+  for (const prefix of ['"n/"', 'n/*', '/n/', 'base64:bi8=']) {
+    const stderr = expect.stringMatching(/--prefix .* matches no key/)
+    expect(await site.command(prefix, to - 1, '--yes')).toEqual({ code: 1, stdout: '', stderr })
+  }
+})
+
+test('a time of an earlier cluster is refused with the timeline that has it', async () => {
+  const location = join(site.cluster.directory, 'former')
+  const [former, timeMs] = [`${'f'.repeat(16)}-1`, Date.UTC(2001, 0)]
+  mkdirSync(join(location, former), { recursive: true })
+  const base = `${'1'.padStart(16, '0')}-t${timeMs}-r1-${'c'.repeat(16)}.base`
+  writeFileSync(join(location, former, base), '')
+  const undoTo = (time: string) => site.command('a/', time, '--archive', location)
+  expect((await undoTo('2001-01-01T00:00Z')).stderr).toContain(`give --timeline ${former};`)
+  expect((await undoTo('2002-01-01T00:00Z')).stderr).not.toContain(former)
 })
 
 test.each(["-it's $HOME ", 'tab\t\u001b/'])('a shell reads the prefix %j back', async (prefix) => {

@@ -2,20 +2,20 @@
 // `raftbase snapshot restore` with the defaults of `raftbase etcd`.
 
 import { resolve } from 'node:path'
-import { escapeControls, quoteGiven } from '../../../../lib/config.ts'
+import { escapeControls, quoteGiven, variable } from '../../../../lib/config.ts'
 import { EXIT_CLEAN } from '../../../../lib/exit-codes.ts'
 import { printError, printOut } from '../../../../lib/terminal.ts'
 import { statusOf } from '../../backup/etcd/status.ts'
 import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
 import { ETCD_VERSION } from '../../config/etcd-version.ts'
+import { ENVIRONMENT_PREFIX } from '../../config/settings.ts'
 import { bootstrap } from '../../etcd-command/bootstrap.ts'
 import { addressesOf } from '../../etcd-command/configure.ts'
 import { VERSION } from '../../version.ts'
-import { printOutcome } from '../client-command.ts'
+import { printOutcome, printWarning } from '../client-command.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { commandHelp } from '../help.ts'
-import { printWarning } from '../local-command.ts'
 import { readRestoreRequest, restoreFile } from '../restore.ts'
 import { RESTORE_SETTINGS } from '../snapshot-commands.ts'
 import {
@@ -29,6 +29,13 @@ import { FORMATS } from './formats.ts'
 
 const PEER_URL = 'http://localhost:2380'
 const ADVERTISED = 'initial-advertise-peer-urls'
+const IDENTITY_FLAGS = [
+  'name',
+  'data-dir',
+  'initial-cluster',
+  'initial-cluster-token',
+  ADVERTISED,
+] as const
 
 /** Returns the exit code. */
 export async function runEtcdutl(command: Command, argv: readonly string[]): Promise<number> {
@@ -83,7 +90,10 @@ async function restore(command: Command, file: string, flags: Flags): Promise<nu
   const argv = RESTORE_SETTINGS.filter(({ name }) => settings.has(name)).map(
     ({ name }) => `--${name}=${settings.get(name)}`,
   )
-  const native = { ...command, arguments: [{ name: 'FILE' }], settings: RESTORE_SETTINGS }
+  // `raftbase etcd` does not read these settings from a member's variables or -config file either.
+  const flagsOnly = RESTORE_SETTINGS.map((setting) => ({ ...setting, memberSetting: undefined }))
+  const native = { ...command, arguments: [{ name: 'FILE' }], settings: flagsOnly }
+  warnOfVariables(flags)
   const found = readCommandFlags(native, [...argv, '--', file])
   if ('exitCode' in found) return found.exitCode
   const request = readRestoreRequest(found.flags)
@@ -96,6 +106,16 @@ async function restore(command: Command, file: string, flags: Flags): Promise<nu
     )
     return { json: {}, text: '' }
   })
+}
+
+/** Like etcdutl, the command reads only flags, but the member that starts afterwards reads more. */
+function warnOfVariables(flags: Flags): void {
+  for (const name of IDENTITY_FLAGS.filter((one) => !flags.has(one))) {
+    const prefixes = name === 'data-dir' ? ['ETCD_'] : ['ETCD_', ENVIRONMENT_PREFIX]
+    const field = prefixes.map((prefix) => variable(prefix, name)).find((one) => process.env[one])
+    if (field !== undefined)
+      printWarning(`${field}: ignored, as etcdutl ignores it: give --${name}`)
+  }
 }
 
 async function withDefaults(flags: Flags): Promise<ReadonlyMap<string, string>> {
