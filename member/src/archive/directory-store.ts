@@ -163,9 +163,9 @@ export class DirectoryStore implements ArchiveStore {
 
   async #makeFolder(folder: string): Promise<void> {
     try {
-      const isThere = (await statOf(folder)) !== undefined
+      // This is read first, because a concurrent write may make the folder during the stat.
       const wasDurable = folder === this.#durableFolder
-      if (isThere && wasDurable) return
+      if (wasDurable && (await statOf(folder)) !== undefined) return
       this.#durableFolder = undefined
       if (wasDurable) {
         const cure = 'check that the volume is mounted, and that nothing else deletes files there'
