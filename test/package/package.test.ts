@@ -129,7 +129,8 @@ describe('the npm package', () => {
       writeFileSync(join(cwd, 'package.json'), '{ "type": "module", "private": true }\n')
       const commit = run('git', '-C', ROOT, 'rev-parse', 'HEAD').trim()
       const url = `git+${pathToFileURL(ROOT).href}#${commit}`
-      run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', url)
+      // npm 12 installs from git only on request.
+      run('npm', 'install', '--allow-git=root', '--prefer-offline', '--no-audit', '--no-fund', url)
       expect(readdirSync(join(cwd, 'node_modules'))).toEqual(
         readdirSync(join(folder, 'node_modules')),
       )
