@@ -45,6 +45,7 @@ async function start(id: MemberId, onMessage: (message: PeerMessage) => void): P
   await transport.start({
     onMessage,
     onNodeMessage() {},
+    onPeerSending() {},
     onPeerUp: () => resolve(),
     onPeerReconnected() {},
     onPeerDown() {},

@@ -307,6 +307,7 @@ export class SimMember {
     return {
       onMessage: (message) => hear(message.from, message),
       onNodeMessage: hear,
+      onPeerSending() {},
       onPeerUp: (peer) => turn(peer, true),
       onPeerReconnected: (peer) => {
         if (!life.up.has(peer))

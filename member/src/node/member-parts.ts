@@ -98,6 +98,7 @@ type DriverSurroundings =
   | 'clusterClock'
   | 'timers'
   | 'log'
+  | 'heartbeatMs'
   | 'batchBytesMax'
   | 'unappliedBytesMax'
   | 'flushSlowMs'
@@ -131,6 +132,7 @@ export function createDriver(
     clock,
     timers,
     log,
+    heartbeatMs: settings.raft.heartbeatTicks * settings.tickMs,
     batchBytesMax,
     unappliedBytesMax: settings.unappliedBytesMax,
     flushSlowMs,

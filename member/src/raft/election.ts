@@ -4,6 +4,9 @@
 // `loseLeader` sets `leaderLost` and `suspect`, and starts the countdown `earlyTicks`. In `believeLeader` a first message of
 // the suspect sets `suspectHeardAt` and puts the campaign off, a later one calls it off. At zero `tickElection` campaigns.
 // `standSoon` starts the same countdown after a vote was refused to a shorter log.
+//
+// An fsync may outlast the election timeout. A member that is storing its vote therefore neither times out nor grants
+// pre-votes, and a candidate that timed out still counts the votes of its term (docs/decisions/consensus.md#0072).
 
 import type { MsgTimeoutNow, MsgVote, MsgVoteResp } from './message.ts'
 import { jointVotes } from './quorum.ts'
@@ -12,6 +15,7 @@ import {
   becomeFollower,
   becomeLeader,
   becomePreCandidate,
+  resumeCandidacy,
   retrySoon,
 } from './roles.ts'
 import type { RaftState } from './state.ts'
@@ -29,6 +33,9 @@ export function campaign(state: RaftState, reason: string): void {
   if (!mayCampaign(state)) {
     becomeFollower(state, { term: state.term, leader: undefined, reason })
     return
+  }
+  if (state.role === 'candidate' && state.votes.has(state.id)) {
+    state.timedOutElection = { votes: new Map(state.votes), confState: state.confState }
   }
   becomePreCandidate(state, reason)
   state.votes.set(state.id, true)
@@ -48,6 +55,8 @@ export function handleVote(state: RaftState, message: MsgVote): void {
   const granted = refusal === undefined
   const isPreVote = message.type === 'MsgPreVote'
   const reason = refusal ?? 'upToDate'
+  // A grant would start a new term and void the vote. The sender asks again after its timeout.
+  if (isPreVote && granted && state.isStoringVote) return
   if (isPreVote && granted) yieldToCandidate(state, message)
   if (!isPreVote && granted) {
     state.vote = message.from
@@ -98,6 +107,20 @@ export function handleVoteResp(state: RaftState, message: MsgVoteResp): void {
   if (message.term !== term || state.votes.has(message.from)) return
   state.votes.set(message.from, !message.reject)
   tally(state)
+}
+
+/**
+ * Counts a vote that arrives after its election timed out. Pre-votes change neither term, vote nor log, so a member that
+ * wins here is in the same state as a candidate that had kept waiting.
+ */
+export function countLateVote(state: RaftState, message: MsgVoteResp): void {
+  const election = state.timedOutElection
+  if (election === undefined || election.confState !== state.confState) return
+  if (election.votes.has(message.from)) return
+  election.votes.set(message.from, !message.reject)
+  if (!mayCampaign(state) || jointVotes(state.confState, election.votes) !== 'won') return
+  resumeCandidacy(state)
+  becomeLeader(state)
 }
 
 /**
@@ -166,7 +189,8 @@ export function tickElection(state: RaftState): void {
     }
   }
   if (state.electionElapsed < state.electionTimeout) return
-  campaign(state, state.role === 'follower' ? 'leaderSilent' : 'retry')
+  if (state.isStoringVote) state.electionElapsed = 0
+  else campaign(state, state.role === 'follower' ? 'leaderSilent' : 'retry')
 }
 
 /** A change of membership that is committed but not applied yet could make this member count the wrong votes. */

@@ -3,7 +3,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import { stepCandidate, tickCandidate } from './candidate.ts'
-import { handleVote, hearsLeader, learnCommit, refuseVote } from './election.ts'
+import { countLateVote, handleVote, hearsLeader, learnCommit, refuseVote } from './election.ts'
 import { stepFollower, tickFollower } from './follower.ts'
 import { stepLeader, tickLeader } from './leader.ts'
 import type { Message, MsgVote, MsgVoteResp } from './message.ts'
@@ -58,6 +58,10 @@ export function step(state: RaftState, message: Message): void {
     case 'MsgPreVote':
       handleVote(state, message)
       return
+    case 'MsgVoteResp':
+      if (state.role === 'candidate') stepRole(state, message)
+      else countLateVote(state, message)
+      return
     case 'MsgReadIndex':
       handleReadIndex(state, message)
       return
@@ -67,6 +71,14 @@ export function step(state: RaftState, message: Message): void {
     default:
       stepRole(state, message)
   }
+}
+
+/** Counts bulk data from a peer as contact, because its heartbeats or their responses wait behind that data. */
+export function noteContact(state: RaftState, peer: MemberId): void {
+  if (peer === state.id) return
+  if (peer === state.leader) state.electionElapsed = 0
+  const progress = state.role === 'leader' ? state.tracker.get(peer) : undefined
+  if (progress !== undefined) progress.lastContact = state.now
 }
 
 function stepRole(state: RaftState, message: Message): void {

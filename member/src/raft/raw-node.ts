@@ -11,7 +11,7 @@ import type { Observation } from './invariants.ts'
 import { startTransfer } from './leader.ts'
 import { appendConfChange, applyUpTo } from './membership.ts'
 import type { Message } from './message.ts'
-import { step, tick } from './raft.ts'
+import { noteContact, step, tick } from './raft.ts'
 import { maybeBeginRound, requestRead } from './read-index.ts'
 import type {
   PeerProgress,
@@ -40,6 +40,7 @@ import type {
 
 export type { Seen } from './peer-watermarks.ts'
 export { applyConfChange } from './conf-change.ts'
+export { jointVotes } from './quorum.ts'
 export type { InitialState } from './state.ts'
 
 /** What is durable of term, vote and commit once a Ready is. */
@@ -104,6 +105,11 @@ export class RawNode {
   /** Takes in a message of a peer, or a local one of the driver. `from` is the identity of the connection. */
   step(message: Message): void {
     step(this.#state, message)
+  }
+
+  /** Postpones the timeouts that wait for `peer`. It confirms no read and commits nothing. */
+  noteContact(peer: MemberId): void {
+    noteContact(this.#state, peer)
   }
 
   /**

@@ -34,6 +34,12 @@ export function becomeCandidate(state: RaftState, reason: string): void {
   retrySoon(state)
 }
 
+/** Returns to the election of the current term, which this member began and stopped waiting for. */
+export function resumeCandidacy(state: RaftState): void {
+  invariant(state.timedOutElection !== undefined, 'resumes no election', { term: state.term })
+  changeRole(state, { role: 'candidate', term: state.term, leader: undefined, reason: 'lateVotes' })
+}
+
 export function becomeLeader(state: RaftState): void {
   invariant(state.role === 'candidate', 'leads without having been elected', { role: state.role })
   changeRole(state, {
@@ -78,6 +84,7 @@ function changeRole(state: RaftState, { role, term, leader, reason }: RoleChange
     state.vote = undefined
     state.suspect = undefined
   }
+  if (isNewTerm || leader !== undefined) state.timedOutElection = undefined
   state.role = role
   state.electionElapsed = 0
   state.heartbeatElapsed = 0

@@ -84,6 +84,13 @@ export class RaftState {
   /** The tick of the first word it said since. */
   suspectHeardAt: number | undefined
   readonly votes = new Map<MemberId, boolean>()
+  /**
+   * The votes of this member's own election after it timed out, and the membership that they count in.
+   * Invariant: it belongs to the current term, and no leader of that term is known or has been.
+   */
+  timedOutElection:
+    | { readonly votes: Map<MemberId, boolean>; readonly confState: ConfState }
+    | undefined
   /** The term and vote that are on disk. Messages of a later term wait. */
   durableTerm: Term
   durableVote: MemberId | undefined
@@ -130,6 +137,12 @@ export class RaftState {
   /** Whether this member may campaign at all: it has a vote, and its state is whole. */
   get isPromotable(): boolean {
     return isVoter(this.confState, this.id) && this.pendingSnapshot === undefined
+  }
+
+  /** Whether an open election waits for this member's disk to store its vote. */
+  get isStoringVote(): boolean {
+    if (this.leader !== undefined || this.vote === undefined) return false
+    return this.durableTerm !== this.term || this.durableVote !== this.vote
   }
 
   /** Whether this leader has committed an entry of its own term: only then it knows what is committed (§6.4). */

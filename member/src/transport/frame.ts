@@ -108,6 +108,11 @@ export class FrameParser {
     this.#onFrame = options.onFrame
   }
 
+  /** The length of the frame that has begun to arrive and is not complete, or 0. */
+  get partialFrameBytes(): number {
+    return this.#body?.length ?? 0
+  }
+
   /** Takes ownership of `chunk`. Returns what is wrong with the stream, or undefined. */
   push(chunk: Buffer): FrameFault | undefined {
     let position = 0

@@ -30,12 +30,17 @@ interface LinkOptions {
   readonly onMessage: (type: number, payload: Uint8Array) => string | undefined
   /** Anything arrived. */
   readonly onHeard: () => void
+  /** A part of a large frame arrived. */
+  readonly onSending: () => void
   /** Called at most once, and never after `end` or `destroy`. */
   readonly onClosed: (closure: LinkClosure) => void
 }
 
 /** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
 const RESOLVED = Promise.resolve()
+
+/** Only frames of bulk data are this large. Pings and votes, which say nothing about who leads, never are. */
+export const LARGE_FRAME_BYTES = 4096
 
 const GOODBYE: Frame = frameOf(FRAME_TYPE.goodbye, new Uint8Array(0))
 
@@ -58,6 +63,10 @@ export class Link {
   #failure: Error | undefined
   #heardFrames = 0
   #pings = 0
+  /** The payload of the last ping. Before the first, it is a number that the dialler does not time. */
+  #lastPing: Uint8Array = new Uint8Array(4).fill(0xff)
+  /** Whether a large frame was arriving in this keep-alive period, and no ping has come since. */
+  #isPongOwed = false
   /** Keep-alive periods since anything was heard. */
   #silentPeriods = 0
   /** Bytes that had left for the system's buffers one period ago, while more were waiting. */
@@ -101,11 +110,16 @@ export class Link {
     return this.#state === 'open'
   }
 
+  /** Bytes that have not left the process. */
+  get backlogBytes(): number {
+    return this.#queueBytes + this.#socket.writableLength
+  }
+
   /** Queues a frame for the write at the end of this turn; false: there is no room, it was certainly not sent. */
   maybeSend(frame: Frame): boolean {
     if (this.#state !== 'open') return false
     const { sendQueueBytes, sendQueueCount } = this.#options.limits
-    const bytes = this.#queueBytes + this.#socket.writableLength + frameBytes(frame)
+    const bytes = this.backlogBytes + frameBytes(frame)
     if (this.#queue.length >= sendQueueCount || bytes > sendQueueBytes) return false
     this.#enqueue(frame)
     return true
@@ -122,7 +136,11 @@ export class Link {
       this.#close({ kind: 'silent' })
       return
     }
-    if (this.#options.direction !== 'dialled') return
+    if (this.#options.direction !== 'dialled') {
+      // The pings wait behind bulk data, perhaps in buffers whose progress the dialler cannot see.
+      if (this.#isPongOwed) this.#pong()
+      return
+    }
     const number = Buffer.allocUnsafe(4)
     number.writeUInt32BE(this.#pings++ >>> 0)
     this.#roundTrip.pinged(number.readUInt32BE())
@@ -213,6 +231,10 @@ export class Link {
     this.#options.metrics.received(this.#heardFrames, chunk.length)
     if (this.#heardFrames > 0) this.#options.onHeard()
     if (fault !== undefined) this.#close({ kind: 'malformed', fault })
+    const isLarge = this.#parser.partialFrameBytes >= LARGE_FRAME_BYTES
+    if (!isLarge || !this.isOpen || this.#options.direction === 'dialled') return
+    this.#isPongOwed = true
+    this.#options.onSending()
   }
 
   /** Returns false when nothing more may be read. */
@@ -238,10 +260,8 @@ export class Link {
         return this.#options.onMessage(type, payload)
       case FRAME_TYPE.ping:
         if (payload.length !== 4) return 'pingLength'
-        // One pong waits at most: who does not read them gets no more.
-        if (!this.#blocked && this.#queue.length < PONGS_MAX) {
-          this.maybeSend(frameOf(FRAME_TYPE.pong, payload))
-        }
+        this.#lastPing = Uint8Array.from(payload)
+        this.#pong()
         return undefined
       case FRAME_TYPE.goodbye:
         this.#goodbye = true
@@ -249,6 +269,13 @@ export class Link {
       default:
         return 'frameType'
     }
+  }
+
+  #pong(): void {
+    this.#isPongOwed = false
+    // A dialler that does not read its pongs gets no more.
+    if (this.#blocked || this.#queue.length >= PONGS_MAX) return
+    this.maybeSend(frameOf(FRAME_TYPE.pong, this.#lastPing))
   }
 
   /** Whether bytes that waited for room have left since the last period: then somebody reads them. */

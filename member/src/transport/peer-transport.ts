@@ -284,6 +284,7 @@ export class PeerTransport implements Transport {
       limits,
       metrics: this.#metrics.ofPeer?.(id) ?? this.#metrics,
       onMessage: (type, payload) => this.#deliver(id, type, payload),
+      onSending: () => this.#handler?.onPeerSending(id),
       onUp: () => this.#handler?.onPeerUp(id),
       onReconnected: () => this.#handler?.onPeerReconnected(id),
       onDown: () => this.#handler?.onPeerDown(id),

@@ -28,6 +28,8 @@ interface PeerOptions {
   readonly metrics: TransportMetrics
   /** A message arrived; returns what is wrong with it, or undefined. */
   readonly onMessage: (type: number, payload: Uint8Array) => string | undefined
+  /** A part of a large message arrived. */
+  readonly onSending: () => void
   readonly onUp: () => void
   /** The link that messages go out on is another one, and the peer was up all the time. */
   readonly onReconnected: () => void
@@ -98,7 +100,8 @@ export class Peer {
     const problem = failure === undefined ? undefined : troubleText(failure)
     const upSinceMs = this.#up ? this.#upSinceMs : undefined
     const lastHeardMs = this.#lastHeardMs
-    return { connected: this.#up, upSinceMs, life: this.#life, lastHeardMs, problem }
+    const backlogBytes = this.#dialled?.backlogBytes
+    return { connected: this.#up, upSinceMs, life: this.#life, lastHeardMs, problem, backlogBytes }
   }
 
   /** Whether what is sent now has a connection to go out on. */
@@ -296,7 +299,7 @@ export class Peer {
   }
 
   #link(direction: 'dialled' | 'accepted', socket: Socket): Link {
-    const { limits, metrics, clock, onMessage } = this.#options
+    const { limits, metrics, clock, onMessage, onSending } = this.#options
     const link: Link = new Link({
       socket,
       direction,
@@ -304,6 +307,7 @@ export class Peer {
       metrics,
       clock,
       onMessage,
+      onSending,
       onHeard: () => {
         this.#lastHeardMs = clock.monotonicMs()
       },

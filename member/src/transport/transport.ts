@@ -123,6 +123,8 @@ export interface TransportHandler {
   /** `message.from` is the authenticated identity of the connection. */
   onMessage(message: PeerMessage): void
   onNodeMessage(from: MemberId, message: NodeMessage): void
+  /** A part of a large message arrived. Whatever the peer sent later waits behind the rest. */
+  onPeerSending(peer: MemberId): void
   /** Both directions to this peer work. */
   onPeerUp(peer: MemberId): void
   /** A connection to a peer that stayed up broke, and another took its place: what was sent last may be lost. */
@@ -142,6 +144,8 @@ export interface PeerConnectionStatus {
   readonly upSinceMs?: number | undefined
   /** Clock.monotonicMs of the last frame received from it; undefined before the first. */
   readonly lastHeardMs: number | undefined
+  /** Bytes for this peer that have not left the process; left out by transports without a queue. */
+  readonly backlogBytes?: number | undefined
   /** Of the data directory that it is with; left out where it has not told. */
   readonly life?: string | undefined
   /** Why the last attempt to reach it failed, for people to read; undefined while a connection to it is open. */

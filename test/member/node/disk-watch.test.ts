@@ -17,6 +17,7 @@ interface Situation {
   readonly stalledMs?: number
   readonly fullMs?: number
   readonly voters?: readonly MemberId[]
+  readonly votersOutgoing?: readonly MemberId[]
   /** How far each peer has stored the log, which ends at 9. */
   readonly matches?: Readonly<Record<string, number>>
   /** How far the leader itself has: 5 unless given. */
@@ -28,6 +29,7 @@ interface Situation {
 
 function raftOf({
   voters = [SELF, A, B],
+  votersOutgoing = [],
   matches = {},
   silent = [],
   role = 'leader',
@@ -40,7 +42,7 @@ function raftOf({
     recentlyActive: !silent.includes(id),
   }))
   return {
-    confState: { voters },
+    confState: { voters, votersOutgoing },
     status: () => ({
       role,
       transferTarget,
@@ -68,26 +70,30 @@ function watchOf(situation: Situation): DiskWatch {
 
 const SLOW = { stalledMs: SLOW_MS + 1 }
 const FULL = { fullMs: 1 }
+const BOTH = { a: 9, b: 9 }
 
 test.each<readonly [string, Situation, string]>([
-  ['that is as fast as it should be', { stalledMs: SLOW_MS, matches: { a: 9 } }, 'fine'],
-  ['that is slow, where another has stored more', { ...SLOW, matches: { a: 6, b: 9 } }, 'b slow'],
-  ['that is slow, where nobody has stored more', { ...SLOW, matches: { a: 5, b: 4 } }, 'fine'],
+  ['that is as fast as it should be', { stalledMs: SLOW_MS, matches: BOTH }, 'fine'],
   [
-    'that is slow, where the one with more is silent',
-    { ...SLOW, matches: { a: 9 }, silent: ['a'] },
+    'that is slow, where a majority has stored more',
+    { ...SLOW, matches: { a: 6, b: 9 } },
+    'b slow',
+  ],
+  ['that is slow, where only a minority has more', { ...SLOW, matches: { a: 5, b: 9 } }, 'fine'],
+  ['that is slow, in a bare majority', { ...SLOW, matches: { a: 9, b: 9 }, silent: ['b'] }, 'fine'],
+  ['that is full, in a bare majority', { ...FULL, matches: { a: 9, b: 9 }, silent: ['b'] }, 'fine'],
+  [
+    'that is slow, which one half of a joint configuration needs',
+    { ...SLOW, matches: { a: 9, b: 9 }, votersOutgoing: [SELF, A] },
     'fine',
   ],
-  ['that is slow, where a learner has more', { ...SLOW, matches: { [LEARNER]: 9 } }, 'fine'],
-  ['that is slow, of a follower', { ...SLOW, matches: { a: 9 }, role: 'follower' }, 'fine'],
-  ['that is slow, while it hands over', { ...SLOW, matches: { a: 9 }, transferTarget: A }, 'fine'],
+  ['that is slow, where nobody has stored more', { ...SLOW, matches: { a: 5, b: 4 } }, 'fine'],
+  ['that is slow, where a learner has more', { ...SLOW, matches: { a: 9, [LEARNER]: 9 } }, 'fine'],
+  ['that is slow, of a follower', { ...SLOW, matches: BOTH, role: 'follower' }, 'fine'],
+  ['that is slow, while it hands over', { ...SLOW, matches: BOTH, transferTarget: A }, 'fine'],
   ['that is full, where another has stored all', { ...FULL, matches: { a: 8, b: 9 } }, 'b full'],
   ['that is full, where nobody has stored all', { ...FULL, matches: { a: 8, b: 8 } }, 'fine'],
-  [
-    'that is full, and holds all there is',
-    { ...FULL, matches: { a: 9 }, persistedIndex: 9 },
-    'fine',
-  ],
+  ['that is full, and holds all there is', { ...FULL, matches: BOTH, persistedIndex: 9 }, 'fine'],
   ['that hangs', { stalledMs: HUNG_MS + 1, matches: { a: 9 } }, 'hung'],
   ['that may still return', { stalledMs: HUNG_MS }, 'fine'],
   ['that hangs, of a follower', { stalledMs: HUNG_MS + 1, role: 'follower' }, 'hung'],
@@ -107,7 +113,7 @@ test.each<readonly [string, Situation, string]>([
 })
 
 test('a leader whose writes are quick but fall far behind transfers its leadership', () => {
-  const watch = watchOf({ matches: { a: 9 } })
+  const watch = watchOf({ matches: BOTH })
   watch.enqueued({ number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready, 0)
   expect(watch.judge(3 * SLOW_MS).kind).toBe('fine')
   expect(watch.judge(4 * SLOW_MS)).toEqual({ kind: 'handOver', target: A, reason: 'slow' })

@@ -43,6 +43,23 @@ test('a flush that does not return ends the member, and one that is slow does no
   }
 })
 
+test('a pause of the process during a flush does not count as a hung disk', async () => {
+  const flushHungMs = 500
+  const cluster = await MemberCluster.started({ count: 1, settings: { flushHungMs } })
+  const [host] = cluster.hosts as [Host]
+  const gate = Promise.withResolvers<void>()
+  host.fs.delay = ({ kind }) => (kind === 'writeAndFlush' ? gate.promise : Promise.resolve())
+  put(host, 'a')
+  await cluster.pass(20)
+  const { time } = cluster
+  const monotonicMs = time.monotonicMs.bind(time)
+  time.monotonicMs = () => monotonicMs() + 100 * flushHungMs
+  await cluster.pass(100)
+  expect(host.failure).toBeUndefined()
+  await cluster.pass(flushHungMs)
+  expect(host.failure).toMatchObject({ code: 'DISK_FAILED' })
+})
+
 test('whoever waits for the own log is told by the flush that reaches its entry, also after earlier ones', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const [host] = cluster.hosts as [Host]

@@ -55,6 +55,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
     } as unknown as MemberOptions,
     core: {
       onMessage: ({ from, type }: PeerMessage) => void events.push(`${type} of ${nameOf(from)}`),
+      onPeerSending: () => undefined,
       onPeerUp: () => undefined,
       onPeerDown: () => undefined,
     } as unknown as TransportHandler,

@@ -30,10 +30,11 @@ test('of carried requests that come again with new ones, only the new ones are p
     id: SELF,
     raft: {
       status: () => ({ term: world.term, role: 'leader' }),
-      propose: (batch: readonly Uint8Array[]) => ({
-        accepted: events.push(`proposed ${batch.join()}`) > 0,
-      }),
+      noteContact() {},
     },
+    propose: (batch: readonly Uint8Array[]) => ({
+      accepted: events.push(`proposed ${batch.join()}`) > 0,
+    }),
     disk: { mayPropose: () => world.disk },
     transport: {
       sendToNode: (_: MemberId, { reason, sequences, term }: ForwardRefused) =>

@@ -21,6 +21,7 @@ function scene() {
     result: TAKEN,
     disk: 'yes' as 'yes' | 'later' | 'no',
     isConnected: true,
+    backlogBytes: 0,
     leader: SELF as MemberId | undefined,
   }
   const proposed: number[] = []
@@ -33,10 +34,11 @@ function scene() {
     origin: ORIGIN,
     raft: {
       status: () => ({ term: 1, leader: world.leader }) as never,
-      propose(batch) {
-        if (world.result.accepted) proposed.push(...batch.map(([first]) => first!))
-        return world.result
-      },
+      noteContact() {},
+    },
+    propose(batch) {
+      if (world.result.accepted) proposed.push(...batch.map(([first]) => first!))
+      return world.result
     },
     disk: { mayPropose: () => world.disk },
     transport: {
@@ -44,9 +46,11 @@ function scene() {
         if (world.isConnected) carried.push((message as Forward).requests.map((r) => r.sequence))
         return world.isConnected
       },
+      peerStatus: () => ({ connected: true, lastHeardMs: 0, backlogBytes: world.backlogBytes }),
     },
     proposals,
     clock,
+    heartbeatMs: 100,
     batchBytesMax: 2,
   })
   const outcomes: string[] = []
@@ -66,6 +70,17 @@ test('what waits is proposed in its order, in batches, once', () => {
   carrier.propose(SELF)
   carrier.propose(SELF)
   expect(proposed).toEqual([1, 2, 3, 4, 5])
+})
+
+test('requests are not forwarded while the connection to the leader has a backlog', () => {
+  const { world, carried, carrier, add } = scene()
+  Object.assign(world, { leader: OTHER, backlogBytes: 1024 * 1024 })
+  add()
+  carrier.propose(OTHER)
+  expect(carried).toEqual([])
+  world.backlogBytes--
+  carrier.propose(OTHER)
+  expect(carried).toEqual([[1]])
 })
 
 test.each([

@@ -21,10 +21,12 @@ const FORWARD: Forward = {
 function scene() {
   const state = { hasRoom: true, hasSpace: true, isTransferring: false, proposedCount: 0 }
   const answers: NodeMessage[] = []
+  const contacts: MemberId[] = []
   const clock = new ManualTimers()
   const raft = {
     status: () => ({ term: 1, role: 'leader' }),
-    propose() {
+    noteContact: (peer: MemberId) => contacts.push(peer),
+    propose: () => {
       if (state.isTransferring) return { accepted: false, reason: 'transferring' }
       if (!state.hasRoom) return { accepted: false, reason: 'overloaded' }
       state.proposedCount++
@@ -35,17 +37,30 @@ function scene() {
     id: LEADER,
     origin: '00000000000000bb',
     raft: raft as unknown as RawNode,
+    propose: raft.propose as RawNode['propose'],
     disk: { mayPropose: () => (state.hasSpace ? 'yes' : 'no') },
-    transport: { sendToNode: (_, message) => answers.push(message) > 0 },
+    transport: {
+      sendToNode: (_, message) => answers.push(message) > 0,
+      peerStatus: () => ({ connected: true, lastHeardMs: 0 }),
+    },
     proposals: new Proposals<ApplyResult>({
       clock,
       limits: { proposalsMax: 1, proposalBytesMax: 1 },
     }),
     clock,
+    heartbeatMs: 100,
     batchBytesMax: 1000,
   })
-  return { state, answers, carrier }
+  return { state, answers, contacts, carrier }
 }
+
+test('forwarded requests count as contact with a follower only in the term of the leader', () => {
+  const { contacts, carrier } = scene()
+  carrier.onForward(PEER, { ...FORWARD, term: 0 })
+  expect(contacts).toEqual([])
+  carrier.onForward(PEER, { ...FORWARD, requests: [] })
+  expect(contacts).toEqual([PEER])
+})
 
 test.each([
   ['overloaded', { hasRoom: false }],

@@ -33,6 +33,7 @@ const transport = new PeerTransport({
 await transport.start({
   onMessage() {},
   onNodeMessage() {},
+  onPeerSending() {},
   onPeerUp() {},
   onPeerReconnected() {},
   onPeerDown() {},

@@ -37,6 +37,19 @@ test('messages arrive once each, in the order sent, with the identity of the con
   expect(a!.drops).toEqual([])
 })
 
+test('the sender of a large message sees its backlog, and the receiver hears of its parts', async () => {
+  const [a, b] = await startCluster(2)
+  const addressed = { from: a!.id, to: b!.id, term: 1 }
+  const entries = entriesOf(1, 1_000_000)
+  a!.transport.send([
+    { type: 'MsgApp', ...addressed, prevIndex: 0, prevTerm: 0, entries, commit: 0 },
+  ])
+  expect(a!.transport.peerStatus(b!.id).backlogBytes).toBeGreaterThan(1_000_000)
+  await eventually('the message', () => b!.handler.messages.length === 1)
+  expect([...b!.handler.senders]).toEqual([a!.id])
+  await expect.poll(() => a!.transport.peerStatus(b!.id).backlogBytes).toBe(0)
+})
+
 test('everything queued for a peer in one turn leaves in one write', async () => {
   const inner = tcpNetwork()
   let writes = 0

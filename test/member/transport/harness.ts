@@ -61,6 +61,8 @@ export class RecordingLog implements TransportLog {
 export type SnapshotTaker = (from: MemberId, chunks: AsyncIterable<Uint8Array>) => Promise<void>
 
 export class RecordingHandler implements TransportHandler {
+  /** The peers from which a part of a large message has arrived. */
+  readonly senders = new Set<MemberId>()
   readonly messages: PeerMessage[] = []
   readonly nodeMessages: { readonly from: MemberId; readonly message: NodeMessage }[] = []
   /** `up 2`, `down 2`: the last hex digits of the peer. */
@@ -75,6 +77,10 @@ export class RecordingHandler implements TransportHandler {
 
   onNodeMessage(from: MemberId, message: NodeMessage): void {
     this.nodeMessages.push({ from, message })
+  }
+
+  onPeerSending(peer: MemberId): void {
+    this.senders.add(peer)
   }
 
   onPeerUp(peer: MemberId): void {

@@ -69,6 +69,7 @@ function open(direction: 'dialled' | 'accepted', limits: Partial<TransportLimits
   const socket = new SlowSocket()
   const closures: LinkClosure[] = []
   const messages: number[] = []
+  const parts = { count: 0 }
   const link = new Link({
     clock: systemClock,
     socket: socket as unknown as Socket,
@@ -80,10 +81,11 @@ function open(direction: 'dialled' | 'accepted', limits: Partial<TransportLimits
       return undefined
     },
     onHeard: () => undefined,
+    onSending: () => parts.count++,
     onClosed: (closure) => closures.push(closure),
   })
   link.start(Buffer.alloc(0))
-  return { socket, link, closures, messages }
+  return { socket, link, closures, messages, parts }
 }
 
 const message = (bytes: number) => frameOf(FRAME_TYPE.raft, Buffer.alloc(bytes))
@@ -136,6 +138,20 @@ describe('silence', () => {
     for (let period = 0; period < 6; period++) link.keepAlive()
     expect(closures).toEqual([{ kind: 'silent' }])
   })
+})
+
+test.each([
+  { bytes: 100_000, partCount: 4, frames: ['pong 4', 'pong 4', 'pong 4', 'pong 4'] },
+  { bytes: 100, partCount: 0, frames: [] },
+])('a frame of $bytes bytes in pieces is reported and ponged $partCount times', async (row) => {
+  const { socket, link, parts } = open('accepted')
+  const frame = rawFrame(FRAME_TYPE.raft, Buffer.alloc(row.bytes))
+  for (let period = 0; period < 6; period++) {
+    if (period < 4) socket.emit('data', frame.subarray(20 * period, 20 * (period + 1)))
+    link.keepAlive()
+    await turn()
+  }
+  expect([parts.count, socket.frames]).toEqual([row.partCount, row.frames])
 })
 
 describe('a queue', () => {

@@ -1,5 +1,5 @@
-// What a slow, hung or full disk of this member means for it. Slow or full costs the leadership if somebody else shows that
-// its disk does better; hung costs the life of the process. Full does not: writes are refused, reads go on, and what waits is stored when
+// What a slow, hung or full disk of this member means for it. Slow or full costs the leadership if a majority of other voters
+// has better disks; hung costs the life of the process. Full does not: writes are refused, reads go on, and what waits is stored when
 // there is space again (docs/testing.md, F27, F33; docs/decisions/storage.md#0014).
 
 import type { MemberId } from '../../raft/types.ts'

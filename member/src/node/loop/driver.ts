@@ -32,6 +32,7 @@ import type { Applier } from './applier.ts'
 import { CatchUp } from '../snapshots/catch-up.ts'
 import { DiskWatch } from './disk-watch.ts'
 import { type LogWriter, Persister } from './persister.ts'
+import { RunningClock } from './running-clock.ts'
 import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
 import { RequestCarrier } from '../requests/request-carrier.ts'
@@ -65,6 +66,7 @@ export interface DriverOptions {
   readonly clusterClock: ClusterClock
   readonly timers: Timers
   readonly log: Logger
+  readonly heartbeatMs: number
   /** Bytes of requests proposed or carried in one go. */
   readonly batchBytesMax: number
   /** As in NodeSettings. */
@@ -93,6 +95,7 @@ export class Driver implements TransportHandler {
   readonly #raft: RawNode
   readonly #persister: Persister
   readonly #disk: DiskWatch
+  readonly #diskClock: Clock
   readonly #requests: RequestCarrier
   readonly #stamper: Stamper
   readonly clusterClock: ClusterClock
@@ -109,9 +112,10 @@ export class Driver implements TransportHandler {
   constructor(options: DriverOptions) {
     this.#options = options
     this.#raft = options.raft
+    this.#diskClock = new RunningClock(options.clock, options.heartbeatMs)
     this.#persister = new Persister({
       wal: options.wal,
-      clock: options.clock,
+      clock: this.#diskClock,
       timers: options.timers,
       onPersisted: (number, messages) => this.#guard(() => this.#onPersisted(number, messages)),
       onSpace: (isFull) => this.#guard(() => this.#onSpace(isFull)),
@@ -124,8 +128,9 @@ export class Driver implements TransportHandler {
     this.#stamper = new Stamper(options)
     this.#requests = new RequestCarrier({
       ...options,
+      clock: this.#diskClock,
       disk: this.#disk,
-      raft: { status: () => raft.status(), propose: (batch) => this.#stamper.propose(batch) },
+      propose: (batch) => this.#stamper.propose(batch),
     })
   }
 
@@ -240,6 +245,14 @@ export class Driver implements TransportHandler {
     })
   }
 
+  onPeerSending(peer: MemberId): void {
+    this.#guard(() => {
+      this.#beforeInput()
+      this.#raft.noteContact(peer)
+      if (peer === this.#leader) this.#requests.keepAlive(peer)
+    })
+  }
+
   onPeerUp(peer: MemberId): void {
     this.onPeerReconnected(peer)
   }
@@ -315,7 +328,7 @@ export class Driver implements TransportHandler {
       // An idle member without peers has no turns, but may owe a snapshot that had to wait.
       this.#saveSnapshotIfDue()
     }
-    this.#checkDisk(nowMs)
+    this.#checkDisk()
     if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnasked) this.#schedule()
   }
 
@@ -359,7 +372,7 @@ export class Driver implements TransportHandler {
       applier.pause()
       this.#install(ready, ready.snapshot)
     } else {
-      this.#disk.enqueued(ready, this.#options.clock.monotonicMs())
+      this.#disk.enqueued(ready, this.#diskClock.monotonicMs())
       // The own flush runs beside the sends to followers.
       this.#persister.enqueue(ready)
     }
@@ -445,12 +458,11 @@ export class Driver implements TransportHandler {
     else this.#options.log.info('there is space on the disk again')
   }
 
-  #checkDisk(nowMs: number): void {
-    const verdict = this.#disk.judge(nowMs)
+  #checkDisk(): void {
+    const verdict = this.#disk.judge(this.#diskClock.monotonicMs())
     if (verdict.kind === 'fine') return
     if (verdict.kind === 'hung') {
-      const { stalledMs } = verdict
-      const details = { stalledMs }
+      const details = { stalledMs: verdict.stalledMs }
       return this.#fail(new RaftbaseError('DISK_FAILED', 'an fsync did not return', { details }))
     }
     const { target, reason } = verdict

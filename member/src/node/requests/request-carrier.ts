@@ -12,15 +12,24 @@ import { ForwardFilter } from './forward-filter.ts'
 import { noSpace, overloaded, refusalOf } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 
+/**
+ * No further requests are forwarded while this many bytes wait for the connection to the leader. Acknowledgements and
+ * responses to heartbeats share that connection, and would otherwise wait behind a whole burst.
+ */
+const FORWARD_BACKLOG_BYTES = 1024 * 1024
+
 interface RequestCarrierOptions {
   readonly id: MemberId
   /** This process, in every message that it sends. */
   readonly origin: string
-  readonly raft: Pick<RawNode, 'status' | 'propose'>
+  readonly raft: Pick<RawNode, 'status' | 'noteContact'>
+  readonly propose: RawNode['propose']
   readonly disk: Pick<DiskWatch, 'mayPropose'>
-  readonly transport: Pick<Transport, 'sendToNode'>
+  readonly transport: Pick<Transport, 'sendToNode' | 'peerStatus'>
   readonly proposals: Proposals<ApplyResult>
+  /** The clock that times the disk. */
   readonly clock: Clock
+  readonly heartbeatMs: number
   /** Bytes of requests proposed or carried in one go. */
   readonly batchBytesMax: number
 }
@@ -28,6 +37,7 @@ interface RequestCarrierOptions {
 export class RequestCarrier {
   readonly #options: RequestCarrierOptions
   readonly #filter = new ForwardFilter()
+  #keptAliveMs = -Infinity
 
   constructor(options: RequestCarrierOptions) {
     this.#options = options
@@ -35,17 +45,32 @@ export class RequestCarrier {
 
   /** What waits goes into the core's log here, or to the leader in messages. */
   propose(leader: MemberId): void {
-    const { proposals, batchBytesMax, id, raft } = this.#options
+    const { proposals, batchBytesMax, id, raft, transport } = this.#options
     while (proposals.hasUnsent) {
       const { term, leader: current } = raft.status()
       // The caller learns of a new term with the next Ready. A request sent to the old leader under
       // that term would wait for its deadline if the old leader stopped without refusing it.
       if (current !== leader) return
+      const backlogBytes = leader === id ? 0 : (transport.peerStatus(leader).backlogBytes ?? 0)
+      if (backlogBytes >= FORWARD_BACKLOG_BYTES) return
       const batch = proposals.takeUnsent(term, batchBytesMax)
       if (batch.length === 0) return
       const took = leader === id ? this.#proposeHere(batch) : this.#carry(leader, term, batch)
       if (!took) return
     }
+  }
+
+  /**
+   * Tells the leader that this member still follows it, while its heartbeats wait behind a large message. It sends a
+   * Forward without requests, which every release accepts.
+   */
+  keepAlive(leader: MemberId): void {
+    const { clock, heartbeatMs, raft } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#keptAliveMs < heartbeatMs) return
+    this.#keptAliveMs = nowMs
+    const { term, leader: current } = raft.status()
+    if (current === leader) this.#carry(leader, term, [])
   }
 
   /** Returns whether the core took the batch or it was refused for good. */
@@ -54,7 +79,7 @@ export class RequestCarrier {
     const mayPropose = this.#options.disk.mayPropose(clock.monotonicMs())
     if (mayPropose === 'no') return this.#refuseHere(batch, noSpace())
     if (mayPropose === 'yes') {
-      const result = this.#options.raft.propose(batch.map((proposal) => proposal.data))
+      const result = this.#options.propose(batch.map((proposal) => proposal.data))
       if (result.accepted) {
         proposals.sent(result.term, batch)
         return true
@@ -90,6 +115,7 @@ export class RequestCarrier {
       const sequences = forward.requests.map((request) => request.sequence)
       return this.#refuse({ from, forward, sequences, reason: 'notLeader' })
     }
+    this.#options.raft.noteContact(from)
     const fresh = forward.requests.filter(
       (request) => this.#filter.check(term, from, forward.origin, request.sequence) === 'new',
     )
@@ -108,7 +134,7 @@ export class RequestCarrier {
   #proposeCarried(requests: Forward['requests']): ForwardRefused['reason'] | undefined {
     const mayPropose = this.#options.disk.mayPropose(this.#options.clock.monotonicMs())
     if (mayPropose !== 'yes') return mayPropose === 'no' ? 'noSpace' : 'transferring'
-    const result = this.#options.raft.propose(requests.map((request) => request.data))
+    const result = this.#options.propose(requests.map((request) => request.data))
     if (result.accepted) return undefined
     const { reason } = result
     return reason === 'overloaded' || reason === 'transferring' ? reason : 'notLeader'

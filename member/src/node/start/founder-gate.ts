@@ -127,6 +127,10 @@ export class FounderGate implements TransportHandler {
     this.#options.core.onNodeMessage(from, message)
   }
 
+  onPeerSending(peer: MemberId): void {
+    if (this.#state === 'open') this.#options.core.onPeerSending(peer)
+  }
+
   onPeerUp(peer: MemberId): void {
     if (this.#state === 'asking') this.#met(peer)
     if (this.#state === 'open') this.#greet([peer])
