@@ -18,6 +18,7 @@ interface Lease {
   sinceMs: number
   /** Until when a renewal may have had its effect: for ever where one has no answer. */
   renewedUntilMs: number
+  unansweredCount: number
   isRevoked: boolean
   endedMs: number | undefined
 }
@@ -85,10 +86,11 @@ export class LeaseTimes implements Checker {
       case 'granting':
         return
       case 'renewing':
+        lease.unansweredCount++
         lease.renewedUntilMs = Infinity
         return
       case 'renewed':
-        lease.renewedUntilMs = view.nowMs
+        if (--lease.unansweredCount === 0) lease.renewedUntilMs = view.nowMs
         lease.sinceMs = Math.max(lease.sinceMs, news.askedMs)
         // What ended while the answer was on its way ended too early all the same.
         if (lease.endedMs !== undefined) this.#mustHaveLasted(news.id, lease, view)
@@ -103,7 +105,7 @@ export class LeaseTimes implements Checker {
     if (!this.#known.has(id)) return
     const ttlMs = ttlSeconds * 1000
     const times = { sinceMs: nowMs, renewedUntilMs: nowMs, endedMs: undefined }
-    this.#leases.set(id, { ttlMs, ...times, isRevoked: false })
+    this.#leases.set(id, { ttlMs, ...times, unansweredCount: 0, isRevoked: false })
   }
 
   #ended(id: string, by: { readonly term: number; readonly origin: string }, view: View): void {

@@ -9,6 +9,8 @@ export class CommittedLog implements Checker {
   readonly name = 'leader completeness'
   /** Term by index; 0 where nobody showed it. */
   readonly #terms: number[] = [0]
+  /** By index, the term in which the entry was committed. It may be later than the entry's own (§5.4.2). */
+  readonly #commitTerms: number[] = [0]
   /** How far each member's log was compared, in its present life. */
   readonly #compared = new Map<SimMember, { readonly life: number; readonly index: number }>()
 
@@ -24,6 +26,8 @@ export class CommittedLog implements Checker {
       throw new CheckFailure(this.name, `${member.name} takes back its commit ${from}`)
     }
     for (let index = from + 1; index <= committed; index++) this.#compare(member, index)
+    const commitTerm = member.member!.driver.raft.termAt(committed) ?? 0
+    while (this.#commitTerms.length <= committed) this.#commitTerms.push(commitTerm)
     this.#compared.set(member, { life: member.lifeCount, index: committed })
   }
 
@@ -36,7 +40,7 @@ export class CommittedLog implements Checker {
     for (let index = firstIndex; index <= this.committed; index++) {
       const term = this.#terms[index]!
       // Late news of an election: what a later term committed is none of its business.
-      if (term === 0 || term > ledTerm) continue
+      if (term === 0 || Math.max(term, this.#commitTerms[index]!) > ledTerm) continue
       const own = index > lastIndex ? undefined : raft.termAt(index)
       if (own === term) continue
       const what = `${member.name} leads term ${ledTerm} without committed entry`
