@@ -11,6 +11,7 @@ import { Compactions } from './compactions.ts'
 import { FrontEnd } from '../../member/src/simulator/front-end.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { OddRequests } from './odd-requests.ts'
+import { Trims } from './trims.ts'
 import { Users } from './users.ts'
 import { Watchers } from './watchers.ts'
 import { Workload } from '../../member/src/simulator/workload.ts'
@@ -25,6 +26,7 @@ export class Clients {
   readonly workload: Workload
   readonly applications: Applications
   readonly watchers: Watchers
+  readonly trims: Trims
   readonly #busy: readonly Client[]
 
   constructor(cluster: SimCluster, chronicle: Chronicle, checker: UsersObeyed) {
@@ -60,7 +62,7 @@ export class Clients {
       prng: stream(2 ** 51),
       frontEnd,
       chronicle,
-      keepsHistory: !compacts,
+      keepsHistory: !compacts && plan.trims !== true,
       members,
     })
     const oddRequests = new OddRequests({
@@ -70,6 +72,7 @@ export class Clients {
       compacts,
       members,
     })
+    this.trims = new Trims(cluster, stream(2 ** 48 + 2 ** 44))
     this.#busy = [
       this.workload,
       ...(compacts ? [compactions] : []),
@@ -77,6 +80,7 @@ export class Clients {
       ...(leases ? [leaseHolders] : []),
       ...(watches ? [this.watchers] : []),
       ...(isOdd ? [oddRequests] : []),
+      ...(plan.trims === true ? [this.trims] : []),
       // Alarms need the feature level of leases.
       ...(isOdd && leases ? [new Alarms(cluster, stream(2 ** 46 + 2 ** 44))] : []),
       ...(plan.hasUsers

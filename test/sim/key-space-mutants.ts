@@ -14,6 +14,16 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
     with: { compaction: true },
   },
   {
+    name: 'trim-lost',
+    what: 'a snapshot brings back the state without its trimmed prefixes',
+    file: 'member/src/mvcc/restore.ts',
+    from: 'this.#state.trimmed = new TrimmedPrefixes(prefixes, this.#long(0))',
+    to: 'void [TrimmedPrefixes, prefixes]',
+    caughtBy: ['state-machine safety', 'trims', 'RaftbaseError'],
+    seedsMax: 20,
+    with: { leases: true, trims: true },
+  },
+  {
     name: 'more-than-there-is',
     what: 'a range whose limit is just reached says that there is more',
     file: 'member/src/mvcc/range.ts',

@@ -1,5 +1,6 @@
 // A deliberately broken build, as mutants.ts lists them.
 
+import type { Strain } from '../../member/src/simulator/plan.ts'
 import type { Patch } from './patches.ts'
 
 export interface Mutant {
@@ -49,6 +50,10 @@ export interface MutantConditions {
   readonly archives?: boolean
   /** Authentication is turned on. */
   readonly hasUsers?: boolean
+  /** The history of state machines is trimmed. This needs `leases`. */
+  readonly trims?: boolean
+  /** The run ends with this strain. */
+  readonly strain?: Strain
   /** Faults follow the state, and snapshots take long under heavy writes. */
   readonly overlaps?: boolean
 }

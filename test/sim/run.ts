@@ -17,6 +17,7 @@ import { Archived } from './checkers/archived.ts'
 import { checkApplications } from './checkers/applications.ts'
 import { Clients } from './clients.ts'
 import { setSafetyPhase } from './small-limits.ts'
+import { demandProgressUnder } from './strains.ts'
 import { FaultInjector, someMajority } from '../../member/src/simulator/faults/faults.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Plan } from '../../member/src/simulator/plan.ts'
@@ -64,6 +65,10 @@ export interface RunCounts {
   /** Requests of users that needed a permission and had it, and puts that had not. */
   readonly allowed: number
   readonly denied: number
+  /** Acknowledged trims of history. */
+  readonly trims: number
+  /** 1 if the run ended with a strain, otherwise 0. */
+  readonly strains: number
   readonly events: number
   readonly archive: Archived['counts'] | undefined
   /** From the moment a majority was healthy until it had acknowledged a write through each of its members. */
@@ -84,6 +89,9 @@ const LEASE_MS_MAX = 10_000
 /** This covers the archiver's longest pause after a failure, and a backlog in small pages. */
 const ARCHIVING_MS_MAX = 120_000
 
+/** By then every fault has ended, also one that began at the end of the safety phase. */
+const FAULT_MS_MAX = 16_000
+
 export async function runPlan(options: RunOptions): Promise<RunResult> {
   const run = new Run(options)
   return run.run()
@@ -102,6 +110,7 @@ class Run {
   readonly #archived: Archived | undefined
   readonly #archivers: Archivers | undefined
   #livenessMs = 0
+  #wasStrained = false
 
   constructor(options: RunOptions) {
     const { archives = drawsArchiver(options.plan), traceLevel = 'off', traceLinesMax } = options
@@ -163,11 +172,13 @@ class Run {
     await this.#advance(2 * plan.electionMs)
     this.#clients.stop()
     await this.#letLeasesEnd()
+    await this.#strain()
     await this.#archiveEverything()
     await this.#converge()
     await this.#tellEverything()
     this.#cluster.finish()
     this.#checkApplications()
+    this.#checkTrims()
     await this.#archivers?.finish()
     if (world.failure !== undefined) throw world.failure
   }
@@ -184,6 +195,27 @@ class Run {
       }
       await this.#advance(READING_MS)
     }
+  }
+
+  async #strain(): Promise<void> {
+    const cluster = this.#cluster
+    const { strain, chaosMs } = this.#plan
+    if (strain === undefined || cluster.isStuck) return
+    await this.#advance(Math.max(0, chaosMs + FAULT_MS_MAX - cluster.nowMs))
+    // This also disarms the faults that still wait for their moment.
+    this.#injector.keepHealthy(cluster.members)
+    await this.#converge()
+    const { workload } = this.#clients
+    this.#wasStrained = await demandProgressUnder(strain, {
+      cluster,
+      workload,
+      prng: cluster.fork(),
+    })
+  }
+
+  #checkTrims(): void {
+    const { current, isStuck } = this.#cluster
+    if (!isStuck) for (const member of current) this.#clients.trims.check(member)
   }
 
   async #archiveEverything(): Promise<void> {
@@ -324,6 +356,8 @@ class Run {
       watched: this.#clients.watchers.eventCount,
       allowed: this.#users.allowedCount,
       denied: this.#users.refusedCount,
+      trims: this.#clients.trims.acknowledgedCount,
+      strains: Number(this.#wasStrained),
       events: world.eventCount,
       archive: this.#archived?.counts,
       livenessMs: this.#livenessMs,

@@ -86,7 +86,7 @@ function calmPlan(options: ScenarioOptions): Plan {
 export class Scenario {
   readonly cluster: SimCluster
   readonly #elections = new ElectionSafety()
-  readonly #workload: Workload
+  readonly workload: Workload
   readonly prng: SeededPrng
 
   constructor(options: ScenarioOptions) {
@@ -108,7 +108,7 @@ export class Scenario {
       ...beside,
     })
     this.prng = new SeededPrng(options.seed)
-    this.#workload = new Workload({
+    this.workload = new Workload({
       world: this.cluster.world,
       prng: this.cluster.fork(),
       profile: plan.workload,
@@ -123,7 +123,7 @@ export class Scenario {
     const scenario = new Scenario(options)
     for (const member of scenario.members) member.start()
     await scenario.agreed()
-    scenario.#workload.start()
+    scenario.workload.start()
     return scenario
   }
 
@@ -196,13 +196,13 @@ export class Scenario {
   /** The outcome, once it is known; time has to pass for that. */
   put(via: SimMember, timeoutMs = 1000, client = 'story'): { outcome: Outcome | undefined } {
     const asked: { outcome: Outcome | undefined } = { outcome: undefined }
-    void this.#keep(asked, this.#workload.put(via, client, timeoutMs))
+    void this.#keep(asked, this.workload.put(via, client, timeoutMs))
     return asked
   }
 
   get(via: SimMember, timeoutMs = 1000): { outcome: Outcome | undefined } {
     const asked: { outcome: Outcome | undefined } = { outcome: undefined }
-    void this.#keep(asked, this.#workload.get(via, 'story', 'probe-story', timeoutMs))
+    void this.#keep(asked, this.workload.get(via, 'story', 'probe-story', timeoutMs))
     return asked
   }
 
@@ -216,7 +216,7 @@ export class Scenario {
   /** Everything heals; all who run agree, and nothing was lost on the way. */
   async end(): Promise<void> {
     this.healAll()
-    this.#workload.stop()
+    this.workload.stop()
     for (const member of this.members) {
       member.process?.resume()
       member.start()

@@ -49,6 +49,7 @@ const LIMITS: readonly (readonly [
   ['node/cluster/compaction-schedule.ts', 'RECORDS_MAX', [2, 5]],
   ['node/loop/applier.ts', 'CATCH_UP_BYTES_MAX', [1000, 20_000]],
   ['node/loop/applier.ts', 'SPARE_TAIL_BYTES', [0, 2000]],
+  ['node/requests/request-carrier.ts', 'FORWARD_BACKLOG_BYTES', [1, 2000]],
 ]
 
 /**

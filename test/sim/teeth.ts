@@ -36,6 +36,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     isOdd = false,
     hasUsers = false,
     overlaps = false,
+    trims = false,
   } = conditions
   // What is compacted cannot be looked back at: other mutants are caught sooner without.
   const plan = planOf(seed, {
@@ -47,6 +48,8 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     isOdd,
     hasUsers,
     overlaps,
+    trims,
+    strain: conditions.strain ?? 'none',
     comparesStates: false,
   })
   const { network, chaosMs, faults } = plan

@@ -12,6 +12,7 @@ import {
   drawFaults,
   drawMembership,
   drawMoments,
+  drawNarrowings,
   drawOperations,
   drawWipes,
   type Fault,
@@ -19,6 +20,10 @@ import {
 } from './faults/fault-plan.ts'
 import type { NetworkProfile } from './environment/network.ts'
 import type { WorkloadProfile } from './workload.ts'
+
+/** Conditions under which a majority can still commit. */
+export const STRAINS = ['burst', 'slowLeader', 'slowSurvivor'] as const
+export type Strain = (typeof STRAINS)[number]
 
 export interface Plan {
   readonly seed: number
@@ -43,6 +48,10 @@ export interface Plan {
   readonly chaosMs: number
   /** Whether history is compacted, by leaders and by somebody who asks for it. */
   readonly compacts: boolean
+  /** Whether a client trims the history of state machines (trims.ts). */
+  readonly trims?: boolean
+  /** The condition that ends the run (strains.ts). Such a run also has narrow links among its faults. */
+  readonly strain?: Strain
   /** Whether the membership changes. */
   readonly reconfigures: boolean
   /** Whether limits, versions, the feature level and, where the membership changes, addresses do. */
@@ -87,7 +96,13 @@ const SERVICES_STREAM = 2 ** 43 + 163_259_575
 /** This stream decides whether members compare their states. It is chosen like those above. */
 const COMPARISONS_STREAM = 2 ** 49 + 689
 
+/** These streams decide on strains and on trims. They are chosen like those above. */
+const STRAINS_STREAM = 2 ** 45 + 2 ** 43 + 11
+const TRIMS_STREAM = 2 ** 45 + 2 ** 44 + 199
+
 interface Forced {
+  readonly strain?: Strain | 'none'
+  readonly trims?: boolean
   readonly reconfigures?: boolean
   readonly compacts?: boolean
   readonly operates?: boolean
@@ -105,7 +120,23 @@ export function planOf(seed: number, forced: Forced = {}): Plan {
   const plan = comparing(drawPlan(seed, forced), forced)
   const prng = new SeededPrng(seed + MOMENTS_STREAM)
   const overlaps = prng.next(3) === 0
-  return served((forced.overlaps ?? overlaps) ? overlapping(plan, prng) : plan, forced)
+  const busy = served((forced.overlaps ?? overlaps) ? overlapping(plan, prng) : plan, forced)
+  return strained(trimming(busy, forced), forced)
+}
+
+/** Only a cluster that begins at the newest feature level can trim. */
+function trimming(plan: Plan, forced: Forced): Plan {
+  const draws = new SeededPrng(plan.seed + TRIMS_STREAM).next(3) === 0
+  return { ...plan, trims: (forced.trims ?? draws) && plan.settings.raisesNewCluster }
+}
+
+function strained(plan: Plan, forced: Forced): Plan {
+  const prng = new SeededPrng(plan.seed + STRAINS_STREAM)
+  const drawn = prng.next(4) === 0 ? pick(prng, STRAINS) : 'none'
+  const strain = forced.strain ?? drawn
+  if (strain === 'none') return plan
+  const faults = [...plan.faults, ...drawNarrowings(prng, plan.chaosMs)]
+  return { ...plan, strain, faults: faults.toSorted((a, b) => a.atMs - b.atMs) }
 }
 
 function comparing(plan: Plan, forced: Forced): Plan {

@@ -33,7 +33,12 @@ export class Programs {
       hasUsers: false,
       leases,
     }
-    const { applicationsRestMs: _, ...plan } = planOf(seed, { ...forced, comparesStates: false })
+    const { applicationsRestMs: _, ...plan } = planOf(seed, {
+      ...forced,
+      comparesStates: false,
+      strain: 'none',
+      trims: false,
+    })
     this.#plan = { ...plan, faults: plan.faults.filter(({ action }) => FAULTS.has(action.type)) }
     this.cluster = new SimCluster({ plan: this.#plan, checkers: allCheckers(), traceLevel: 'off' })
     const { world } = this.cluster

@@ -72,8 +72,9 @@ export class Workload {
   }
 
   /** One write now through `via`; resolves to its outcome. */
-  put(via: SimMember, client: string, timeoutMs: number): Promise<Outcome> {
-    const request: Request = { type: 'put', key: `probe-${client}`, value: this.#nextValue(client) }
+  put(via: SimMember, client: string, timeoutMs: number, bytesMin = 0): Promise<Outcome> {
+    const value = this.#nextValue(client).padEnd(bytesMin, '.')
+    const request: Request = { type: 'put', key: `probe-${client}`, value }
     return new Promise((resolve) => this.#send({ client, via, request, timeoutMs, onEnd: resolve }))
   }
 

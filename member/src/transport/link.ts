@@ -8,6 +8,7 @@ import { FRAME_TYPE, type Frame, FrameParser, frameBytes, frameOf, packFrames } 
 import type { TransportLimits, TransportMetrics } from './options.ts'
 import { RoundTrip } from './round-trip.ts'
 import type { Socket } from './socket.ts'
+import { LARGE_MESSAGE_BYTES } from './transport.ts'
 
 /** Why a link closed without our asking. */
 export type LinkClosure =
@@ -38,9 +39,6 @@ interface LinkOptions {
 
 /** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
 const RESOLVED = Promise.resolve()
-
-/** Only frames of bulk data are this large. Pings and votes, which say nothing about who leads, never are. */
-export const LARGE_FRAME_BYTES = 4096
 
 const GOODBYE: Frame = frameOf(FRAME_TYPE.goodbye, new Uint8Array(0))
 
@@ -231,7 +229,7 @@ export class Link {
     this.#options.metrics.received(this.#heardFrames, chunk.length)
     if (this.#heardFrames > 0) this.#options.onHeard()
     if (fault !== undefined) this.#close({ kind: 'malformed', fault })
-    const isLarge = this.#parser.partialFrameBytes >= LARGE_FRAME_BYTES
+    const isLarge = this.#parser.partialFrameBytes >= LARGE_MESSAGE_BYTES
     if (!isLarge || !this.isOpen || this.#options.direction === 'dialled') return
     this.#isPongOwed = true
     this.#options.onSending()

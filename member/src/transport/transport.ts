@@ -118,6 +118,9 @@ export type NodeMessage =
   | HashReport
   | HashWanted
 
+/** Only bulk data is this large. Pings and votes, which say nothing about who leads, never are. */
+export const LARGE_MESSAGE_BYTES = 4096
+
 /** Called by the transport, never re-entrantly from `send`. Must not throw. */
 export interface TransportHandler {
   /** `message.from` is the authenticated identity of the connection. */

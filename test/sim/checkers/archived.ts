@@ -57,6 +57,8 @@ export class Archived implements Checker {
   }
   readonly #prng: SeededPrng
   readonly #hasRightClocks: boolean
+  /** If commits take seconds while two archivers run, their files can look like a clock's step back. */
+  readonly #hasNarrowLinks: boolean
   readonly #checksums = new Map<number, number>()
   readonly #moments = new Map<number, Moment>()
   /** These include the files that were removed since. */
@@ -68,6 +70,7 @@ export class Archived implements Checker {
 
   constructor({ seed, faults }: Plan) {
     this.#prng = new SeededPrng(seed)
+    this.#hasNarrowLinks = faults.some(({ action }) => action.type === 'narrow')
     this.#hasRightClocks = !faults.some(
       ({ action }) => action.type === 'jumpClock' && action.byMs !== 0,
     )
@@ -159,7 +162,7 @@ export class Archived implements Checker {
         this.#moments.get(one.index - 1)?.revision === one.revision - 1,
     )
     if (writes.length > 0) await this.#checkRevision(pick(this.#prng, writes))
-    if (!this.#hasRightClocks || to.timeMs < from.timeMs) return
+    if (!this.#hasRightClocks || this.#hasNarrowLinks || to.timeMs < from.timeMs) return
     await this.#checkTime(from.timeMs + this.#prng.next(to.timeMs - from.timeMs + 1))
   }
 

@@ -45,6 +45,8 @@ export class SimDisk {
   #underWay = new Set<Operation>()
   /** How many times slower than `speed` at present. */
   slowness = 1
+  /** What each flush takes in addition at present, in milliseconds. */
+  flushDelayMs = 0
   #wasSlow = false
   #hung: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined
   #process: SimProcess | undefined
@@ -180,7 +182,8 @@ export class SimDisk {
     if (this.#hung !== undefined || this.slowness > 1) this.#wasSlow = true
     if (this.#hung !== undefined) await this.#hung.promise
     if (this.slowness > 1) this.#wasSlow = true
-    await process.sleep(this.#durationMs(operation, ms * this.slowness, share))
+    const delayMs = isFlush ? this.flushDelayMs : 0
+    await process.sleep(this.#durationMs(operation, ms * this.slowness + delayMs, share))
     underWay.delete(operation)
   }
 

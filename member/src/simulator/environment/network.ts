@@ -5,7 +5,7 @@
 import type { Prng } from '../../../../lib/prng.ts'
 import type { PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
-import type { NodeMessage } from '../../transport/transport.ts'
+import { LARGE_MESSAGE_BYTES, type NodeMessage } from '../../transport/transport.ts'
 import type { PeerIdentity } from '../../transport/options.ts'
 import type { Fields, Judgement } from '../../transport/handshake.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../../wire/raft-codec.ts'
@@ -13,6 +13,7 @@ import { describeWire, type Parcel } from '../describe.ts'
 import { PairTable } from './pair-table.ts'
 import type { SimProcess } from './process.ts'
 import type { Trace } from '../trace.ts'
+import { Wire } from './wire.ts'
 import type { World } from './world.ts'
 
 /** How the wires behave, beside what is cut. Probabilities are in 1/1024. */
@@ -54,6 +55,8 @@ export interface Endpoint {
   receive(from: MemberId, message: PeerMessage): void
   receiveNode(from: MemberId, message: NodeMessage): void
   receiveSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void>
+  /** A part of a large message arrived. */
+  receivePart(from: MemberId): void
   peerUp(peer: MemberId): void
   peerDown(peer: MemberId): void
   openStream(stream: Stream): void
@@ -100,7 +103,10 @@ export class SimNetwork {
     generation: 0,
     isDialling: false,
   }))
+  readonly #wires = new PairTable<Wire>(() => new Wire(this.#world, () => this.bytesPerMs))
   profile: NetworkProfile
+  /** The bandwidth of each link in each direction. Snapshots have connections of their own, without a limit. */
+  bytesPerMs = Infinity
   /** Between these nothing is lost or doubled, and delays are the shortest. */
   clean: ReadonlySet<MemberId> | undefined
   /** Doubles made before this moment do not arrive any more. */
@@ -216,12 +222,21 @@ export class SimNetwork {
 
   send(parcel: Parcel): void {
     if (parcel.kind === 'raft') this.onSend(decodePeerMessage(parcel.bytes, parcel))
-    const { generation } = this.#connection(parcel.from, parcel.to)
-    const link = this.#link(parcel.from, parcel.to)
-    if (!link.isCut) this.#carry(parcel, generation)
-    else if (this.profile.holds && link.held.length < HELD_MAX)
-      link.held.push({ parcel, generation })
-    else this.#lose(parcel, 'cut')
+    const connection = this.#connection(parcel.from, parcel.to)
+    const { generation } = connection
+    const wire = this.#wires.of(parcel.from, parcel.to)
+    if (wire.isFree) return this.#depart(parcel, generation)
+    wire.transmit({
+      bytes: parcel.bytes.length,
+      isAborted: () => !connection.isUp || connection.generation !== generation,
+      onPart: () => this.#handPart(parcel),
+      onSent: () => this.#depart(parcel, generation),
+    })
+  }
+
+  /** Bytes that wait for the bandwidth of this link. */
+  backlogBytes(from: MemberId, to: MemberId): number {
+    return this.#wires.of(from, to).backlogBytes
   }
 
   delayMs(): number {
@@ -229,6 +244,20 @@ export class SimNetwork {
   }
 
   // Inside
+
+  #depart(parcel: Parcel, generation: number): void {
+    const link = this.#link(parcel.from, parcel.to)
+    if (!link.isCut) this.#carry(parcel, generation)
+    else if (this.profile.holds && link.held.length < HELD_MAX)
+      link.held.push({ parcel, generation })
+    else this.#lose(parcel, 'cut')
+  }
+
+  #handPart({ from, to, bytes }: Parcel): void {
+    const target = this.#endpoints.get(to)
+    if (bytes.length < LARGE_MESSAGE_BYTES || this.isCut(from, to)) return
+    if (target?.process.isPaused === false) this.#world.act(() => target.receivePart(from))
+  }
 
   #carry(parcel: Parcel, generation: number): void {
     const { reorders, doubleLateMs } = this.profile

@@ -140,7 +140,8 @@ export class SimTransport implements Transport, Endpoint {
   peerStatus(peer: MemberId): PeerConnectionStatus {
     const connected = this.#peers.has(peer) && this.#network.isUp(this.id, peer)
     const life = this.#lives.get(peer)
-    return { connected, lastHeardMs: this.#lastHeardMs.get(peer), life }
+    const backlogBytes = this.#network.backlogBytes(this.id, peer)
+    return { connected, lastHeardMs: this.#lastHeardMs.get(peer), life, backlogBytes }
   }
 
   // For the network
@@ -192,6 +193,10 @@ export class SimTransport implements Transport, Endpoint {
 
   receiveNode(from: MemberId, message: NodeMessage): void {
     if (this.#hears(from)) this.#handler?.onNodeMessage(from, message)
+  }
+
+  receivePart(from: MemberId): void {
+    if (this.#isRunning && this.#peers.has(from)) this.#handler?.onPeerSending(from)
   }
 
   receiveSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {

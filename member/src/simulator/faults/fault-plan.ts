@@ -39,6 +39,8 @@ export type FaultAction =
   | { readonly type: 'swizzle'; readonly order: number; readonly ms: number }
   | { readonly type: 'reset'; readonly from: number; readonly to: number }
   | { readonly type: 'storm'; readonly lost: number; readonly delayMs: number; readonly ms: number }
+  /** Every link carries no more than this in each direction. */
+  | { readonly type: 'narrow'; readonly bytesPerMs: number; readonly ms: number }
   | {
       readonly type: 'slowDisk'
       readonly member: number
@@ -154,6 +156,7 @@ type Kind = Exclude<
   | 'finalize'
   | 'move'
   | 'await'
+  | 'narrow'
 >
 
 function kinds(electionMs: number): Record<Kind, Draw> {
@@ -251,6 +254,15 @@ export function drawMembership(prng: Prng, chaosMs: number): readonly Fault[] {
       faults.push({ atMs, action: { type: 'startRemoved', member: number } })
     } else faults.push({ atMs, action: { type: 'membership', change, which: number } })
   }
+}
+
+/** Periods of limited bandwidth, from less than the clients need to a little more. */
+export function drawNarrowings(prng: Prng, chaosMs: number): readonly Fault[] {
+  return Array.from({ length: 1 + prng.next(4) }, () => {
+    const bytesPerMs = [2, 10, 100][prng.next(3)]!
+    const action = { type: 'narrow', bytesPerMs, ms: prng.next(8000) } as const
+    return { atMs: 1000 + prng.next(chaosMs - 1000), action }
+  })
 }
 
 /** Disks that are exchanged for blank ones, where the membership stays. */

@@ -66,6 +66,7 @@ export class FaultInjector {
     for (const one of healthy) for (const other of healthy) network.heal(one.id, other.id)
     // A connection delays, it does not lose for ever: what a storm of losses stands for passes.
     network.profile = this.#calm
+    network.bytesPerMs = Infinity
     network.loseDoubles()
     this.#cluster.fileLagMs = 0
     network.clean = new Set(healthy.map(({ id }) => id))
@@ -80,6 +81,7 @@ export class FaultInjector {
     this.#healthy = new Set()
     network.healAll()
     network.profile = { ...this.#calm, lost: 0, doubled: 0 }
+    network.bytesPerMs = Infinity
     network.clean = undefined
     this.#healthy = undefined
     for (const member of members) this.#cure(member)
@@ -140,6 +142,8 @@ export class FaultInjector {
         return this.#diskLosses.happen(this.#memberAt(action.member), action)
       case 'await':
         return this.#moments.expect(action)
+      case 'narrow':
+        return this.#narrow(action)
       case 'startRemoved': {
         const gone = this.#cluster.members.filter(({ isBuried }) => isBuried)
         return gone[action.member % Math.max(1, gone.length)]?.start()
@@ -307,6 +311,14 @@ export class FaultInjector {
     network.profile = { ...this.#calm, lost, delayMaxMs: this.#calm.delayMaxMs + delayMs }
     this.#after(ms, [], () => {
       if (this.#healthy === undefined) network.profile = this.#calm
+    })
+  }
+
+  #narrow({ bytesPerMs, ms }: ActionOf<'narrow'>): void {
+    const { network } = this.#cluster
+    network.bytesPerMs = bytesPerMs
+    this.#after(ms, [], () => {
+      network.bytesPerMs = Infinity
     })
   }
 
