@@ -372,6 +372,10 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'member/src/transport/link.ts',
     from: 'last.length > writeBytes ? last.subarray(writeBytes) : undefined',
     to: 'last.length > Infinity ? last.subarray(writeBytes) : undefined',
+    // An acceptor of 0.3.0 or earlier repeats no pong.
+    also: [
+      { file: 'member/src/transport/link.ts', from: 'if (this.#isPongOwed) this.#pong()', to: '' },
+    ],
     caughtBy: ['links'],
     seedsMax: 20,
     isTransport: true,
