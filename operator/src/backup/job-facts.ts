@@ -2,6 +2,7 @@
 
 import { type BackupMessage, parseBackupMessage } from '../../../lib/backup-result.ts'
 import { type LingeringPod, lingeringPodOf } from '../api/job-pod.ts'
+import { isHeapFull } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { JobObstacles } from '../kube/obstacles.ts'
 
@@ -109,7 +110,7 @@ function endingOf(pod: KubeObject): Ending | undefined {
   return {
     finishedAt: finishedAt ?? undefined,
     exitCode,
-    isOutOfMemory: reason === 'OOMKilled',
+    isOutOfMemory: reason === 'OOMKilled' || isHeapFull(message),
     message: parseBackupMessage(message),
     text: message.trim(),
   }

@@ -4,6 +4,7 @@
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { TerminationMessage } from '../../../lib/termination-message.ts'
+import { causeIn } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   CERTIFICATES_TOLD_ANNOTATION,
@@ -200,13 +201,9 @@ function trouble(reason: string, message: string | undefined): Trouble {
 
 function exitText(state: RawState | undefined): string | undefined {
   if (state === undefined) return undefined
-  const lines = state.message?.trim().split('\n') ?? []
-  // After an uncaught error, Node.js prints the stack and then its own version.
-  const isUncaught = lines.at(-1)?.startsWith('Node.js v') === true
-  const thrown = isUncaught ? lines.findLast((line) => /^\w*Error\b/.test(line)) : undefined
-  const last = thrown ?? lines.at(-1)
+  const last = causeIn(state.message ?? '')
   const how = state.reason === undefined || state.reason === 'Error' ? '' : ` (${state.reason})`
-  const why = last === undefined || last === '' ? '' : `: ${lastWords(last)}`
+  const why = last === '' ? '' : `: ${lastWords(last)}`
   return `it exited with code ${state.exitCode ?? '?'}${how}${why}`
 }
 

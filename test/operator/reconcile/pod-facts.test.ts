@@ -155,6 +155,23 @@ describe('a pod', () => {
     expect(readPod('demo', leanPod(whole))).toEqual(readPod('demo', whole))
   })
 
+  const FRAMES = [
+    ' 1: 0x931db0  [node]',
+    ' 2: 0x75968e node::OOMErrorHandler(char const*, v8::OOMDetails const&) [node]',
+    '10: 0x19c77d1  [node]',
+  ]
+  const HEAP = 'FATAL ERROR: Reached heap limit Allocation failed - JavaScript heap out of memory'
+  test.each([
+    ['a full heap', [HEAP, FRAMES[0], FRAMES[2]], 'its JavaScript heap was full'],
+    ['a full heap, when the log is cut off', FRAMES, 'its JavaScript heap was full'],
+    ['a failed assertion', ['  #  Assertion failed: (0) == (r)', FRAMES[0]], 'Assertion failed'],
+    ['an abort without a cause', [FRAMES[2]], 'Node.js aborted'],
+  ])('names the cause and no stack frame after %s', (_what, lines, cause) => {
+    const terminated = { reason: 'Error', exitCode: 134, message: lines.join('\n') }
+    const { message } = readPod('demo', pod({ phase: 'Running', ...member({ terminated }) }))!
+    expect(message).toContain(`it exited with code 134: ${cause}`)
+  })
+
   test('is held in memory as far as it is read, and no further', () => {
     const { metadata, status } = pod(
       { phase: 'Running', podIP: '10.0.0.7', hostIP: '192.0.2.1', qosClass: 'Burstable' },
