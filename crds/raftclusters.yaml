@@ -197,6 +197,12 @@ spec:
               message: >-
                 spec.bootstrap is read once, and this cluster has already started: to start from other data, create a
                 new RaftCluster
+            - rule: >-
+                !has(oldSelf.status) || !has(oldSelf.status.clusterId)
+                || (has(self.spec.clusterDomain) == has(oldSelf.spec.clusterDomain)
+                && (!has(self.spec.clusterDomain) || self.spec.clusterDomain == oldSelf.spec.clusterDomain))
+              fieldPath: .spec.clusterDomain
+              message: spec.clusterDomain is part of every peer URL and cannot be changed once the cluster has formed
           properties:
             apiVersion:
               type: string
@@ -209,10 +215,6 @@ spec:
               description: The desired state of the cluster.
               required: [version]
               x-kubernetes-validations:
-                - rule: >-
-                    has(self.clusterDomain) == has(oldSelf.clusterDomain)
-                    && (!has(self.clusterDomain) || self.clusterDomain == oldSelf.clusterDomain)
-                  message: spec.clusterDomain is part of every peer URL and cannot be changed
                 - rule: >-
                     (has(self.tls) && has(self.tls.peer)) == (has(oldSelf.tls) && has(oldSelf.tls.peer))
                   message: spec.tls.peer is part of every peer URL and cannot be added or removed later
@@ -361,7 +363,7 @@ spec:
                   maxLength: 63
                   description: >-
                     The DNS domain of the Kubernetes cluster. Defaults to cluster.local. It is part of every peer URL
-                    and cannot be changed.
+                    and cannot be changed once the cluster has formed.
                   x-kubernetes-validations:
                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       message: >-

@@ -194,6 +194,22 @@ describe.runIf(CAN_RUN)('users of real members', () => {
   )
 
   test(
+    'founders that wait in a wrong DNS domain form once it is corrected',
+    TOGETHER,
+    async (context) => {
+      const tls = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
+      const spec = { replicas: 3, clusterDomain: 'wrong.example', tls }
+      const demo = await Demo.create('domain', spec, context)
+      await demo.shows('every member waits for its peers', ({ members }) => {
+        return members?.filter(({ reason }) => reason === 'NotReady').length === 3
+      })
+      await demo.change({ clusterDomain: null })
+      await demo.shows('three members', isWhole(3))
+      expect(demo.pods.startCount).toBe(6)
+    },
+  )
+
+  test(
     'without client certificates a cluster with auth grows, replaces a member, and rolls out',
     TOGETHER,
     async (context) => {

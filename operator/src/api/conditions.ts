@@ -198,6 +198,7 @@ export const CONDITION_REASONS = {
   Degraded: [
     'AsExpected',
     'QuorumLost',
+    'Unobserved',
     'RedundancyReduced',
     'ClusterIdMismatch',
     'UnknownVoter',

@@ -9,8 +9,15 @@ export interface FlaggedContainer {
 }
 
 /** An application's `args` are its own, and its member's flags are in a variable. */
-export function hasMemberFlag(container: FlaggedContainer | undefined, flag: string): boolean {
+export function memberFlagOf(
+  container: FlaggedContainer | undefined,
+  flag: string,
+): string | undefined {
   const variable = container?.env?.find(({ name }) => name === MEMBER_ARGS_VARIABLE)
-  if (variable !== undefined) return variable.value?.includes(`"${flag}=`) ?? false
-  return container?.args?.some((argument) => argument.startsWith(`${flag}=`)) ?? false
+  const words = variable === undefined ? container?.args : variable.value?.split('"')
+  return words?.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
+}
+
+export function hasMemberFlag(container: FlaggedContainer | undefined, flag: string): boolean {
+  return memberFlagOf(container, flag) !== undefined
 }

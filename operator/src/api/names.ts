@@ -1,5 +1,5 @@
 // What the parts of a cluster are called and where they are reached. All of it follows from the RaftCluster's name,
-// namespace and clusterDomain, which never change; the raft ids follow from its uid. Pure.
+// namespace and clusterDomain, which are fixed once it has formed; the raft ids follow from its uid. Pure.
 
 import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/identity.ts'
 import { fingerprint } from './canonical.ts'
@@ -73,8 +73,11 @@ export function ordinalOf(cluster: string, name: string): number | undefined {
 
 /** The name that resolves to one member's pod, ready or not. `member` may be a placeholder. */
 export function memberHost(cluster: RaftCluster, member: string): string {
-  const { name, namespace } = cluster.metadata
-  return `${member}.${peerServiceName(name)}.${namespace}.svc.${cluster.spec.clusterDomain}`
+  return `${shortMemberHost(cluster, member)}.${cluster.spec.clusterDomain}`
+}
+
+export function shortMemberHost({ metadata }: RaftCluster, member: string): string {
+  return `${member}.${peerServiceName(metadata.name)}.${metadata.namespace}.svc`
 }
 
 export function memberUrl(cluster: RaftCluster, member: string, port: number): string {

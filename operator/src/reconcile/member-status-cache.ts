@@ -18,6 +18,8 @@ interface Remembered {
   readonly podUid: string
   readonly report: MemberReport
   readonly seenAtMs: number
+  /** When the first request was sent that it has not answered since. */
+  silentSinceMs?: number
 }
 
 type MembershipFileReport = NonNullable<MemberReport['membershipFile']>
@@ -67,6 +69,7 @@ export class MemberStatusCache {
     signal: AbortSignal,
   ): Promise<MemberObservation> {
     const { name, uid } = pod
+    const askedAtMs = this.#options.clock.monotonicMs()
     const asking = this.#ask(pod, signal).then((answer) => {
       if (answer.kind === 'answered') {
         const seenAtMs = this.#options.clock.monotonicMs()
@@ -81,8 +84,11 @@ export class MemberStatusCache {
     const { silence } = answer
     const known = remembered.get(name)
     if (known === undefined) return { name, ageSeconds: 0, silence }
-    const ageSeconds = Math.max(1, (this.#options.clock.monotonicMs() - known.seenAtMs) / 1000)
-    return { name, report: known.report, ageSeconds, silence }
+    const nowMs = this.#options.clock.monotonicMs()
+    known.silentSinceMs ??= askedAtMs
+    const ageSeconds = Math.max(1, (nowMs - known.seenAtMs) / 1000)
+    const silentSeconds = (nowMs - known.silentSinceMs) / 1000
+    return { name, report: known.report, ageSeconds, silentSeconds, silence }
   }
 
   async #soon(asking: Promise<Answer>): Promise<Answer> {

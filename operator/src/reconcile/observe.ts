@@ -6,7 +6,7 @@ import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
-import { claimName, memberHost, memberName } from '../api/names.ts'
+import { claimName, memberHost, memberName, shortMemberHost } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { PODS, RAFT_CLUSTERS, VOLUME_CLAIMS } from '../api/resource-types.ts'
 import { readRaftCluster } from '../api/validate.ts'
@@ -25,6 +25,7 @@ import type { RenderOptions } from '../resources/render.ts'
 import type { Archivers } from './archivers.ts'
 import type { AuthKeeper } from './auth-keeper.ts'
 import type { Certificates } from './certificates.ts'
+import { hasOldDomain } from './facts/domain.ts'
 import type { Monitors } from './monitors.ts'
 import { observeData } from './observe-data.ts'
 import { observeAssignedIds } from './observe-ids.ts'
@@ -72,11 +73,11 @@ export async function observe(
     readonly signal: AbortSignal
     readonly rejection: Rejection | undefined
     readonly refusal: Refusal | undefined
-    readonly servedSecondsAgo: number | undefined
+    readonly electingSeconds: number | undefined
   },
 ): Promise<Observed> {
   const careful = needsCare(cluster)
-  const { signal, rejection, refusal, servedSecondsAgo } = pass
+  const { signal, rejection, refusal, electingSeconds } = pass
   // What is made last is read first, volumes before the StatefulSet and that before the membership: a cluster that another
   // operator is making at this moment must not look like one that has lost its beginning.
   const [pods, bound] = await Promise.all([
@@ -112,7 +113,7 @@ export async function observe(
     obstacles,
     ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
-    ...defined({ tls, auth, monitors, archiver, rejection, refusal, servedSecondsAgo }),
+    ...defined({ tls, auth, monitors, archiver, rejection, refusal, electingSeconds }),
   }
 }
 
@@ -149,9 +150,12 @@ async function observeTls(
 ): Promise<TlsObserved | undefined> {
   const isAsked = pods.some(({ isSecure }) => isSecure === true)
   const found = await certificates.look(cluster, { isAsked, signal })
-  for (const { ip, name, isSecure } of pods) {
+  for (const pod of pods) {
+    const { ip, name, isSecure } = pod
     if (ip === undefined || isSecure !== true || found?.credentials === undefined) continue
-    const servername = memberHost(cluster, name)
+    // A member's certificate also has its name without the domain, whichever domain that is.
+    const hostOf = hasOldDomain(cluster, pod) ? shortMemberHost : memberHost
+    const servername = hostOf(cluster, name)
     trust.use(ip, { ...found.credentials, servername, ...defined({ auth: login }) })
   }
   return found?.facts

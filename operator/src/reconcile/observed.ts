@@ -108,6 +108,8 @@ export interface MemberObservation {
   readonly report?: MemberReport
   /** How old that report is; 0 for one of this pass. */
   readonly ageSeconds: number
+  /** The time since the first request that it has not answered after that report. */
+  readonly silentSeconds?: number
   /** Why there is no answer in this pass. */
   readonly silence?: string
 }
@@ -122,6 +124,8 @@ export interface PodFacts {
   readonly ip?: string
   /** Its API has TLS, by what its container was started with. */
   readonly isSecure?: boolean
+  /** The peer URL that its member advertises. */
+  readonly peerUrl?: string
   /** Only an application's pod has it: the `spec.version` that the pod was created for. */
   readonly applicationVersion?: string
   /** How an application's previous container ended. */
@@ -389,6 +393,6 @@ export interface Observed {
   readonly isClassMissing?: true
   readonly rejection?: Rejection
   readonly refusal?: Refusal
-  /** Since a pass of this process last saw the cluster serve. */
-  readonly servedSecondsAgo?: number
+  /** The time since a pass of this process first reported the present election. */
+  readonly electingSeconds?: number
 }

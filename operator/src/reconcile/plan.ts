@@ -66,7 +66,8 @@ const UNSETTLED_SECONDS = 2
 export function plan(observed: Observed): Plan {
   const model = buildModel(recalled(observed))
   const status = deriveStatus(model)
-  const isHealthy = status.phase === 'Healthy' && model.members.every(({ isFresh }) => isFresh)
+  const isHealthy =
+    status.phase === 'Healthy' && !model.isElecting && model.members.every(({ isFresh }) => isFresh)
   const isStarting = conditionOf(status.conditions, 'ArchiveHealthy')?.reason === 'ArchiveStarting'
   const isSettled = (isHealthy && !isStarting) || status.phase === 'Hibernated'
   const { actions, next } = runSteps(model, { isSettled, status })

@@ -19,7 +19,7 @@ import {
   VERSION_ANNOTATION,
   VOTER_LABEL,
 } from '../api/labels.ts'
-import { type FlaggedContainer, hasMemberFlag } from '../api/member-flags.ts'
+import { type FlaggedContainer, hasMemberFlag, memberFlagOf } from '../api/member-flags.ts'
 import { ordinalOf } from '../api/names.ts'
 import { bytesOf } from '../api/quantity.ts'
 import type { Quantity } from '../api/raft-cluster.ts'
@@ -98,6 +98,7 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
       createdAt: pod.metadata.creationTimestamp,
       node: spec.nodeName,
       ip: status.podIP,
+      peerUrl: memberFlagOf(own, '-advertise-peer-url')?.replace('$(POD_NAME)', name),
     }),
     ...(isSecure ? { isSecure } : {}),
     ...applicationFacts(annotations?.[VERSION_ANNOTATION], container),

@@ -4,6 +4,7 @@
 import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/logger.ts'
+import { conditionOf } from '../api/conditions.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
@@ -92,8 +93,8 @@ interface Memory {
   }
   /** What a member said to the change that was asked of it last. */
   refusal?: Refusal
-  /** When it was last seen to serve. */
-  servedAtMs?: number
+  /** When a pass first reported the present election. */
+  electingSinceMs?: number
   /** Who led last, and in which term. */
   leader?: string
 }
@@ -141,14 +142,16 @@ export class ClusterReconciler implements Reconciler {
     const memory = this.#memoryOf(key, found)
     const cluster = newest(found, memory)
     const rejection = rejectionFor(memory, cluster, this.#options.clock.monotonicMs())
-    const servedSecondsAgo = this.#servedSecondsAgo(memory)
-    const pass = { signal, rejection, refusal: memory.refusal, servedSecondsAgo }
+    const electingSeconds = secondsSince(memory.electingSinceMs, this.#options.clock)
+    const pass = { signal, rejection, refusal: memory.refusal, electingSeconds }
     try {
       const applied = this.#applied.of(cluster.metadata.uid)
       const observed = { ...(await observe(cluster, this.#observing, pass)), applied }
       this.#follow(observed)
       const planned = plan(observed)
-      if (planned.status.leader !== undefined) memory.servedAtMs = this.#options.clock.monotonicMs()
+      const quorum = conditionOf(planned.status.conditions, 'QuorumAvailable')?.reason
+      if (quorum === 'Electing') memory.electingSinceMs ??= this.#options.clock.monotonicMs()
+      else if (quorum === 'Available') delete memory.electingSinceMs
       this.#count(key, planned, memory)
       return await this.#carryOut(planned, observed, memory, context)
     } catch (error) {
@@ -373,11 +376,6 @@ export class ClusterReconciler implements Reconciler {
     memory.leader = leader
   }
 
-  #servedSecondsAgo({ servedAtMs }: Memory): number | undefined {
-    if (servedAtMs === undefined) return undefined
-    return (this.#options.clock.monotonicMs() - servedAtMs) / 1000
-  }
-
   #failed(error: unknown, cluster: RaftCluster): ReconcileResult {
     if (isKubeError(error, 'conflict', 'alreadyExists')) {
       return { kind: 'wait', afterMs: CONFLICT_WAIT_MS, reason: 'Conflict' }
@@ -483,6 +481,10 @@ function isRefusal({ code, status }: KubeError): boolean {
 function newest(found: RaftCluster, { written }: Memory): RaftCluster {
   const isBehind = written !== undefined && found.metadata.resourceVersion === written.over
   return isBehind ? written.cluster : found
+}
+
+function secondsSince(atMs: number | undefined, clock: Clock): number | undefined {
+  return atMs === undefined ? undefined : (clock.monotonicMs() - atMs) / 1000
 }
 
 /** A new generation is a new try. */

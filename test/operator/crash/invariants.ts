@@ -5,18 +5,19 @@ import { Messages } from './messages.ts'
 import type { SideEffect } from './sim-api.ts'
 import { isRunning } from './sim-kubernetes.ts'
 import { CLUSTER, KEY, phaseTold, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
-
-/** Longest time a pass may speak of something that is no more: reports count 15 s, and looking takes its time. */
-const FRESH_MS = 20_000
+import { untruthIn } from './status-oracle.ts'
+import { Truth } from './truth.ts'
 
 /** How late the caches of this suite may be. */
 const WATCH_MS = 10_000
 
 export class Invariants {
+  readonly truth: Truth
   readonly #world: Scene
   readonly #messages = new Messages()
-  #servedAtMs = Number.NEGATIVE_INFINITY
   #pausedAtMs: number | undefined
+  #judgedAtMs = 0
+  #wasFormed = false
   #latched: string | undefined
   readonly #foreign = new Map<string, StoredObject>()
   #replicasBefore: number | undefined
@@ -25,6 +26,7 @@ export class Invariants {
 
   constructor(world: Scene) {
     this.#world = world
+    this.truth = new Truth(world)
   }
 
   /** From now on nobody may touch it. */
@@ -36,6 +38,7 @@ export class Invariants {
   /** A new RaftCluster of the same name is another cluster. */
   forget(): void {
     this.#latched = undefined
+    this.#wasFormed = false
   }
 
   /** What was protected may be touched again. */
@@ -44,7 +47,7 @@ export class Invariants {
   }
 
   check(): void {
-    const { members, certificates, status, nowMs, passedAtMs, store } = this.#world
+    const { members, certificates, status, nowMs, store } = this.#world
     certificates.check(nowMs)
     const [mistrust] = certificates.breaches
     this.#holds(mistrust === undefined, `certificates: ${mistrust}`)
@@ -52,7 +55,6 @@ export class Invariants {
     if (fault !== undefined) this.#holds(false, fault)
     this.#isPausedForLong()
     this.#hasSlept ||= replicasOf(this.#world.cluster) === 0
-    if (members.hasQuorum) this.#servedAtMs = nowMs
     this.#holds(members.formedCount <= 1, 'never two clusters for one token (1, 2)')
     const breach = members.raft?.breaches[0]
     this.#holds(breach === undefined, `${breach} (2, 4)`)
@@ -64,9 +66,7 @@ export class Invariants {
       isOpen && (members.levels.get(rollbackVersion) ?? 0) >= (members.raft?.level ?? 0)
     this.#holds(!isOpen || isReal, 'a way back that is open leads somewhere')
     this.#holds(members.clustersOnVolumes().size <= 1, 'volumes of one cluster only (1)')
-    const available = status.conditions?.find(({ type }) => type === 'QuorumAvailable')
-    const isStale = available?.status === 'True' && passedAtMs - this.#servedAtMs > FRESH_MS
-    this.#holds(!isStale, 'QuorumAvailable is never True for long after the last service (9)')
+    this.#checkStatus()
     if (this.#latched !== undefined && this.#world.cluster !== undefined) {
       if (status.clusterId === members.fence.recovered.at(-1))
         this.#latched = status.clusterId ?? this.#latched
@@ -83,6 +83,19 @@ export class Invariants {
         now.metadata.resourceVersion === object.metadata.resourceVersion
       this.#holds(isSame, `the foreign ${path} is left alone`)
     }
+  }
+
+  /** This runs once in each step, and whenever an object has changed. */
+  #checkStatus(): void {
+    const { status, horizonMs, nowMs } = this.#world
+    if (!this.truth.isCurrent) this.truth.sample()
+    else if (nowMs === this.#judgedAtMs) return
+    this.#judgedAtMs = nowMs
+    const formed = status.conditions?.find(({ type }) => type === 'Bootstrapped')?.status
+    this.#holds(!this.#wasFormed || formed !== 'False', 'Bootstrapped never becomes False again')
+    this.#wasFormed ||= formed === 'True'
+    const untruth = untruthIn(status, this.truth, horizonMs)
+    if (untruth !== undefined) this.#holds(false, `the status says ${untruth} (9)`)
   }
 
   /** About a change an operator is going to ask for. */

@@ -3,6 +3,7 @@
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
+import type { SimAuth } from './sim-auth.ts'
 import type { SimCertificates } from './sim-certificates.ts'
 import type { SimKubernetes } from './sim-kubernetes.ts'
 import type { SimMembers } from './sim-members.ts'
@@ -21,12 +22,15 @@ export interface Scene {
   readonly kubernetes: SimKubernetes
   readonly members: SimMembers
   readonly certificates: SimCertificates
+  readonly auth: SimAuth
   readonly cluster: StoredObject | undefined
   readonly status: RaftClusterStatus
   readonly events: readonly { readonly message: string }[]
   readonly nowMs: number
   /** When a pass ended last. */
   readonly passedAtMs: number
+  /** The status may describe any moment since then. */
+  readonly horizonMs: number
   /** When an accident took a pod. */
   readonly lostPodAtMs: number | undefined
   /** Everything that happened, below one sentence. */

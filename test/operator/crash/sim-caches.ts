@@ -12,7 +12,9 @@ export class SimCaches implements CacheSet {
 
   constructor(store: FakeApiStore) {
     this.#store = store
-    this.#stop = store.onChange((change) => this.#caches.get(change.collection)?.take(change))
+    this.#stop = store.onChange((change) =>
+      this.#caches.get(change.collection)?.take(change, store.now().getTime()),
+    )
   }
 
   /** Complete from its first use on, as after a first list. */
@@ -36,6 +38,11 @@ export class SimCaches implements CacheSet {
     return [...this.#caches.values()].every((cache) => cache.isCurrent)
   }
 
+  /** When the oldest change that has not arrived yet was made. */
+  get behindSinceMs(): number {
+    return Math.min(...[...this.#caches.values()].map((cache) => cache.behindSinceMs))
+  }
+
   close(): void {
     this.#stop()
   }
@@ -44,7 +51,7 @@ export class SimCaches implements CacheSet {
 class SimCache implements ObjectCache {
   readonly hasSynced = true
   readonly #objects = new Map<string, KubeObject>()
-  readonly #waiting: Change[] = []
+  readonly #waiting: (Change & { readonly atMs: number })[] = []
   /** In the order of their names; undefined after something has arrived. */
   #sorted: readonly KubeObject[] | undefined
 
@@ -56,8 +63,12 @@ class SimCache implements ObjectCache {
     return this.#waiting.length === 0
   }
 
-  take(change: Change): void {
-    this.#waiting.push(change)
+  get behindSinceMs(): number {
+    return this.#waiting[0]?.atMs ?? Number.POSITIVE_INFINITY
+  }
+
+  take(change: Change, atMs: number): void {
+    this.#waiting.push({ ...change, atMs })
   }
 
   deliver(count: number): void {

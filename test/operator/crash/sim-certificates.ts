@@ -115,6 +115,25 @@ export class SimCertificates {
     return [...this.#mounts.values()].filter(({ uses }) => uses.includes('server')).length
   }
 
+  /** Every pod has loaded what its Secrets hold now. */
+  get areInUse(): boolean {
+    return [...this.#mounts.values()].every(({ uses, files }) =>
+      uses.every((use) => {
+        const secret = this.#secret(`${NAME}-${use}-tls`)
+        return secret !== undefined && files.get(use) === this.#filesIn(secret)
+      }),
+    )
+  }
+
+  /** Whether a Secret holds a certificate that is in the last quarter of its life. */
+  isAging(nowMs: number): boolean {
+    return ['peer', 'server'].some((use) => {
+      const secret = this.#secret(`${NAME}-${use}-tls`)
+      const files = secret && this.#filesIn(secret)
+      return files !== undefined && 4 * (files.toMs - nowMs) < files.toMs - files.fromMs
+    })
+  }
+
   /** What a member says of its certificates. */
   tlsOf(podUid: string): Status['tls'] {
     const mount = this.#mounts.get(podUid)

@@ -134,7 +134,7 @@ export class SimKubernetes {
       if (set.metadata.deletionTimestamp !== undefined) continue
       if (this.ignored.has(set.metadata.name)) continue
       const spec = set['spec'] as unknown as StatefulSetSpec
-      const revision = this.#revisionOf(spec.template)
+      const revision = this.revisionOf(spec.template)
       for (let ordinal = 0; ordinal < spec.replicas; ordinal += 1) {
         this.#ensureMember(set, spec, { ordinal, revision })
       }
@@ -149,7 +149,7 @@ export class SimKubernetes {
     }
   }
 
-  #revisionOf(template: object): string {
+  revisionOf(template: object): string {
     const revision = this.#revisions.get(template) ?? fingerprint(template)
     this.#revisions.set(template, revision)
     return revision
@@ -313,6 +313,21 @@ export function isRunning(pod: StoredObject | KubeObject | undefined): boolean {
 
 function nodeOf(pod: StoredObject): string | undefined {
   return (pod['spec'] as { nodeName?: string } | undefined)?.nodeName
+}
+
+/** No name resolves in this DNS domain. */
+export const WRONG_DOMAIN = 'wrong.example'
+
+/** The DNS domain under which the member of a pod expects its peers to find it. */
+export function domainOf(pod: StoredObject): string | undefined {
+  const { containers } = pod['spec'] as unknown as { containers: readonly { args?: string[] }[] }
+  const flag = containers[0]!.args?.find((one) => one.startsWith('-advertise-peer-url='))
+  return flag?.slice(flag.indexOf('.svc.') + '.svc.'.length, flag.lastIndexOf(':'))
+}
+
+export function hasConfigFile(pod: StoredObject): boolean {
+  const { volumes } = pod['spec'] as unknown as { volumes: readonly { readonly name: string }[] }
+  return volumes.some(({ name }) => name === 'config')
 }
 
 export function tagOf(pod: StoredObject): string {

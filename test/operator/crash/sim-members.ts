@@ -2,12 +2,7 @@
 // majority becomes a cluster, and what a member says of itself. A cluster that forms while another of the same token has
 // committed is the one thing that must never happen; each time one forms, it is counted.
 
-import {
-  type MembershipDocument,
-  type ParsedMembership,
-  parseMembership,
-} from '../../../lib/membership-file.ts'
-import { memberIdOf } from '../../../lib/identity.ts'
+import { type ParsedMembership, parseMembership } from '../../../lib/membership-file.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type {
   ChangeAnswer,
@@ -15,49 +10,23 @@ import type {
   MemberAnswer,
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
-import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
+import type { FakeApiStore } from '../../support/fake-api-store.ts'
 import type { SimCertificates } from './sim-certificates.ts'
 import { LOG_TERM, SimFence } from './sim-fence.ts'
-import { isRunning, type SimKubernetes, tagOf } from './sim-kubernetes.ts'
+import {
+  domainOf,
+  hasConfigFile,
+  isRunning,
+  type SimKubernetes,
+  tagOf,
+  WRONG_DOMAIN,
+} from './sim-kubernetes.ts'
+import { begin, isGated, type Process, type Volume } from './sim-process.ts'
 import { SimPrograms } from './sim-programs.ts'
-import { type Configuration, type Disk, SimRaft } from './sim-raft.ts'
+import { SimRaft } from './sim-raft.ts'
 
 /** A kubelet brings a changed ConfigMap late, unless the pod has changed too. */
 const KUBELET_STEPS = 60
-
-/** What lies on one volume, by the uid of its claim. */
-interface Volume extends Disk {
-  /** The cluster it has committed entries of, by the order in which they formed. */
-  cluster: number | undefined
-  /** A restore has filled it, and no member has started on it before. */
-  isRestored?: boolean
-}
-
-interface Process {
-  readonly podUid: string
-  readonly name: string
-  readonly volume: Volume
-  /** As it is mounted. */
-  membership: string | undefined
-  /** Of its configuration file; undefined when its pod has none. */
-  config: { epoch: number; text: string } | undefined
-  /** What made the kubelet look last. */
-  nudge: string | undefined
-  nextLook: number
-  /** Why it takes no part. */
-  parked:
-    | 'Fresh'
-    | 'AwaitingReplacement'
-    | 'Tombstoned'
-    | 'Corrupt'
-    | 'Valid'
-    | 'ForeignCluster'
-    | undefined
-  /** It hears nobody. */
-  isDeaf: boolean
-  /** As it has applied it. */
-  known: Configuration | undefined
-}
 
 export class SimMembers implements MemberClient {
   readonly #store: FakeApiStore
@@ -105,8 +74,9 @@ export class SimMembers implements MemberClient {
     // A program with the tag `silent` never starts its member.
     const pods = this.#kubernetes.pods().filter((pod) => isRunning(pod) && tagOf(pod) !== 'silent')
     for (const [name, process] of this.#processes) {
-      if (!pods.some(({ metadata }) => metadata.uid === process.podUid))
-        this.#processes.delete(name)
+      if (pods.some(({ metadata }) => metadata.uid === process.podUid)) continue
+      this.#processes.delete(name)
+      if (isGated(process)) Object.assign(process.volume, { id: undefined, clusterId: undefined })
     }
     for (const pod of pods) {
       const { metadata } = pod
@@ -114,7 +84,8 @@ export class SimMembers implements MemberClient {
       const started = this.#processes.get(metadata.name)
       if (started !== undefined) {
         started.volume.knownLevel = this.levels.get(tagOf(pod)) ?? 0
-        started.isDeaf = this.deafTags.has(tagOf(pod))
+        started.domain ??= domainOf(pod)
+        started.isDeaf = this.deafTags.has(tagOf(pod)) || started.domain === WRONG_DOMAIN
       }
       const { annotations } = metadata as { annotations?: Record<string, string> }
       const membershipEpoch = annotations?.['raftbase.io/membership-epoch'] ?? ''
@@ -167,6 +138,21 @@ export class SimMembers implements MemberClient {
       id !== undefined &&
       this.raft?.voters.includes(id) === true
     )
+  }
+
+  answers(name: string): boolean {
+    return this.#processes.has(name) && !this.silent.has(name)
+  }
+
+  /** Its volume holds the intact data of a present member. */
+  hasDataOf(name: string): boolean {
+    const { id = '', isCorrupt } = this.#volumes.get(this.#claimOf(name) ?? '') ?? {}
+    return isCorrupt === false && this.raft?.voters.includes(id) === true
+  }
+
+  hasCurrentConfig(name: string): boolean {
+    const text = this.#processes.get(name)?.config?.text
+    return text === undefined || text === this.#file(name, 'config', 'member.json')
   }
 
   /** Which member the disk under this name has taken part as. */
@@ -311,11 +297,18 @@ export class SimMembers implements MemberClient {
    */
   #decide(process: Process): void {
     const { volume, name } = process
+    if (isGated(process)) return
+    // A member that has started ignores the cluster ID in the file of a first start.
+    const isStarted = process.known !== undefined && process.parked === undefined
     process.parked = undefined
     if (volume.isCorrupt) process.parked = 'Corrupt'
     else if (volume.isTombstoned) process.parked = 'Tombstoned'
     const parsed = this.#parse(process.membership)
-    if (volume.id !== undefined && parsed.ok) {
+    if (
+      volume.id !== undefined &&
+      parsed.ok &&
+      !(isStarted && parsed.document.phase === 'Bootstrapping')
+    ) {
       process.parked ??= this.fence.decide(volume, parsed.document, this.raft)
     }
     if (process.parked !== undefined || volume.id !== undefined) return
@@ -323,7 +316,7 @@ export class SimMembers implements MemberClient {
     const isOut =
       parsed.ok &&
       (parsed.document.phase === 'Recovering' || parsed.document.restored !== volume.isRestored)
-    if (!parsed.ok || own === undefined || isOut) {
+    if (!parsed.ok || !own?.peerUrl.includes(process.domain ?? '') || isOut) {
       process.parked = 'Fresh'
       return
     }
@@ -358,7 +351,7 @@ export class SimMembers implements MemberClient {
   /** A majority of those a first start was told of makes a cluster, unless one of them has been in one. */
   #form(): void {
     const able = [...this.#processes.values()].filter(
-      ({ volume, parked }) => volume.id !== undefined && parked === undefined,
+      ({ volume, parked, isDeaf }) => volume.id !== undefined && parked === undefined && !isDeaf,
     )
     const founders = this.#founders()
     if (founders === undefined || able.length < Math.floor(founders.names.length / 2) + 1) return
@@ -380,11 +373,11 @@ export class SimMembers implements MemberClient {
     return undefined
   }
 
-  #statusOf({ podUid, name, volume, membership, config, parked, known }: Process): Status {
+  #statusOf({ podUid, name, volume, membership, config, parked, known, isDeaf }: Process): Status {
     const tls = this.#certificates.tlsOf(podUid)
     const parsed = this.#parse(membership)
     const { raft } = this
-    const leader = this.fence.isCurrent(volume) ? raft?.leader : undefined
+    const leader = this.fence.isCurrent(volume) && !isDeaf ? raft?.leader : undefined
     const own = parsed.ok ? parsed.document.members.find((one) => one.name === name) : undefined
     const listed: 'Voter' | 'Learner' | 'absent' = own?.state ?? 'absent'
     const base = {
@@ -428,7 +421,7 @@ export class SimMembers implements MemberClient {
       incarnation: volume.incarnation,
       role: isLeader ? 'leader' : role === 'learner' ? 'learner' : 'follower',
       term: raft?.term ?? 0,
-      ...(leader === undefined ? {} : { leader }),
+      ...(leader === undefined ? { notReadyReason: 'noLeader' } : { leader }),
       committed: volume.cluster === undefined ? 0 : (raft?.committed ?? 0),
       applied: volume.holds,
       membershipEpoch: known?.epoch ?? 0,
@@ -461,19 +454,4 @@ export class SimMembers implements MemberClient {
         } as const
       })
   }
-}
-
-function begin(
-  volume: Volume,
-  { token, clusterId }: MembershipDocument,
-  incarnation: number,
-): void {
-  volume.id = memberIdOf(token, volume.name, incarnation)
-  volume.incarnation = incarnation
-  volume.clusterId ??= clusterId
-}
-
-function hasConfigFile(pod: StoredObject): boolean {
-  const { volumes } = pod['spec'] as unknown as { volumes: readonly { readonly name: string }[] }
-  return volumes.some(({ name }) => name === 'config')
 }

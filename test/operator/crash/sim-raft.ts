@@ -51,6 +51,8 @@ export class SimRaft {
   readonly #disks = new Map<string, Disk>()
   leader: string | undefined
   term = 0
+  /** Nobody wins an election while this is set. */
+  isElecting = false
   /** Feature level in force. */
   level = 0
   /** Broken promises, in words. */
@@ -80,7 +82,7 @@ export class SimRaft {
     const able = running.filter((disk) => !disk.isTombstoned && this.#takesPart(disk))
     const { voters } = this
     const voting = able.filter(({ id }) => voters.includes(id!))
-    if (voting.length < Math.floor(voters.length / 2) + 1) {
+    if (this.isElecting || voting.length < Math.floor(voters.length / 2) + 1) {
       this.leader = undefined
       return
     }

@@ -32,9 +32,12 @@ import { SimCaches } from './sim-caches.ts'
 import { CLAIMS, SimData } from './sim-data.ts'
 import { isRunning, SimKubernetes } from './sim-kubernetes.ts'
 import { SimMembers } from './sim-members.ts'
+import { ELECTION_MS } from './truth.ts'
 
 const STEP_MS = 500
 const STEPS_MAX = 1500
+/** The manual promises that a working operator's status is never older. */
+const STALE_MS_MAX = 20_000
 
 /** What goes wrong around one change, counted from 1. */
 export interface Accident {
@@ -53,11 +56,19 @@ export interface WorldOptions {
   readonly accident?: Accident
   /** Share of the steps, in percent, in which a part gets its turn. */
   readonly turnPercent?: number
+  /** The operator reconciles only when a real one would: after its own delay, or on an event. */
+  readonly isPaced?: boolean
 }
 
 interface Operator {
   readonly reconciler: ClusterReconciler
   readonly caches: SimCaches
+  /** Its recent passes, each with the time up to which its caches were complete. */
+  readonly passes: { readonly atMs: number; readonly viewMs: number }[]
+  horizonMs: number
+  dueAtMs: number
+  /** The leader and term at its last pass. The members' status streams report a change. */
+  leadership: string
 }
 
 export class World implements Gate, Scene {
@@ -85,6 +96,7 @@ export class World implements Gate, Scene {
   readonly #options: WorldOptions
   readonly #prng: Prng
   readonly #operators: Operator[] = []
+  #horizonMs = Number.NEGATIVE_INFINITY
 
   constructor(options: WorldOptions) {
     this.#options = options
@@ -165,6 +177,11 @@ export class World implements Gate, Scene {
     return this.cluster?.metadata.uid ?? ''
   }
 
+  /** A stalled operator cannot be blamed for the age of its status, so this follows its passes. */
+  get horizonMs(): number {
+    return Math.max(this.#horizonMs, this.#options.isPaced ? this.nowMs - STALE_MS_MAX : 0)
+  }
+
   note(line: string): void {
     this.trace.push(`${((this.nowMs / 1000) % 10_000).toFixed(1)} ${line}`)
   }
@@ -192,6 +209,7 @@ export class World implements Gate, Scene {
   }
 
   async step(): Promise<void> {
+    this.invariants.truth.sample()
     this.nowMs += STEP_MS
     const turns: (() => void | Promise<void>)[] = [
       ...this.kubernetes.steps,
@@ -202,7 +220,10 @@ export class World implements Gate, Scene {
       },
       () => this.#reconcileAll(),
       () => {
-        for (const { caches } of this.#operators) caches.deliver(() => this.#prng.next(5))
+        for (const operator of this.#operators) {
+          if (!operator.caches.isCurrent) operator.dueAtMs = this.nowMs
+          operator.caches.deliver(() => this.#prng.next(5))
+        }
       },
     ]
     while (turns.length > 0) {
@@ -215,7 +236,11 @@ export class World implements Gate, Scene {
 
   /** The world goes on meanwhile. */
   async travel(): Promise<void> {
-    if (this.#prng.next(4) === 0) this.members.step()
+    if (this.#prng.next(4) === 0) {
+      const before = this.#leadership
+      this.members.step()
+      if (this.#leadership !== before) this.invariants.truth.sample()
+    }
     const isSlow = this.#prng.next(8) === 0
     for (let count = this.#prng.next(isSlow ? 60 : 4); count >= 0; count -= 1) {
       await Promise.resolve()
@@ -288,17 +313,37 @@ export class World implements Gate, Scene {
 
   /** At the same time: what one does between two requests of another is as good as never the same. */
   async #reconcileAll(): Promise<void> {
-    const acting = this.#operators.filter(() => this.#isTurn())
+    const acting = this.#operators.filter((operator) => this.#isTurn() && this.#isDue(operator))
     await Promise.all(acting.map((operator) => this.#reconcile(operator)))
   }
 
+  get #leadership(): string {
+    return `${this.members.raft?.leader} ${this.members.raft?.term}`
+  }
+
+  #isDue({ dueAtMs, leadership }: Operator): boolean {
+    return !this.#options.isPaced || this.nowMs >= dueAtMs || leadership !== this.#leadership
+  }
+
+  /** What a pass has seen must be in the status of any pass that comes five seconds later. */
+  #passed(operator: Operator, viewMs: number): void {
+    const { passes } = operator
+    passes.push({ atMs: this.nowMs, viewMs })
+    while (passes[0]!.atMs <= this.nowMs - ELECTION_MS) operator.horizonMs = passes.shift()!.viewMs
+    this.#horizonMs = Math.min(...this.#operators.map(({ horizonMs }) => horizonMs))
+    this.passedAtMs = this.nowMs
+  }
+
   async #reconcile(operator: Operator): Promise<void> {
+    const viewMs = Math.min(this.nowMs, operator.caches.behindSinceMs)
+    operator.leadership = this.#leadership
     try {
-      await operator.reconciler.reconcile(KEY, {
+      const result = await operator.reconciler.reconcile(KEY, {
         signal: new AbortController().signal,
         reconcileId: '',
       })
-      this.passedAtMs = this.nowMs
+      operator.dueAtMs = this.nowMs + (result.kind === 'wait' ? result.afterMs : 0)
+      this.#passed(operator, viewMs)
     } catch (error) {
       // As the controller does: what cannot be heard is looked at again.
       if (isKubeError(error, 'unavailable')) return
@@ -311,7 +356,9 @@ export class World implements Gate, Scene {
 
   #ask(url: string, trust: MemberTrust): Promise<MemberAnswer> {
     const refusal = this.certificates.refusalOf(url, trust, this.nowMs)
-    return refusal === undefined ? this.members.status(url) : Promise.resolve(refusal)
+    if (refusal === undefined) return this.members.status(url)
+    this.invariants.truth.note('hidden')
+    return Promise.resolve(refusal)
   }
 
   /** For a change of the membership. By its password alone, as without client certificates. */
@@ -388,7 +435,8 @@ export class World implements Gate, Scene {
       render: { memberRepository: 'raftbase/member', newestRenderer: this.newestRenderer },
       counts: new ClusterCounts(new Registry()),
     })
-    this.#operators.push({ reconciler, caches })
+    const timing = { passes: [], horizonMs: this.#horizonMs, dueAtMs: 0, leadership: '' }
+    this.#operators.push({ reconciler, caches, ...timing })
   }
 }
 

@@ -63,7 +63,7 @@ function scene(onRequest: () => void) {
   }
   const look = async (): Promise<Awaited<ReturnType<typeof observe>>> => {
     const cluster = (await observeCluster(KEY, options, signal)) as RaftCluster
-    const pass = { signal, rejection: undefined, refusal: undefined, servedSecondsAgo: undefined }
+    const pass = { signal, rejection: undefined, refusal: undefined, electingSeconds: undefined }
     return observe(cluster, options, pass)
   }
   return { store, look }

@@ -8,7 +8,7 @@ import { isIP } from 'node:net'
 type Callback = (error: Error | null, address?: string | LookupAddress[], family?: number) => void
 
 function lookup(host: string, options: LookupOptions, callback: Callback): void {
-  const ordinal = /^demo-(\d+)\.demo-peer\./.exec(host)?.[1]
+  const ordinal = /^demo-(\d+)\.demo-peer\.[^.]+\.svc\.cluster\.local$/.exec(host)?.[1]
   if (ordinal === undefined && isIP(host) === 0) {
     process.nextTick(callback, Object.assign(new Error(host), { code: 'ENOTFOUND' }))
     return

@@ -86,6 +86,14 @@ export const DAY_TWO_CHANGES: readonly (readonly [string, Json, Json, RegExp | u
 
 /** Of a cluster that has not formed: whether its first start is decided, and the status of the answer. */
 export const FIRST_START_CHANGES: readonly (readonly [string, Json, Json, boolean, number])[] = [
+  ['a corrected cluster domain', { clusterDomain: 'x.org' }, { clusterDomain: 'y.org' }, true, 200],
+  [
+    'a cluster domain that is removed',
+    { clusterDomain: 'x.org' },
+    { clusterDomain: null },
+    true,
+    200,
+  ],
   ['an adoption that is added', {}, ADOPT, false, 200],
   ['another file before the check', RESTORE, restore({ url: `${URL}2` }), false, 200],
   ['another file after it', RESTORE, restore({ url: `${URL}2` }), true, 422],

@@ -103,7 +103,7 @@ export interface Scene {
   readonly annotations?: Readonly<Record<string, string>>
   /** The status that is noted on the StatefulSet; that of the RaftCluster unless given. */
   readonly noted?: RaftClusterStatus
-  readonly servedSecondsAgo?: number
+  readonly electingSeconds?: number
   /** Where messages point; nowhere unless given. */
   readonly docsUrl?: string
   /** By which revision the objects were rendered; the newest unless given. */
@@ -166,7 +166,7 @@ export function observationOf(scene: Scene): Observed {
     ...(scene.monitors === undefined ? {} : { monitors: scene.monitors }),
     ...(scene.refusal === undefined ? {} : { refusal: scene.refusal }),
     ...(scene.rejection === undefined ? {} : { rejection: scene.rejection }),
-    ...(scene.servedSecondsAgo === undefined ? {} : { servedSecondsAgo: scene.servedSecondsAgo }),
+    ...(scene.electingSeconds === undefined ? {} : { electingSeconds: scene.electingSeconds }),
   }
 }
 

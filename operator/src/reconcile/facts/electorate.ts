@@ -27,16 +27,17 @@ export interface Electorate {
 }
 
 /** A voter is its identity: another one under its name has no vote. */
-export function electorateOf(members: readonly MemberView[], roster: Roster): Electorate {
+export function electorateOf(
+  members: readonly MemberView[],
+  { roster, clusterId }: { readonly roster: Roster; readonly clusterId: string },
+): Electorate {
   const voters = new Set(votersOf(roster).map(({ raftId }) => raftId))
   const quorum = quorumOf(voters.size)
   const speaking = members.filter(
     ({ report }) => report?.state === 'running' && isOf(voters, report.memberId),
   )
   const leader = leaderOf(speaking, quorum)
-  const formed = speaking.filter(
-    ({ report, reason }) => report?.clusterId !== undefined && reason !== 'ClusterIdMismatch',
-  )
+  const formed = speaking.filter(({ report }) => report?.clusterId === clusterId)
   return {
     voters: voters.size,
     quorum,

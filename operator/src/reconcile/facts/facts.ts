@@ -16,6 +16,8 @@ import { MEMBERSHIP_FILE } from '../../resources/config-map.ts'
 import type { MembershipPhase } from '../../resources/render.ts'
 import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
 import { tokenOf, toldClusterId, whyNotAdopted, whyNothingToAdopt } from './adoption.ts'
+import { isDomainCorrected } from './domain.ts'
+import { duringElection, isElecting } from './election.ts'
 import { isFenced, withSurvivor } from './fence.ts'
 import { freezeOf, type Freeze } from './freeze.ts'
 import { electorateOf, type Electorate } from './electorate.ts'
@@ -63,6 +65,8 @@ export interface Facts {
   /** Of the roster. */
   readonly members: readonly MemberView[]
   readonly electorate: Electorate
+  /** A majority has been without a leader that serves, for no longer than an election takes. */
+  readonly isElecting: boolean
   readonly freeze: Freeze | undefined
   /** Objects under our names that belong to this RaftCluster, by title. */
   readonly ours: ReadonlyMap<string, KubeObject>
@@ -95,9 +99,9 @@ export function gatherFacts(observed: Observed): Facts {
     (ordinalOf(cluster.metadata.name, cluster.status.operation?.member ?? '') ?? -1) + 1,
     ...observed.pods.map(({ ordinal }) => ordinal + 1).filter((below) => below <= VIEWS_MAX),
   )
-  const views = viewMembers(observed, { roster, count, clusterId })
+  const seen = withElection(observed, { roster, count, clusterId })
+  const { views, electorate } = seen
   const members = views.filter(({ entry }) => entry !== undefined)
-  const electorate = electorateOf(views, roster)
   const renderedBy = storedRenderer(statefulSet, observed)
   const hasFormed = cluster.status.clusterId !== undefined || electorate.hasFormed
   const history = historyOf({
@@ -107,7 +111,9 @@ export function gatherFacts(observed: Observed): Facts {
     recordedPhase: told?.phase,
     hasClaims: hasUsedClaims(observed, token),
   })
-  const hasEverybodyData = members.every(({ report }) => report?.dataDirectory.state === 'Valid')
+  const hasEverybodyData = members.every(
+    ({ report }) => report?.dataDirectory.state === 'Valid' && report.clusterId === clusterId,
+  )
   return {
     observed,
     cluster,
@@ -125,9 +131,8 @@ export function gatherFacts(observed: Observed): Facts {
     foreignClaims: foreignClaimsOf(observed, token, founders),
     roster,
     isRosterCurrent: isCurrent(roster, electorate),
-    views,
+    ...seen,
     members,
-    electorate,
     freeze:
       whyNotAdopted(cluster, { statefulSet, recorded }) ??
       freezeOf(views, { cluster, token, clusterId }),
@@ -138,6 +143,18 @@ export function gatherFacts(observed: Observed): Facts {
     hasFinalizer: finalizers?.includes(CLEANUP_FINALIZER) ?? false,
     isDeleting: deletionTimestamp !== undefined,
   }
+}
+
+function withElection(
+  observed: Observed,
+  known: { readonly roster: Roster; readonly count: number; readonly clusterId: string },
+): Pick<Facts, 'views' | 'electorate' | 'isElecting'> {
+  const found = viewMembers(observed, known)
+  const electorate = electorateOf(found, known)
+  const seen = { views: found, electorate, isElecting: isElecting(observed, electorate) }
+  if (!seen.isElecting || electorate.leader !== undefined) return seen
+  const views = duringElection(found, observed)
+  return { ...seen, views, electorate: electorateOf(views, known) }
 }
 
 /** Who the cluster is, from wherever that is still on record. */
@@ -162,7 +179,7 @@ function identityOf(
     (recovery !== undefined && claims.length > 0)
   const known =
     cluster.status.clusterId ??
-    recorded?.clusterId ??
+    (isDomainCorrected(cluster, recorded) ? expected : recorded?.clusterId) ??
     (mayDiffer ? toldClusterId(cluster, { claims, reports }) : expected)
   return { token, founders, clusterId: known ?? expected, isIdKnown: known !== undefined }
 }

@@ -1,6 +1,7 @@
 // What must never be "repaired" by a machine: members of two clusters under one name, or a voter nobody here has made. The
 // pass only reports it. Pure.
 
+import { hasOldDomain } from './domain.ts'
 import type { MemberView } from './members.ts'
 import { expectedRaftId, incarnationOf, ordinalOf } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
@@ -16,15 +17,16 @@ export function freezeOf(
 ): Freeze | undefined {
   // One that has not heard of a recovery yet parks when it does, and nobody listens to it until then.
   const lostId = known.cluster.status.recovery?.previousClusterId
-  for (const { name, report } of members) {
+  for (const { name, pod, report } of members) {
     if (report?.state !== 'running' || report.clusterId === undefined) continue
-    if (report.clusterId === lostId) continue
-    if (report.clusterId !== known.clusterId) {
-      return {
-        reason: 'ClusterIdMismatch',
-        message: `${name} belongs to cluster ${report.clusterId}, this one is ${known.clusterId}`,
-      }
-    }
+    if (report.clusterId === lostId || report.clusterId === known.clusterId) continue
+    const isOld = hasOldDomain(known.cluster, pod)
+    // This founder has never met its peers, and its pod is about to be replaced.
+    if (isOld && (report.committed ?? 0) === 0) continue
+    const message = isOld
+      ? `the cluster had formed with ${name} as ${pod?.peerUrl} before spec.clusterDomain was changed: change it back`
+      : `${name} belongs to cluster ${report.clusterId}, this one is ${known.clusterId}`
+    return { reason: 'ClusterIdMismatch', message }
   }
   for (const { name, report } of members) {
     if (report?.state !== 'running') continue

@@ -19,8 +19,11 @@ import { troubleOf } from './trouble.ts'
  */
 export const CAUGHT_UP_ENTRIES = 1000
 
-/** A report counts this long while its pod is alive: a single lost answer is not news, and nothing is shown for ever. */
+/** A report counts this long at most, which is a little more than the time between two passes. */
 const REPORT_FRESH_SECONDS = 15
+
+/** A single lost answer is no failure, but a member that ignores requests for this long is down. */
+const SILENCE_SECONDS = 3
 
 /** Of members that are up and get there by themselves. */
 export const COMING_REASONS: ReadonlySet<string | undefined> = new Set(['NotReady', 'Starting'])
@@ -109,7 +112,7 @@ function reportOf(
   if (observation?.report === undefined || observation.ageSeconds >= REPORT_FRESH_SECONDS) {
     return undefined
   }
-  return observation.report
+  return (observation.silentSeconds ?? 0) < SILENCE_SECONDS ? observation.report : undefined
 }
 
 function roleOf(report: MemberReport | undefined, hasStartedBefore: boolean): MemberRole {

@@ -40,7 +40,7 @@ export function withAbsence(model: Model, findings: readonly Finding[]): readonl
     if (type === 'QuorumAvailable' || type === 'MembersHealthy') {
       return status === 'True' && !model.isAsleep ? finding : { type, status: 'False', ...absence }
     }
-    const isMissing = reason === 'QuorumLost' || reason === 'RedundancyReduced'
+    const isMissing = ['QuorumLost', 'Unobserved', 'RedundancyReduced'].includes(reason)
     if (type !== 'Degraded' || !isMissing || absence.reason === 'Recovering') return finding
     return { type, status: 'False', reason: 'AsExpected', message: absence.message }
   })

@@ -24,12 +24,6 @@ import { nearlyFull, outOfSpace } from './space.ts'
 import { tlsReady } from '../tls/tls-ready.ts'
 import { upToDate } from './up-to-date.ts'
 
-/**
- * A majority without a leader is electing one, which takes less than a second: only when it takes longer is something
- * wrong.
- */
-const ELECTION_SECONDS = 5
-
 type Degradation = Pick<FindingOf<'Degraded'>, 'reason' | 'message'>
 
 /** A cluster that has not formed has no health yet. */
@@ -60,11 +54,9 @@ export function findingsOf(model: Model): readonly Finding[] {
 }
 
 function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterHealth {
-  const { electorate, members, observed, work } = model
-  const { voters, quorum, heard, healthy, serves } = electorate
-  // When enough pods run and none answers, it is probably the operator that is cut off.
-  const isUnobserved = heard === 0 && runningCount(model) >= quorum
-  const isElecting = (observed.servedSecondsAgo ?? Number.POSITIVE_INFINITY) < ELECTION_SECONDS
+  const { electorate, members, isElecting, work } = model
+  const { voters, heard, healthy, serves } = electorate
+  const isViewPartial = isUnobserved(model)
   const restarted = members.filter((member) => member.isVoter && isBeingRestarted(model, member))
   const down = healthy + restarted.length < voters && `${healthy} of ${voters} voters are healthy`
   const replaced =
@@ -72,8 +64,8 @@ function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterH
   return healthOf({
     voters,
     reachable: heard,
-    isViewPartial: isUnobserved,
-    hasLeader: serves || isElecting || isUnobserved,
+    isViewPartial,
+    hasLeader: serves || isElecting || isViewPartial,
     symptoms: {
       noSpace: symptom('NoSpace', outOfSpace(model)),
       memberDown: symptom('RedundancyReduced', down),
@@ -92,8 +84,20 @@ function symptom(reason: Degradation['reason'], message: string | false | undefi
   return typeof message === 'string' ? { reason, message } : undefined
 }
 
-function runningCount({ members }: Model): number {
-  return members.filter(({ pod }) => pod?.container === 'running' && !pod.isTerminating).length
+/**
+ * Enough voters run, but too few answer the operator. It may be cut off from a quorum that works,
+ * unless the voters that do answer have lost it.
+ */
+function isUnobserved(model: Model): boolean {
+  const { heard, healthy, quorum } = model.electorate
+  return heard < quorum && heard + silentCount(model) >= quorum && (heard === 0 || healthy > 0)
+}
+
+function silentCount({ members }: Model): number {
+  return members.filter(
+    ({ isVoter, pod, report }) =>
+      isVoter && report === undefined && pod?.container === 'running' && !pod.isTerminating,
+  ).length
 }
 
 function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'QuorumAvailable'> {
@@ -113,8 +117,9 @@ function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'Quorum
     const message = `${heard} of ${voters} voters answer; they have no leader that serves${unwell.length === 0 ? '' : `: ${describeMembers(unwell)}`}`
     return { type, status: 'False', reason: 'NoLeader', message }
   }
-  if (heard === 0) {
-    const message = `no member answers the operator, although ${runningCount(model)} of ${voters} run`
+  if (isUnobserved(model)) {
+    const who = heard === 0 ? 'no member answers' : `only ${heard} of ${voters} voters answer`
+    const message = `${who} the operator, although ${heard + silentCount(model)} of ${voters} run`
     return { type, status: 'Unknown', reason: 'Unobserved', message }
   }
   if (serves && leader !== undefined) {
@@ -198,12 +203,12 @@ const PROGRESS: Readonly<
 
 /** Something that people have to decide keeps the pass from going on. */
 function needsDecision(model: Model): boolean {
-  const { conflicts, freeze, foreignClaims, statefulSet } = model
+  const { conflicts, freeze } = model
   const { reason } = bootstrapped(model)
   return (
     conflicts.length > 0 ||
     freeze !== undefined ||
-    (foreignClaims.length > 0 && statefulSet === undefined) ||
+    reason === 'ForeignCluster' ||
     reason === 'RestoreFailed' ||
     reason === 'NothingToAdopt'
   )
@@ -224,6 +229,10 @@ function degraded(model: Model, health: ClusterHealth): FindingOf<'Degraded'> {
   if (health?.state === 'unavailable') {
     const { message } = quorumAvailable(model, health)
     return { type, status: 'True', reason: 'QuorumLost', message }
+  }
+  if (health !== undefined && isUnobserved(model)) {
+    const { message } = quorumAvailable(model, health)
+    return { type, status: 'True', reason: 'Unobserved', message }
   }
   if (health?.state === 'degraded') return { type, status: 'True', ...health.worst }
   return { type, status: 'False', reason: 'AsExpected', message: 'nothing is wrong' }

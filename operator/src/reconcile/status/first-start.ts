@@ -28,6 +28,12 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
       'them, or give this cluster another name'
     return { type, status: 'False', reason: 'ForeignCluster', message }
   }
+  if (hasStoredOtherDomain(model)) {
+    const message =
+      `${describeMembers(members.filter(({ healthy }) => !healthy))}; if spec.clusterDomain was changed, ` +
+      'these members had already stored the previous one: change it back, or delete the cluster and its volumes'
+    return { type, status: 'False', reason: 'ForeignCluster', message }
+  }
   if (restore.isPending && restore.record !== undefined) {
     const { phase, message } = restore.record
     return {
@@ -57,6 +63,12 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
     reason,
     message: describeMembers(waiting) || 'no majority has confirmed a leader yet',
   }
+}
+
+/** So many founders have stored another cluster ID that the others are no majority. */
+export function hasStoredOtherDomain({ history, members, electorate }: Model): boolean {
+  const others = members.filter(({ reason }) => reason !== 'ForeignCluster')
+  return history === 'bootstrapping' && others.length < electorate.quorum
 }
 
 /** Members start on volumes that were kept, and have not had their time for it yet. */

@@ -4,7 +4,7 @@ import type { FindingOf } from '../../api/conditions.ts'
 import { describeMembers } from '../facts/members.ts'
 import { rankSurvivors } from '../operations/recover.ts'
 import type { Model } from '../steps/model.ts'
-import { isAdopting } from './first-start.ts'
+import { hasStoredOtherDomain, isAdopting } from './first-start.ts'
 import { isVolumeLost } from './storage.ts'
 
 /** Members that will not take part again without somebody's decision. */
@@ -31,7 +31,7 @@ export function recoveryRequired(model: Model): FindingOf<'RecoveryRequired'> {
       member.isVoter &&
       (isVolumeLost(member) || (member.report !== undefined && LOST_REASONS.has(member.reason))),
   )
-  if (electorate.voters - lost.length < electorate.quorum) {
+  if (electorate.voters - lost.length < electorate.quorum && !hasStoredOtherDomain(model)) {
     const message =
       `${describeMembers(lost)}: too few members are left for a quorum. ` + describeSurvivors(model)
     return { type, status: 'True', reason: 'MajorityLost', message }

@@ -148,16 +148,17 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
   const type = 'Ready'
   const status = 'False'
   const { replicas } = model.cluster.spec
-  if (model.isRosterCurrent && scaleNeeded(model, replicas) !== undefined) {
-    const { voters } = model.electorate
-    const message = `${voters} members vote, and spec.replicas is ${replicas}`
-    const isIdle = model.work.operation === undefined
-    if (isIdle) return { type, status, reason: 'Scaling', message }
+  const { operation } = model.work
+  if (operation === undefined && (replicas === 0 || scaleNeeded(model, replicas) !== undefined)) {
+    const message = `${model.electorate.voters} members vote, and spec.replicas is ${replicas}`
+    return { type, status, reason: 'Scaling', message }
   }
-  const underWay = UNDER_WAY[model.work.operation?.type ?? '']
+  const underWay = UNDER_WAY[operation?.type ?? '']
   if (underWay !== undefined) return blocked(underWay, find('Progressing'))
   const update = find('UpToDate')
   if (update.status === 'False') return blocked('RolloutPending', update)
+  // A rollout goes on after its last pod while a program has not proved itself.
+  if (operation !== undefined) return blocked('Updating', find('Progressing'))
   const storage = find('StorageReady')
   if (RESIZE_REASONS.has(storage.reason)) return blocked('Resizing', storage)
   const waiting = model.members.filter(({ healthy }) => !healthy)
@@ -170,8 +171,8 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
     return { type, status, reason: 'MemberNotReady', message }
   }
   if (isOpenAgainstSpec(model)) return blocked('AuthPending', find('AuthReady'))
-  const leader = model.electorate.leader?.member.name ?? 'none'
-  const message = `every member serves, ${leader} leads`
+  const leader = model.electorate.leader?.member.name
+  const message = `every member serves, ${leader === undefined ? 'and they are electing a leader' : `${leader} leads`}`
   return { type, status: 'True', reason: 'Healthy', message }
 }
 
@@ -211,7 +212,7 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
   const absence = absenceOf(model)?.reason
   if (absence === 'Recovering') return absence
   if (absence !== undefined) return model.work.operation === undefined ? 'Hibernated' : 'Scaling'
-  if (hasFormed && is('QuorumAvailable', 'False')) return 'NoQuorum'
+  if (hasFormed && !is('QuorumAvailable', 'True')) return 'NoQuorum'
   const underWay = OPERATION_PHASES[model.work.operation?.type ?? '']
   if (underWay === 'Healing' && !cluster.spec.paused) return underWay
   if (hasFormed && is('Degraded', 'True')) return 'Degraded'
@@ -220,8 +221,25 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
   if (cluster.spec.paused) return 'Paused'
   if (!hasFormed && model.restore.record !== undefined) return 'Restoring'
   if (!hasFormed) return history === 'none' ? 'Pending' : 'Bootstrapping'
-  if (underWay !== undefined) return underWay
-  return is('Ready', 'True') ? 'Healthy' : 'Updating'
+  return underWay ?? idlePhaseOf(reasonOf('Ready'), cluster.status.phase)
+}
+
+/** By the reason of `Ready`, when no operation is running. Any other reason means Degraded. */
+const IDLE_PHASES: Readonly<Record<string, Phase>> = {
+  Healthy: 'Healthy',
+  Scaling: 'Scaling',
+  RolloutPending: 'Updating',
+  Resizing: 'Updating',
+  AuthPending: 'Updating',
+}
+
+/** These start pods, and last until the programs in them have started too. */
+const STARTING_PHASES: readonly Phase[] = ['Bootstrapping', 'Restoring', 'Scaling', 'Healing']
+
+function idlePhaseOf(reason = '', before: Phase | undefined): Phase {
+  const starting = STARTING_PHASES.find((phase) => phase === before)
+  if (reason === 'ApplicationStarting' && starting !== undefined) return starting
+  return IDLE_PHASES[reason] ?? 'Degraded'
 }
 
 function leaderOf({ electorate, cluster, observed }: Model): LeaderStatus | undefined {

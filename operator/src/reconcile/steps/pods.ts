@@ -1,5 +1,5 @@
 // What the operator does to pods: it labels them by role, and replaces those that never ran and never will under their old
-// template, because no controller does (a StatefulSet waits for such a pod for ever). Nothing that runs is touched. Pure.
+// template, because no controller does (a StatefulSet waits for such a pod for ever). Nothing that serves is touched. Pure.
 
 import {
   CERTIFICATES_TOLD_ANNOTATION,
@@ -12,6 +12,7 @@ import { FIRST_EPOCHS } from '../../resources/config-map.ts'
 import { act, type Action, isHeld, NOTHING, POD_MARKS, type StepResult, stop } from '../actions.ts'
 import type { PodFacts } from '../observed.ts'
 import { recordedConfiguration } from '../operations/configuration.ts'
+import { hasOldDomain } from '../facts/domain.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Model } from './model.ts'
 import { updateRevision } from '../operations/revision.ts'
@@ -20,10 +21,27 @@ import { showsNewest, trustsNewest } from '../tls/tls-views.ts'
 export function planStuckPods(model: Model): StepResult {
   const revision = updateRevision(model)
   if (revision === undefined) return NOTHING
+  const misnamed = misnamedPods(model, revision)
+  if (misnamed.length > 0) return stop(2, 'ReplacingPod', misnamed)
   const stuck = model.observed.pods.find((pod) => isStuck(model, pod, revision))
   if (stuck === undefined) return NOTHING
   const reason = `it never ran (${stuck.reason ?? stuck.container}) and its template has changed`
   return stop(2, 'ReplacingPod', [{ type: 'replacePod', name: stuck.name, uid: stuck.uid, reason }])
+}
+
+/**
+ * No rollout begins before the cluster has formed, and these pods keep it from forming. A silent
+ * member stays, because it may be serving a cluster that the operator has not seen form.
+ */
+function misnamedPods({ cluster, hasFormed, views }: Model, revision: string): readonly Action[] {
+  if (hasFormed) return []
+  const reason = 'spec.clusterDomain has been corrected'
+  return views.flatMap(({ pod, isFresh, report }) => {
+    if (pod === undefined || pod.isTerminating || pod.revision === revision) return []
+    const isIdle = pod.container !== 'running' || (isFresh && (report?.committed ?? 0) === 0)
+    if (!isIdle || !hasOldDomain(cluster, pod)) return []
+    return [{ type: 'replacePod', name: pod.name, uid: pod.uid, reason } as const]
+  })
 }
 
 function isStuck({ hasFormed, views }: Model, pod: PodFacts, revision: string): boolean {

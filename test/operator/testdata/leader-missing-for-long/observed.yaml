@@ -1,5 +1,5 @@
 story: a majority that finds no leader for seconds has lost its quorum
 leader: none
-servedSecondsAgo: 6
+electingSeconds: 6
 pod:
   0: absent

@@ -1,5 +1,5 @@
 story: between two leaders there is none, and the old one is not shown as one
 leader: none
-servedSecondsAgo: 1
+electingSeconds: 1
 pod:
   0: absent

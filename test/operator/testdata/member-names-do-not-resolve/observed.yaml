@@ -1,6 +1,6 @@
 story: members whose names cannot be resolved say so, and not only that they find no leader
 leader: none
-servedSecondsAgo: 60
+electingSeconds: 60
 member:
   0:
     peers:

@@ -1,0 +1,24 @@
+// A correction of `spec.clusterDomain` before the cluster has formed. Founders that cannot reach
+// each other store nothing, so they can start again with other peer URLs. The cluster ID follows
+// those URLs, which keeps a member that did store the old ones out of the new cluster. Pure.
+
+import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import { memberUrl, PORTS } from '../../api/names.ts'
+import type { RaftCluster } from '../../api/raft-cluster.ts'
+import type { PodFacts } from '../observed.ts'
+
+/** Whether the founders of an empty cluster were last told other peer URLs than the spec gives. */
+export function isDomainCorrected(
+  cluster: RaftCluster,
+  recorded: MembershipDocument | undefined,
+): boolean {
+  if (recorded?.phase !== 'Bootstrapping' || recorded.formed === true) return false
+  if (cluster.spec.bootstrap !== undefined) return false
+  return recorded.members.some(
+    ({ name, peerUrl }) => peerUrl !== memberUrl(cluster, name, PORTS.peer),
+  )
+}
+
+export function hasOldDomain(cluster: RaftCluster, pod: PodFacts | undefined): boolean {
+  return pod?.peerUrl !== undefined && pod.peerUrl !== memberUrl(cluster, pod.name, PORTS.peer)
+}

@@ -1,0 +1,214 @@
+// The manual's definition of each phase and condition (docs/operator.md), as an assertion against
+// the true state of the simulated cluster. The status may describe the recent past, so a definition
+// asks whether a fact has held at some moment since the horizon, which World computes.
+
+import { readFileSync } from 'node:fs'
+import type { Condition, ConditionType } from '../../../operator/src/api/conditions.ts'
+import type { Phase, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { Fact, Truth } from './truth.ts'
+
+/** The operator reads Secrets this often. */
+const SECRETS_MS = 30_000
+
+interface Evidence {
+  /** These say that the fact has been true, or false, since the horizon. Both can hold. */
+  readonly is: (fact: Fact, slackMs?: number) => boolean
+  readonly not: (fact: Fact, slackMs?: number) => boolean
+  readonly status: RaftClusterStatus
+  readonly says: (type: ConditionType, status: Condition['status']) => boolean
+  readonly runs: (...operations: readonly string[]) => boolean
+}
+
+type Definition = (evidence: Evidence, reason: string) => boolean
+
+/** An election of less than five seconds interrupts nothing. */
+const available: Definition = ({ is, not }) => is('formed') && not('outage')
+const unavailable: Definition = ({ is }) => is('outage') || is('promoted')
+/** The operator cannot see the members, or looks for them in another domain. */
+const unseen: Definition = ({ is, not }) => is('hidden') || not('domainAsAsked')
+const unformed: Definition = (e, reason) => e.not('serves') || unseen(e, reason)
+const allServe: Definition = ({ is, not }) =>
+  not('outage') && is('allRun') && is('programsReady') && is('hasSpace')
+const someoneFails: Definition = (e, reason) =>
+  unavailable(e, reason) ||
+  unseen(e, reason) ||
+  e.not('allRun') ||
+  e.not('programsReady') ||
+  e.not('hasSpace')
+const upToDate: Definition = ({ is }) =>
+  is('templateCurrent') && is('podsAsAsked') && is('configured')
+const outdated: Definition = ({ is, not }) =>
+  not('templateCurrent') ||
+  not('podsAsAsked') ||
+  not('configured') ||
+  not('domainAsAsked') ||
+  is('edited') ||
+  is('orphaned')
+
+const ready: Definition = (e, reason) =>
+  allServe(e, reason) &&
+  (upToDate(e, reason) || e.says('UpToDate', 'Unknown')) &&
+  e.is('containersReady') &&
+  e.is('sized') &&
+  e.is('volumesAsAsked') &&
+  e.is('authAsAsked', SECRETS_MS) &&
+  e.status.operation === undefined
+
+const updating: Definition = (e, reason) =>
+  e.runs('Rollout', 'ResizeStorage') ||
+  outdated(e, reason) ||
+  e.says('UpToDate', 'False') ||
+  e.not('volumesAsAsked') ||
+  e.not('authAsAsked', SECRETS_MS)
+
+const needsAttention: Definition = (e, reason) =>
+  someoneFails(e, reason) ||
+  e.not('containersReady') ||
+  e.is('nearlyFull') ||
+  e.is('certificatesAging') ||
+  e.runs('Replace')
+
+const STARTING_PHASES: readonly Phase[] = ['Bootstrapping', 'Restoring', 'Scaling', 'Healing']
+
+const PHASES: Readonly<Record<Phase, Definition>> = {
+  Pending: ({ not }) => not('hasStatefulSet'),
+  Bootstrapping: unformed,
+  Restoring: (e, reason) => e.status.restore !== undefined && unformed(e, reason),
+  Healthy: ready,
+  Scaling: (e, reason) =>
+    e.runs('Hibernate', 'Wake') ||
+    (available(e, reason) && (e.not('sized') || e.runs('ScaleUp', 'ScaleDown'))),
+  Updating: (e, reason) => available(e, reason) && updating(e, reason),
+  Healing: (e, reason) => available(e, reason) && e.runs('Replace'),
+  Degraded: (e, reason) =>
+    available(e, reason) && (needsAttention(e, reason) || e.status.problem === 'Rejected'),
+  NoQuorum: (e, reason) => unavailable(e, reason) || unseen(e, reason),
+  Recovering: ({ runs }) => runs('Recover'),
+  Hibernated: ({ is, not }) => is('asleep') && not('hasPods'),
+  Paused: ({ is }) => is('paused'),
+  Deleting: ({ is }) => is('deleting'),
+  Failed: ({ says, status }) => says('Progressing', 'False') && status.problem !== undefined,
+}
+
+/** The simulation cannot tell that the condition is wrong. */
+const undecided: Definition = () => true
+
+type Definitions = Readonly<Record<'True' | 'False', Definition>>
+
+const CONDITIONS: Readonly<Record<ConditionType, Definitions>> = {
+  Ready: {
+    True: ready,
+    False: (e, reason) =>
+      someoneFails(e, reason) ||
+      updating(e, reason) ||
+      e.not('containersReady') ||
+      e.not('sized') ||
+      e.is('deleting') ||
+      e.status.operation !== undefined ||
+      ['Rejected', 'Frozen', 'NameConflict'].includes(reason),
+  },
+  QuorumAvailable: {
+    True: available,
+    False: (e, reason) =>
+      unavailable(e, reason) ||
+      (reason === 'NotBootstrapped' && unformed(e, reason)) ||
+      e.runs('Hibernate', 'Recover'),
+  },
+  MembersHealthy: {
+    True: allServe,
+    False: (e, reason) => someoneFails(e, reason) || e.runs('Hibernate', 'Recover'),
+  },
+  Bootstrapped: { True: ({ is }) => is('formed'), False: unformed },
+  UpToDate: {
+    True: upToDate,
+    False: (e, reason) =>
+      outdated(e, reason) ||
+      e.status.problem === 'Rejected' ||
+      e.is('deleting') ||
+      (reason === 'ConfigurationPending' && e.not('allPodsAnswer')) ||
+      ['RestampPending', 'ModeDeferred', 'RolledBack'].includes(reason),
+  },
+  Progressing: {
+    True: ({ status, not }, reason) =>
+      reason === 'Deleting' ||
+      (not('paused') && (status.operation !== undefined || reason === 'Bootstrapping')),
+    False: ({ status, is }, reason) =>
+      reason === 'Paused' ? is('paused') : reason !== 'Settled' || status.operation === undefined,
+  },
+  StorageReady: {
+    True: ({ is }) => is('volumesAsAsked'),
+    False: ({ is, not, runs }) =>
+      not('volumesAsAsked') || not('sized') || is('edited') || runs('ResizeStorage', 'Replace'),
+  },
+  TLSReady: {
+    True: ({ is, not }) =>
+      (is('certificatesInUse', SECRETS_MS) || is('hidden')) && not('certificatesAging', SECRETS_MS),
+    False: ({ is, not }, reason) =>
+      (reason !== 'NotInForce' ||
+        not('certificatesInUse', SECRETS_MS) ||
+        not('podsAsAsked') ||
+        is('edited')) &&
+      (reason !== 'Expiring' || is('certificatesAging', SECRETS_MS)),
+  },
+  AuthReady: {
+    True: ({ is }) => is('authOn', SECRETS_MS) && is('passwordMatches', SECRETS_MS),
+    False: ({ not }, reason) =>
+      reason !== 'PasswordChangedByHand' || not('passwordMatches', SECRETS_MS),
+  },
+  MonitoringReady: { True: ({ is }) => is('monitored'), False: ({ not }) => not('monitored') },
+  BackupHealthy: { True: ({ is }) => is('backedUp'), False: undecided },
+  // The simulated archiver never runs.
+  ArchiveHealthy: { True: () => false, False: undecided },
+  Degraded: {
+    True: (e, reason) =>
+      reason === 'RedundancyReduced'
+        ? available(e, reason) && needsAttention(e, reason)
+        : needsAttention(e, reason) || e.says('Progressing', 'False'),
+    False: ({ is, says, runs }) =>
+      (is('hasSpace') && (is('allRun') || (runs('Rollout') && is('hasMajority')))) ||
+      says('Bootstrapped', 'False') ||
+      is('asleep') ||
+      is('deleting') ||
+      runs('Wake'),
+  },
+  RecoveryRequired: {
+    True: ({ is, not }, reason) =>
+      reason === 'MajorityLost' ? not('majorityHasData') : is('outage') || is('hidden'),
+    // A volume shows what it holds only while its pod runs.
+    False: ({ is, not, runs }) =>
+      is('majorityHasData') || not('formed') || not('allPodsAnswer') || runs('Recover'),
+  },
+  Conflict: { True: ({ is }) => is('nameTaken'), False: ({ not }) => not('nameTaken') },
+}
+
+/** Returns the first part of the status that has not been true at any moment since `horizonMs`. */
+export function untruthIn(
+  status: RaftClusterStatus,
+  truth: Truth,
+  horizonMs: number,
+): string | undefined {
+  const { phase, conditions = [], operation, observedGeneration: generation = 0 } = status
+  const since = (slackMs: number) => ({ atMs: horizonMs - slackMs, generation })
+  const evidence: Evidence = {
+    is: (fact, slackMs = 0) => truth.was(fact, true, since(slackMs)),
+    not: (fact, slackMs = 0) => truth.was(fact, false, since(slackMs)),
+    status,
+    says: (type, said) => conditions.some((one) => one.type === type && one.status === said),
+    runs: (...types) => types.includes(operation?.type ?? ''),
+  }
+  const untrue = (what: string, name: string) =>
+    `${what}, which means "${meaningOf(name)}" The truth is ${truth.toString()}`
+  const isStarting = STARTING_PHASES.includes(phase!) && evidence.not('programsReady')
+  if (phase !== undefined && !isStarting && !PHASES[phase](evidence, ''))
+    return untrue(`phase ${phase}`, phase)
+  for (const { type, status: said, reason } of conditions) {
+    if (said === 'Unknown' || CONDITIONS[type as ConditionType][said](evidence, reason)) continue
+    return untrue(`${type} is ${said} (${reason})`, `\`${type}\``)
+  }
+  return undefined
+}
+
+function meaningOf(name: string): string | undefined {
+  const manual = readFileSync(new URL('../../../docs/operator.md', import.meta.url), 'utf8')
+  return new RegExp(`^\\| ${name} \\| (.*) \\|$`, 'm').exec(manual)?.[1]
+}

@@ -1,0 +1,235 @@
+// The true state of the simulated cluster, as named facts with a history. It is read from the
+// simulation and the stored objects, and uses none of the operator's code.
+
+import type { StoredObject } from '../../support/fake-api-store.ts'
+import { KEY, type Scene, STATEFUL_SET } from './scene.ts'
+import { BACKUPS, targetOf } from './sim-data.ts'
+import { domainOf, isRunning, tagOf } from './sim-kubernetes.ts'
+
+/** The manual calls a shorter time without a leader an election. */
+export const ELECTION_MS = 5000
+
+interface Spec {
+  readonly replicas: number
+  readonly version: string
+  readonly paused?: boolean
+  readonly application?: { readonly image: string }
+  readonly storage: { readonly size: string; readonly storageClassName?: string }
+  readonly clusterDomain?: string
+  readonly tls?: { readonly client?: object }
+  readonly auth?: { readonly enabled: boolean }
+}
+
+interface Claim {
+  readonly spec: { readonly storageClassName?: string }
+  readonly status?: { readonly phase?: string; readonly capacity?: { readonly storage: string } }
+}
+
+interface PodStatus {
+  readonly containerStatuses?: readonly { readonly ready?: boolean; readonly state?: object }[]
+}
+
+type Facts = ReturnType<typeof specFacts> &
+  ReturnType<typeof memberFacts> &
+  ReturnType<typeof objectFacts> & {
+    /** Too few voters run, or they have had no leader for longer than an election takes. */
+    readonly outage: boolean
+    /** A member that works does not answer the operator. */
+    readonly hidden: boolean
+    /** The user has just edited the RaftCluster. */
+    readonly edited: boolean
+    /** A member has just got its vote. It may not know yet, and caches may not show its pod. */
+    readonly promoted: boolean
+  }
+
+export type Fact = keyof Facts
+
+interface Moment {
+  readonly atMs: number
+  readonly generation: number
+}
+
+export class Truth {
+  readonly #scene: Scene
+  #now: Facts | undefined
+  /** For each fact, the last moment at which it had the opposite of its present value. */
+  readonly #changed = new Map<Fact, Moment>()
+  #ofSpec: object = {}
+  #ofObjects: ReturnType<typeof objectFacts> | undefined
+  #before = { revision: -1, uid: '', generation: 0, edit: '', voters: '' }
+  #leaderlessSinceMs: number | undefined
+
+  constructor(scene: Scene) {
+    this.#scene = scene
+  }
+
+  /** The fact holds at this moment, even if no sample shows it. */
+  note(fact: Fact): void {
+    this.#changed.set(fact, { atMs: this.#scene.nowMs, generation: this.#before.generation })
+  }
+
+  /** No stored object has changed since the last sample. */
+  get isCurrent(): boolean {
+    return this.#before.revision === this.#scene.store.revision
+  }
+
+  sample(): void {
+    const { cluster, store, members, nowMs } = this.#scene
+    if (cluster === undefined) return
+    if (!this.isCurrent) this.#ofObjects = objectFacts(this.#scene)
+    const voters = votersOf(this.#scene)
+    const ofMembers = memberFacts(this.#scene, voters)
+    const ofSpec = specFacts(this.#scene, voters)
+    const { serves, hasMajority } = ofMembers
+    this.#leaderlessSinceMs = serves ? undefined : (this.#leaderlessSinceMs ?? nowMs)
+    const isLong = nowMs - (this.#leaderlessSinceMs ?? nowMs) >= ELECTION_MS
+    const { uid, generation = 0, annotations } = cluster.metadata
+    const edit = `${uid} ${generation} ${JSON.stringify(annotations)}`
+    const [before, last] = [this.#now, this.#before]
+    const now = Object.assign({}, ofSpec, ofMembers, this.#ofObjects, {
+      outage: !serves && (!hasMajority || isLong || before?.outage === true),
+      hidden: [...members.silent].some((name) => !members.stuck.has(name)),
+      edited: edit !== last.edit,
+      promoted: last.voters !== '' && voters.some((name) => !last.voters.includes(name)),
+    })
+    for (const fact in before)
+      if (before[fact as Fact] !== now[fact as Fact]) this.note(fact as Fact)
+    // The objects of an earlier cluster of this name were unrelated to this one while they lasted.
+    if (uid !== last.uid && last.uid !== '') this.note('nameTaken')
+    this.#now = now
+    this.#ofSpec = ofSpec
+    this.#before = { revision: store.revision, uid, generation, edit, voters: voters.join() }
+  }
+
+  /** Whether the fact has had this value since then. An earlier spec is no excuse. */
+  was(fact: Fact, value: boolean, since: Moment): boolean {
+    if (this.#now?.[fact] === value) return true
+    const last = this.#changed.get(fact)
+    if (last === undefined || last.atMs < since.atMs) return false
+    return !(fact in this.#ofSpec) || last.generation >= since.generation
+  }
+
+  toString(): string {
+    return JSON.stringify(this.#now)
+  }
+}
+
+function votersOf({ members }: Scene): readonly string[] {
+  const all = [...(members.raft?.configuration.members.values() ?? [])]
+  return all.filter(({ role }) => role === 'voter').map(({ name }) => name)
+}
+
+function isUp(pod: StoredObject | undefined): boolean {
+  const [own] = (pod?.['status'] as PodStatus | undefined)?.containerStatuses ?? []
+  return isRunning(pod) && 'running' in (own?.state ?? {})
+}
+
+function memberFacts(scene: Scene, voters: readonly string[]) {
+  const { members, store, certificates, auth } = scene
+  const podOf = (name: string) => store.find(targetOf('v1/pods', name))
+  const isFrozen = (name: string) => members.stuck.has(name) && members.silent.has(name)
+  const working = voters.filter(
+    (name) => isUp(podOf(name)) && members.isVoting(name) && !isFrozen(name),
+  )
+  const staying = working.filter((name) => podOf(name)!.metadata.deletionTimestamp === undefined)
+  const isMajority = ({ length }: readonly string[]) => 2 * length > voters.length
+  const hasLeader = working.includes(members.leader?.name ?? '')
+  const { alarms = [], quotaBytes = 1, quotaUsedBytes = 0 } = members.space
+  const { diskBytes = 1, diskFreeBytes = 1 } = members.space
+  const password = store.find(targetOf('v1/secrets', 'demo-root'))?.['data'] as
+    | { readonly password?: string }
+    | undefined
+  return {
+    formed: (members.raft?.term ?? 0) > 0,
+    serves: hasLeader && isMajority(working),
+    /** A terminating pod is out of its Services, even while its process runs. */
+    hasMajority: isMajority(staying),
+    allRun: voters.length > 0 && staying.length === voters.length,
+    majorityHasData: isMajority(voters.filter((name) => members.hasDataOf(name))),
+    allPodsAnswer: voters.every((name) => isUp(podOf(name)) && members.answers(name)),
+    hasSpace: alarms.length === 0,
+    nearlyFull: quotaUsedBytes > 0.8 * quotaBytes || diskFreeBytes < 0.2 * diskBytes,
+    configured: voters.every((name) => members.hasCurrentConfig(name)),
+    certificatesInUse: certificates.areInUse,
+    certificatesAging: certificates.isAging(scene.nowMs),
+    authOn: auth.isEnabled,
+    passwordMatches: password !== undefined && auth.admits(`root:${atob(password.password ?? '')}`),
+  }
+}
+
+function specFacts(scene: Scene, voters: readonly string[]) {
+  const { members, kubernetes, store, auth } = scene
+  const spec = scene.cluster!['spec'] as unknown as Spec
+  const tag = spec.application?.image.split(':')[1] ?? spec.version
+  const { size, storageClassName } = spec.storage
+  const domain = spec.clusterDomain ?? 'cluster.local'
+  const hasTlsAsAsked = (pod: StoredObject): boolean => {
+    const { volumes } = pod['spec'] as unknown as { volumes: readonly { name: string }[] }
+    return volumes.some(({ name }) => name === 'server-tls') === (spec.tls?.client !== undefined)
+  }
+  const hasVolume = (name: string): boolean => {
+    const target = targetOf('v1/persistentvolumeclaims', `data-${name}`)
+    const stored = store.find(target)
+    const node = { collection: 'v1/nodes', namespace: '', name: kubernetes.hostOf(stored) ?? '' }
+    if (node.name !== '' && store.find(node) === undefined) return false
+    const claim = stored as unknown as Claim | undefined
+    if (claim?.status?.phase !== 'Bound') return false
+    const isOfClass =
+      (storageClassName ?? claim.spec.storageClassName) === claim.spec.storageClassName
+    return isOfClass && (claim.status.capacity?.storage ?? size) === size
+  }
+  return {
+    paused: spec.paused === true,
+    asleep: spec.replicas === 0,
+    sized:
+      voters.length === spec.replicas && members.raft?.configuration.members.size === spec.replicas,
+    podsAsAsked: kubernetes.pods().every((pod) => tagOf(pod) === tag && hasTlsAsAsked(pod)),
+    domainAsAsked: kubernetes.pods().every((pod) => (domainOf(pod) ?? domain) === domain),
+    volumesAsAsked: voters.every(hasVolume),
+    authAsAsked: spec.auth?.enabled !== true || auth.isEnabled,
+  }
+}
+
+const CHILD_COLLECTIONS = [
+  'apps/v1/statefulsets',
+  'v1/services',
+  'v1/configmaps',
+  'v1/serviceaccounts',
+  'policy/v1/poddisruptionbudgets',
+]
+
+function ownerOf({ metadata }: StoredObject): string | undefined {
+  return (metadata['ownerReferences'] as readonly { uid?: string }[] | undefined)?.[0]?.uid
+}
+
+const labelsOf = ({ metadata }: StoredObject) =>
+  (metadata['labels'] ?? {}) as Readonly<Record<string, string>>
+
+const isReady = (pod: StoredObject) =>
+  (pod['status'] as PodStatus).containerStatuses?.some(({ ready }) => ready === false) !== true
+
+function objectFacts({ cluster, kubernetes, store }: Scene) {
+  const pods = kubernetes.pods()
+  const set = store.find(STATEFUL_SET)
+  const { template } = (set?.['spec'] ?? {}) as { readonly template?: object }
+  const revision = template && kubernetes.revisionOf(template)
+  const isUnrelated = (object: StoredObject) => {
+    const owner = ownerOf(object)
+    if (owner !== undefined) return owner !== cluster?.metadata.uid
+    return labelsOf(object)['raftbase.io/cluster'] !== KEY.name
+  }
+  const backups = store.list(BACKUPS).map(({ status }) => (status as { phase?: string })?.phase)
+  return {
+    deleting: cluster?.metadata.deletionTimestamp !== undefined,
+    hasStatefulSet: set !== undefined,
+    hasPods: pods.length > 0,
+    templateCurrent: pods.every((pod) => labelsOf(pod)['controller-revision-hash'] === revision),
+    programsReady: !pods.some((pod) => ['unready', 'diverged', 'newer'].includes(tagOf(pod))),
+    containersReady: pods.every(isReady),
+    /** The StatefulSet is an orphan that has still to be adopted. */
+    orphaned: set !== undefined && ownerOf(set) === undefined,
+    nameTaken: CHILD_COLLECTIONS.some((collection) => store.list(collection).some(isUnrelated)),
+    backedUp: backups.includes('Completed'),
+    monitored: store.list('monitoring.coreos.com/v1/podmonitors').length > 0,
+  }
+}
