@@ -170,7 +170,7 @@ nightly-npm: $(INSTALLED)
 	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && for version in 10.0.0 12; do \
 	  npm install --prefix "$$staged/npm-$$version" --loglevel=error --no-audit --no-fund npm@$$version >/dev/null && \
 	  git clone --quiet . "$$staged/$$version" && \
-	  PATH="$$staged/npm-$$version/node_modules/.bin:$$PATH" make -C "$$staged/$$version" sbom test-package || exit; \
+	  PATH="$$staged/npm-$$version/node_modules/.bin:$$PATH" make -C "$$staged/$$version" test-package || exit; \
 	done
 
 # .ci/run puts Helm 3.17 into this directory. Without it, the helm on the PATH must be that version.
