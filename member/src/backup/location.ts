@@ -29,7 +29,7 @@ const NOT_LOCAL: readonly (readonly [form: RegExp, reason: string])[] = [
     `looks like a mistyped URL or a path of another system: correct it, or ${OR_LOCAL}`,
   ],
   [
-    /^([\w.-]+@[\w.-]+:|[\w.-]+:(80|\d{3,5})?\/|s3[.-][\w.-]+\.(com|net|org|io|cloud)\/)/i,
+    /^([\w.-]+@[\w.-]+:(?!\d\d[:Z.+-])|[\w.-]+:(80|\d{3,5})?\/|s3[.-][\w.-]+\.(com|net|org|io|cloud)\/)/i,
     `looks like the address of another machine: ${OR_LOCAL}`,
   ],
   [

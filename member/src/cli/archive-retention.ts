@@ -10,16 +10,21 @@ import type { CommandFlags } from './command-flags.ts'
 
 /** An archive that was written with a retention of minutes may still be this much longer. */
 const SLACK_MS = 3_600_000
+const MONTH_MS = 30 * 86_400_000
 
-/** Rejects with CONFIG_INVALID if the archive is longer than those minutes can explain. */
-export async function refuseMonths(
+/**
+ * Returns the policy to run with. If the archive is longer than those minutes explain, the policy
+ * keeps that many months. Refusing to start would stop the archive of a user who does mean minutes,
+ * and whose window has only grown during an outage.
+ */
+export async function guardRetention(
   flags: CommandFlags,
   options: { readonly store: ArchiveStore; readonly policy: ArchivePolicy; readonly log: Logger },
-): Promise<void> {
+): Promise<ArchivePolicy> {
   const { store, policy, log } = options
   const given = flags.given('retention')
   const count = /^(\d+) ?m$/.exec(given?.text ?? '')?.[1]
-  if (given === undefined || count === undefined) return
+  if (given === undefined || count === undefined) return policy
   const cure = `write ${30 * Number(count)}d for months, or ${count}min for minutes`
   const meaning = `${given.field} ${given.text} means minutes, not months`
   log.warn({ detail: meaning, cure }, 'check the command line')
@@ -28,12 +33,14 @@ export async function refuseMonths(
     windows = timelinesOf(await store.list('')).at(-1)?.windows ?? []
   } catch (error) {
     // The archiver must start while its storage is down, and reports that failure itself.
-    if (error instanceof BackupFailure) return
+    if (error instanceof BackupFailure) return policy
     throw error
   }
   const restorableMs = windows.reduce((sum, { from, to }) => sum + to.timeMs - from.timeMs, 0)
   // The oldest base may precede the retention period by as much again.
-  if (restorableMs <= 2 * policy.retentionMs + SLACK_MS) return
+  if (restorableMs <= 2 * policy.retentionMs + SLACK_MS) return policy
   const detail = `${meaning}, and would delete most of ${store.location}`
-  throw new BackupFailure('CONFIG_INVALID', detail, { cure })
+  const retentionMs = Number(count) * MONTH_MS
+  log.error({ detail, cure, retentionSeconds: retentionMs / 1000 }, 'keeping months of the archive')
+  return { ...policy, retentionMs }
 }

@@ -15,7 +15,7 @@ import { serveStatus } from '../archive/status-server.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import { type HostPort, parseListenAddress } from '../config/address.ts'
 import { type OpenedArchive, readArchiveFlags } from './archive-flags.ts'
-import { refuseMonths } from './archive-retention.ts'
+import { guardRetention } from './archive-retention.ts'
 import { readClientFlags } from './client-settings.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
@@ -62,13 +62,12 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
       // A warning may explain why the storage could not be opened.
       for (const detail of flags.warnings) log.warn({ detail }, 'check the command line')
     }
-    await refuseMonths(flags, { store: archive.store, policy, log })
     const source = new ClusterLog({ access, signal })
     const world = { source, log, clock: systemClock, timers: systemTimers }
     const archiver = new Archiver({
       ...archive,
       ...world,
-      policy,
+      policy: await guardRetention(flags, { store: archive.store, policy, log }),
       failsFast: address === undefined,
     })
     let server: Server | undefined

@@ -217,6 +217,6 @@ test('a retention of "6m" does not cut an archive of days down to minutes', asyn
   }
   const result = await archive.command('run', ['--retention=6m', '--endpoints=127.0.0.1:1'])
   expect(endOf(result)).toMatch(
-    /^3 .*"encrypted":false.*would delete most .* write 180d for months/,
+    /"encrypted":false.*would delete most .*write 180d for months.*"retentionSeconds":15552000/,
   )
 })

@@ -44,9 +44,15 @@ test.for([
   expect(parseLocalPath(`./${text}`, '/here').ok).toBe(true)
 })
 
-test.for(['2027-01-31T14:05:00Z.snap', '2027-01-31T14:05/a', 's3/a', 's3-copy.snap', 'db:1.snap'])(
-  '%s is a local path',
-  (text) => expect(parseLocalPath(text, '/here')).toEqual({ ok: true, value: `/here/${text}` }),
+test.for([
+  '2027-01-31T14:05:00Z.snap',
+  'etcd@2027-01-31T14:05:00Z.snap',
+  '2027-01-31T14:05/a',
+  's3/a',
+  's3-copy.snap',
+  'db:1.snap',
+])('%s is a local path', (text) =>
+  expect(parseLocalPath(text, '/here')).toEqual({ ok: true, value: `/here/${text}` }),
 )
 
 test.for([
