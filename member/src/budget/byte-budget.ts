@@ -13,7 +13,7 @@ import { CLIENT_MEMORY_BYTES_DEFAULT } from '../config/limits.ts'
 import { Account, type Disconnection, type Ledger } from './account.ts'
 
 /** A request of this size is never refused for the memory that others hold. */
-const SMALL_REQUEST_BYTES = 4096
+export const SMALL_REQUEST_BYTES = 4096
 /** A connection whose calls hold no more than this can always open another. */
 const FIRST_CALLS_BYTES = 24 * 1024
 /** A connection's watchers may take this multiple of what they leave to other connections. */
@@ -166,13 +166,17 @@ export class ByteBudget implements Ledger {
     account.chargeConnection(-repaidBytes)
   }
 
-  /** Adds a stream that `maybeAddCall` has charged to the share of its user, or returns false. */
-  maybeAssignCall(bytes: number, user: string): boolean {
+  /**
+   * Adds a stream that `maybeAddCall` has charged to the share of its user, or returns false.
+   * A connection's first calls always pass, as they do there: they shut no other connection out.
+   */
+  maybeAssignCall(bytes: number, user: string, account: Account | undefined): boolean {
+    const isFirst = account !== undefined && account.callBytes <= FIRST_CALLS_BYTES
     const freeBytes = Math.max(
       this.limitBytes / 4 - this.callBytes,
       USER_PART_MIN * this.limitBytes,
     )
-    if (!this.#callShares.allows(user, bytes, freeBytes + bytes)) {
+    if (!isFirst && !this.#callShares.allows(user, bytes, freeBytes + bytes)) {
       this.refusedCount++
       return false
     }

@@ -47,7 +47,7 @@ function serveWithinShare(
   call.share = { user, requestBytes: 0 }
   let bytes = call.chargedBytes ?? 0
   if (bytes === 0) return serve()
-  if (!budget.maybeAssignCall(bytes, user)) return refused(call, TOO_MANY_REQUESTS)
+  if (!budget.maybeAssignCall(bytes, user, call.account)) return refused(call, TOO_MANY_REQUESTS)
   const unassign = (): void => {
     budget.unassignCall(bytes, user)
     bytes = 0

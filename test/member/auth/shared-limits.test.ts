@@ -1,11 +1,14 @@
 // A user who is confined to a prefix gets half of each limit that clients share, while root can still
 // take all that is left (docs/auth.md#shared-limits).
 
+import { PassThrough } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Timers } from '../../../lib/clock.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, LEASES_MAX } from '../../../member/src/apply/state-machine.ts'
+import { ANONYMOUS } from '../../../member/src/auth/user-shares.ts'
+import type { Account } from '../../../member/src/budget/account.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { admissionLimits } from '../../../member/src/config/limits.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -77,6 +80,15 @@ describe("etcd's API", () => {
     await setImmediate()
     expect(anonymous.filter(({ ending }) => ending === undefined)).toHaveLength(256)
     expect(member.open(WATCH, { user: 'other' }).ending).toBeUndefined()
+  })
+
+  test('streams without a login leave the first calls of a new connection, such as a login', () => {
+    const budget = new ByteBudget(MIB)
+    const open = (account: Account) =>
+      budget.maybeAddCall(1024, account) && budget.maybeAssignCall(1024, ANONYMOUS, account)
+    const flooding = budget.accountOf(new PassThrough())
+    expect(Array.from({ length: 600 }, () => open(flooding))).toContain(false)
+    expect(open(budget.accountOf(new PassThrough()))).toBe(true)
   })
 
   test('calls that wait for a lock or an election', async () => {

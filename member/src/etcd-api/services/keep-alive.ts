@@ -1,6 +1,7 @@
 // etcd's LeaseKeepAlive: one call renews any number of leases, each request with one answer, in order. A lease that does not
 // exist is answered with no time left, which clients take as its loss.
 
+import { SMALL_REQUEST_BYTES } from '../../budget/byte-budget.ts'
 import type { Remaining } from '../../lease/lessor.ts'
 import type { WaitingLease } from '../../node/requests/leases.ts'
 import type { ServingMember } from '../../node/facade.ts'
@@ -128,7 +129,8 @@ class KeepAliveCall implements CallHandler, LastingCall {
     if (user === undefined) return false
     const { budget, renewalShares } = this.#services
     const isAllowed = renewalShares.allows(user, 1, this.#member!.leases.freeQuestions)
-    return !isAllowed || budget.isOverShare(user)
+    // A stream with few renewals goes on, so that a user's bulk load does not expire its leases.
+    return !isAllowed || (this.#heldBytes > SMALL_REQUEST_BYTES && budget.isOverShare(user))
   }
 
   /** Returns whether the memory budget has room for this many renewals. */
