@@ -12,9 +12,8 @@
 name: raftbase
 
 x-member: &member
-  image: ${RAFTBASE_MEMBER_IMAGE:-raftbase/member:dev}
-  # Compose builds an image that is missing. By default it would first ask Docker Hub, where this name is not ours.
-  pull_policy: never
+  # Compose tries to pull an image that has a name. Without one, it builds the image and asks no registry.
+  image: ${RAFTBASE_MEMBER_IMAGE:-}
   build:
     context: .
     dockerfile: member/Dockerfile

@@ -102,23 +102,26 @@ export function placeOf(cluster: RaftCluster): Json {
 
 export function imageOf({ cluster, options }: Pick<TemplateContext, 'cluster' | 'options'>): Json {
   const image = imageName(cluster, { ...options, version: cluster.spec.version })
-  return { image, ...optional('imagePullPolicy', pullPolicyOf(cluster, image)) }
+  return { image, ...optional('imagePullPolicy', pullPolicyOf(cluster, { image })) }
 }
 
 /**
  * A checkout builds images named raftbase/NAME, which the user loads onto the nodes. A node that
- * lacks one would ask Docker Hub, where anybody could publish under that name.
+ * lacks one would ask Docker Hub, where anybody could publish under that name. A cluster of an
+ * earlier renderer may get them from a mirror, so upgrading the operator changes none of its pods.
  */
-export function pullPolicyOf({ spec }: RaftCluster, image: string): string | undefined {
-  return spec.image.pullPolicy ?? (image.startsWith('raftbase/') ? 'Never' : undefined)
+export function pullPolicyOf(
+  { spec }: RaftCluster,
+  { image, renderer = LOCAL_IMAGES_RENDERER }: { image: string; renderer?: number | undefined },
+): string | undefined {
+  const isLocal = image.startsWith('raftbase/') && renderer >= LOCAL_IMAGES_RENDERER
+  return spec.image.pullPolicy ?? (isLocal ? 'Never' : undefined)
 }
 
 function memberImageOf({ cluster, options, renderer }: TemplateContext): Json {
   const { spec } = cluster
   const image = spec.application?.image ?? imageName(cluster, { ...options, version: spec.version })
-  const policy =
-    renderer < LOCAL_IMAGES_RENDERER ? spec.image.pullPolicy : pullPolicyOf(cluster, image)
-  return { image, ...optional('imagePullPolicy', policy) }
+  return { image, ...optional('imagePullPolicy', pullPolicyOf(cluster, { image, renderer })) }
 }
 
 export function imageName(

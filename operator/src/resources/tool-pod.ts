@@ -28,7 +28,7 @@ export function runnerOf(
   const image = imageName(cluster, { ...options, version })
   return defined({
     image,
-    pullPolicy: pullPolicyOf(cluster, image),
+    pullPolicy: pullPolicyOf(cluster, { image, renderer: status.rendererRevision }),
     pullSecrets: spec.image.pullSecrets,
     nodeSelector: spec.scheduling.nodeSelector,
     // A time that JSON cannot hold exactly means for ever, and so does none.

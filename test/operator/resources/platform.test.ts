@@ -8,6 +8,7 @@ import { plan } from '../../../operator/src/reconcile/plan.ts'
 import { leanPod, readPod } from '../../../operator/src/reconcile/pod-facts.ts'
 import { RENDERER_REVISION } from '../../../operator/src/resources/render.ts'
 import { buildStatefulSet } from '../../../operator/src/resources/stateful-set.ts'
+import { runnerOf } from '../../../operator/src/resources/tool-pod.ts'
 import { World } from '../backup/world.ts'
 import { observationOf, UID } from '../support/observation.ts'
 import { DIGESTS, PLATFORM_SPEC } from '../support/platform-specs.ts'
@@ -53,6 +54,15 @@ test.each([
   [{ image: { repository: 'example.org/a' }, application: { image: 'raftbase/jobs:1' } }, 'Never'],
 ])('only the images of a checkout are never pulled: %j gives %s', (spec, policy) => {
   expect(podOf(statefulSetOf(spec)).containers[0]!['imagePullPolicy']).toBe(policy)
+})
+
+test.each([
+  [4, undefined],
+  [5, 'Never'],
+])('Jobs and the archiver pull like the members of revision %i', (rendererRevision, policy) => {
+  const { cluster, options } = observationOf({ story: '', spec: {}, status: 'none' })
+  const rendered = { ...cluster, status: { rendererRevision } }
+  expect(runnerOf(rendered, { ...options, version: '0.3.0' }).pullPolicy).toBe(policy)
 })
 
 test('a rollback returns to the digest of the previous version', () => {
