@@ -108,6 +108,11 @@ export class ByteBudget implements Ledger {
     return false
   }
 
+  /** `hold` lets a lone request pass, so a call that buffers many messages stops at this size. */
+  bufferedBytesMax(share: CallShare | undefined): number {
+    return this.limitBytes / (share === undefined ? 4 : 8)
+  }
+
   /** Whether a confined user's requests hold more than they leave to those of others. */
   isOverShare(user: string): boolean {
     const { limitBytes } = this

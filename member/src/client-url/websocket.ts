@@ -180,7 +180,7 @@ function boundInput(webSocket: WebSocket, options: InputOptions): void {
     const before = heldBytes
     heldBytes = readBytes + fragmentBytes(unparsedBytes)
     // The budget never refuses its only request, and pings could pad that one without end.
-    const isPadded = readBytes - unparsedBytes > budget.limitBytes / 4
+    const isPadded = readBytes - unparsedBytes > budget.bufferedBytesMax(call.share)
     if (!budget.hold(before, heldBytes, call.share) || isPadded) {
       cut(CLOSE.tryAgainLater, TOO_MANY_REQUESTS.message)
     }

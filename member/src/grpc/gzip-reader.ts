@@ -148,7 +148,11 @@ export class GzipReader {
 
   #enqueue(bytes: Uint8Array, { isCompressed }: Pick<Queued, 'isCompressed'>): void {
     // The budget never refuses its only request, so a call has a bound of its own too.
-    const isFull = this.#heldBytes > Math.max(this.#messageBytesMax, this.#budget.limitBytes / 4)
+    const bytesMax = Math.max(
+      this.#messageBytesMax,
+      this.#budget.bufferedBytesMax(this.#call.share),
+    )
+    const isFull = this.#heldBytes > bytesMax
     if (isFull || !this.#hold(this.#heldBytes + bytes.length + QUEUED_BYTES)) {
       this.#call.end(TOO_MANY_REQUESTS)
       return

@@ -12,7 +12,7 @@ import type { Account } from '../../../member/src/budget/account.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { admissionLimits } from '../../../member/src/config/limits.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
-import { readerFor } from '../../../member/src/grpc/gzip-reader.ts'
+import { GzipScheduler, readerFor } from '../../../member/src/grpc/gzip-reader.ts'
 import type { Slices } from '../../../member/src/mvcc/store.ts'
 import { type AuthNode, OWN_WORK } from '../../../member/src/node/auth-node.ts'
 import { digestOf, SimpleTokens, TOKENS_MAX } from '../../../member/src/node/auth/simple-tokens.ts'
@@ -157,6 +157,28 @@ describe("etcd's API", () => {
       return reader.push(beginning, MIB) === undefined
     }
     expect(await contend(take)).toEqual({ hog: 47, other: 1, root: 46 })
+  })
+
+  test('compressed messages that wait on one call', () => {
+    const budget = new ByteBudget(MIB)
+    let isOpen = true
+    const end = (): void => void (isOpen = false)
+    const call = {
+      ...callOf('hog'),
+      header: () => 'gzip',
+      end,
+      message() {},
+      halfClosed() {},
+      fail() {},
+    }
+    const share = { user: 'hog', requestBytes: 0 }
+    const reader = readerFor(
+      { ...call, share },
+      { budget, gzip: new GzipScheduler(new ManualTimers()) },
+    )
+    const message = Buffer.concat([Buffer.of(1, 0, 0, 4, 0), Buffer.alloc(1024)])
+    for (let left = 1000; left > 0; left--) if (isOpen) reader.push(message, 2048)
+    expect(budget.requestBytes / MIB).toBeCloseTo(1 / 8, 2)
   })
 
   test('the memory of open calls, and again once those have closed', async () => {
