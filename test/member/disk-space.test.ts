@@ -13,7 +13,9 @@ const ROOM: DiskRoom = { sizeBytes: 1000, freeBytes: 400 }
 test('a directory that does not exist yet has the room of the file system that it will be on', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-room-'))
   try {
-    const { blocks, frsize } = await statfs(directory)
+    // Early versions of Node.js 24 report no frsize.
+    const stats: Parameters<typeof roomIn>[0] = await statfs(directory)
+    const { blocks, bsize, frsize = bsize } = stats
     const room = await roomOf(join(directory, 'not', 'yet'))
     expect(room?.sizeBytes).toBe(blocks * frsize)
     expect(room?.freeBytes).toBeGreaterThan(0)
