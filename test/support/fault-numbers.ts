@@ -89,6 +89,5 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 /** What no test shows yet, in whole or in part, and what it waits for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['F36', "state altered behind a member's back", 'periodic comparison of state'],
-  ['X12', 'deleting very many keys in one request', 'applying a delete in slices'],
   ['X15', 'signatures and provenance', 'a published release'],
 ]

@@ -7,9 +7,10 @@ import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { AuthStore } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import { type Refusal, type SlicedTxn, Store, validateTxn } from '../mvcc/store.ts'
+import { type Refusal, type Slices, Store, type StoreWrite, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
 import { type AlarmChange, Alarms } from './alarms.ts'
+import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
 import { levelOfNames } from './long-names.ts'
 import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
 import { type JudgedState, refusalOfRequest } from './needs.ts'
@@ -35,17 +36,13 @@ import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.
 import { TimeState } from './time-state.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
+export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { whyNameTooLong } from './long-names.ts'
 export { type JudgedState, refusalOfNeed, refusalOfRequest } from './needs.ts'
 export type { Need } from './operations.ts'
 export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
-
-export interface WorkedAhead {
-  readonly decoded: DecodedRequest | undefined
-  readonly sliced: SlicedTxn | undefined
-}
 
 /** What every snapshot carries in its header. */
 export const LEASES_MAX = 1_000_000
@@ -186,51 +183,56 @@ export class StateMachine {
   }
 
   /** To read; only `apply…` changes it. */
-  get store(): Omit<
-    Store,
-    'put' | 'delete' | 'deleteLeased' | 'txn' | 'begin' | 'compact' | 'maybeTrim' | 'raiseRevision'
-  > {
+  get store(): Omit<Store, StoreWrite> {
     return this.#store
   }
 
   /**
    * Applies the next entry; undefined if its data is empty or malformed. Throws PROTOCOL_MISMATCH for a request
    * that the others may have applied and this version does not know: this member must not go on (it was downgraded).
-   * `ahead` is what the caller has worked out already: the decoded `data`, and the guards of a costly transaction.
+   * A caller that has decoded `data` already passes the result.
    */
   applyNormal(
     index: number,
     term: number,
     data: Uint8Array,
-    ahead?: WorkedAhead,
+    decoded = requestIn(data),
   ): ApplyResult | undefined {
     this.#advance(index, term)
     if (data.length === 0) return undefined
-    const decoded = ahead?.decoded ?? requestIn(data)
     if (decoded === undefined) {
       // All members skip the same malformed bytes. The caller logs that (apply-entry.ts).
       this.#checkKnown(this.#level)
       return undefined
     }
     const { revision } = this.#store
-    const result = this.#applyRequest(decoded, ahead)
-    if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revision, this.#auth)
-    return result
+    const outcome = this.#refusalOf(decoded) ?? this.#execute(decoded.request!, decoded)
+    return this.#resultOf(decoded, outcome, revision)
   }
 
-  #applyRequest(decoded: DecodedRequest, ahead: WorkedAhead | undefined): ApplyResult {
-    const { origin, sequence, level, caller, request } = decoded
+  /** As `applyNormal`. The state and its applied index change together, in the last slice. */
+  *applyInSlices(
+    { index, term }: { readonly index: number; readonly term: number },
+    decoded: BulkRequest,
+    options: { readonly skipsRanges: boolean },
+  ): Slices<ApplyResult> {
+    const { revision } = this.#store
+    const state = { store: this.#store, leases: this.#leases }
+    const outcome = this.#refusalOf(decoded) ?? (yield* executeInSlices(state, decoded, options))
+    this.#advance(index, term)
+    return this.#resultOf(decoded, 'ok' in outcome ? this.#refusedBy(outcome) : outcome, revision)
+  }
+
+  #refusalOf({ level, caller, request, quotaBytes }: DecodedRequest): ApplyOutcome | undefined {
     this.#checkKnown(level)
-    if (level > this.#level || request === undefined) {
-      return { origin, sequence, outcome: this.#refused('unsupported') }
-    }
-    const refusal =
-      refusalOfRequest(this, caller, request) ?? this.#refuse(request, decoded.quotaBytes)
-    const outcome =
-      refusal === undefined
-        ? this.#execute(request, decoded, ahead?.sliced)
-        : this.#refused(refusal)
-    return { origin, sequence, outcome }
+    if (level > this.#level || request === undefined) return this.#refused('unsupported')
+    const refusal = refusalOfRequest(this, caller, request) ?? this.#refuse(request, quotaBytes)
+    return refusal === undefined ? undefined : this.#refused(refusal)
+  }
+
+  #resultOf(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): ApplyResult {
+    if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revisionBefore, this.#auth)
+    return { origin: decoded.origin, sequence: decoded.sequence, outcome }
   }
 
   /** Applies the next entry, a membership change whose effect the driver knows. Undefined if nobody waits for it. */
@@ -346,11 +348,7 @@ export class StateMachine {
     return validateTxn(request, { opsMax: Number.MAX_SAFE_INTEGER })
   }
 
-  #execute(
-    request: RequestBody,
-    { level, caller }: DecodedRequest,
-    sliced?: SlicedTxn,
-  ): ApplyOutcome {
+  #execute(request: RequestBody, { level, caller }: DecodedRequest): ApplyOutcome {
     const store = this.#store
     switch (request.type) {
       case 'put': {
@@ -367,7 +365,7 @@ export class StateMachine {
       }
       case 'txn': {
         const leaseExists = this.#leaseExists
-        const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists, sliced } : { sliced })
+        const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists } : {})
         return txn.ok ? { type: 'txn', txn } : this.#refusedBy(txn)
       }
       case 'compaction': {

@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Writable } from 'node:stream'
+import { systemTimers } from '../../../lib/clock.ts'
 import type { Account, Backlog } from './account.ts'
 
 export const SLICE_BYTES = 64 * 1024
@@ -10,6 +11,8 @@ export const SLICE_BYTES = 64 * 1024
 const WHOLE_BYTES_MAX = 2 * SLICE_BYTES
 /** This estimates the objects behind one queued answer. */
 const QUEUED_BYTES = 256
+/** Slices may be encoded on demand, so the event loop turns after this many bytes of them. */
+const TURN_BYTES = 8 * SLICE_BYTES
 
 interface Queued {
   readonly slices: Iterator<Uint8Array>
@@ -52,6 +55,8 @@ export class SlicedWriter implements Backlog {
   #queuedBytes = 0
   #isBlocked = false
   #isEnding = false
+  #bytesSincePause = 0
+  #isPaused = false
 
   constructor(stream: Writable, account: Account | undefined) {
     this.#stream = stream
@@ -117,10 +122,25 @@ export class SlicedWriter implements Backlog {
     this.#stream.once(event, listener)
   }
 
+  /** A socket whose client keeps up drains without a turn of the event loop. */
+  #pause(): void {
+    this.#isBlocked = true
+    if (this.#isPaused) return
+    this.#isPaused = true
+    systemTimers.endOfTurn(() => {
+      this.#isPaused = false
+      this.#bytesSincePause = 0
+      // The owner resumes its own work on this event too.
+      if (!this.#stream.destroyed) this.#stream.emit('drain')
+    })
+  }
+
   #flush(): void {
     while (this.#first !== undefined && !this.#isBlocked) {
+      if (this.#bytesSincePause >= TURN_BYTES) return this.#pause()
       const slice = this.#first.slices.next()
       if (slice.done !== true) {
+        this.#bytesSincePause += slice.value.length
         this.#isBlocked = !this.#stream.write(slice.value)
         continue
       }

@@ -133,8 +133,9 @@ export class LockQueue {
     this.#mustRead()
     const { store } = member.stateMachine
     const whole = { ...this.#interval, ...query }
-    const counted = store.range({ ...this.#interval, countOnly: true })
-    const isLong = counted.ok && counted.count > KEYS_AT_ONCE_MAX
+    const all = { ...this.#interval, countOnly: true }
+    const counted = store.isCostlyRange(all) ? undefined : store.range(all)
+    const isLong = counted === undefined || (counted.ok && counted.count > KEYS_AT_ONCE_MAX)
     const result = isLong
       ? await member.requests.inSlices(store.rangeInSlices(whole), { timeoutMs, signal })
       : store.range(whole)

@@ -38,14 +38,6 @@ export function* rowsPart(tag: number, records: Records): Slices<Part> {
   return { tag, records, length, largestBytes }
 }
 
-/** Without a pause. */
-export function atOnce<Result>(work: Slices<Result>): Result {
-  for (;;) {
-    const next = work.next()
-    if (next.done === true) return next.value
-  }
-}
-
 export function written(write: (w: Writer) => void): Part {
   const w = new Writer()
   write(w)

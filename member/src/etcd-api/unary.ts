@@ -6,7 +6,7 @@ import type { NotBegun, Waiter } from '../node/requests/admission.ts'
 import type { RequestBody } from '../apply/request.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult, Need } from '../apply/state-machine.ts'
 import type { Caller } from '../auth/auth-store.ts'
-import type { Slices } from '../mvcc/store.ts'
+import { atOnce, type Slices } from '../mvcc/store.ts'
 import type { PendingProposal } from '../node/requests/proposals.ts'
 import type { WaitingRead } from '../node/requests/reads.ts'
 import type { ServingMember } from '../node/facade.ts'
@@ -55,6 +55,8 @@ export interface UnaryMethod<Request> {
 const ANSWER_BYTES_MAX = 2 ** 31 - 1
 /** A costly read may well have a short answer, which leaves in one go. */
 const SHORT_BYTES = 16 * 1024
+/** Preparing a long answer holds the event loop for this long at a time. */
+const FINISH_SLICE_MS = 2
 /** An answer of this size takes less memory than a call that waits to send it. */
 const TINY_BYTES = 1024
 const NO_DATA = new Uint8Array(0)
@@ -150,6 +152,20 @@ export class UnaryCall<Request>
     this.#givePlaceBack()
   }
 
+  /** As `inSlices`, for a result that exists already. A write must not be refused at that point. */
+  finishInSlices(work: Slices<void>): void {
+    const endMs = this.clock.monotonicMs() + FINISH_SLICE_MS
+    try {
+      while (work.next().done !== true) {
+        if (this.clock.monotonicMs() < endMs) continue
+        this.timers.endOfTurn(() => this.finishInSlices(work))
+        return
+      }
+    } catch (error) {
+      this.failed(error)
+    }
+  }
+
   /** Whether the caller has what is needed, by the state here. If not, the call has ended. */
   has(need: Need): boolean {
     if (!this.#member!.access.isEnabled) return true
@@ -187,10 +203,9 @@ export class UnaryCall<Request>
     if (length > ANSWER_BYTES_MAX) {
       const message = `grpc: trying to send message larger than max (${length} vs. ${ANSWER_BYTES_MAX})`
       this.#finish(status('resourceExhausted', message))
-    } else if (this.#call.sendPiece === undefined || length <= SHORT_BYTES) {
-      const w = this.begun(revision, length)
-      for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) w.raw(piece)
-      this.answer(w)
+    } else if (length <= SHORT_BYTES) atOnce(this.#answerWhole(revision, parts, length))
+    else if (this.#call.sendPiece === undefined) {
+      this.finishInSlices(this.#answerWhole(revision, parts, length))
     } else {
       const bytes = sendingBytes(parts)
       if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave()) return
@@ -342,6 +357,15 @@ export class UnaryCall<Request>
     const before = this.#heldBytes
     this.#heldBytes = bytes
     return this.#services.budget.hold(before, bytes, this.#call.share)
+  }
+
+  *#answerWhole(revision: number, parts: readonly Part[], length: number): Slices<void> {
+    const w = this.begun(revision, length)
+    for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) {
+      w.raw(piece)
+      yield
+    }
+    this.answer(w)
   }
 
   *#withRoom(work: Slices<void>): Slices<void> {

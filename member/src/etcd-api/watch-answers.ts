@@ -4,7 +4,7 @@
 import type { Call } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
-import type { Told } from '../mvcc/store.ts'
+import { atOnce, SLICE_KEYS, SliceBudget, type Slices, type Told } from '../mvcc/store.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type { Writer } from '../wire/writer.ts'
 import type { EncodedEvents, EventFormat } from './last-events.ts'
@@ -59,10 +59,38 @@ export class WatchAnswers {
     return bytes
   }
 
+  /** Encodes a large revision ahead of `sendEvents`, unless `admit` refuses its size. */
+  *prepare(
+    told: Told,
+    options: {
+      bytes: number
+      revision: number
+      audience: Audience
+      admit: (bytes: number) => boolean
+    },
+  ): Slices<boolean> {
+    const { records, rows } = told
+    const { revision, audience, admit } = options
+    const shared = this.#services.lastEvents.find(told, audience)
+    if (shared !== undefined) return admit(shared.messages.reduce(addLength, 0))
+    const budget = new SliceBudget(SLICE_KEYS)
+    let { bytes } = options
+    for (const row of audience.prevKv ? rows : []) {
+      const before = this.#member.watching.before(records.key(row), records.modRevision(row))
+      bytes += RECORD_OVERHEAD_BYTES + records.keyLength(row) + (before?.value.length ?? 0)
+      if (budget.spend()) yield
+    }
+    if (!admit(bytes)) return false
+    // A message that had to grow would be copied in one go.
+    yield* this.#encode(told, revision, audience, { budget, bytes: audience.fragment ? 0 : bytes })
+    return true
+  }
+
   /** Returns whether the client keeps up. */
   sendEvents(told: Told, revision: number, audience: Audience): boolean {
     const encoded =
-      this.#services.lastEvents.find(told, audience) ?? this.#encode(told, revision, audience)
+      this.#services.lastEvents.find(told, audience) ??
+      atOnce(this.#encode(told, revision, audience))
     const { messages, headBytes } = encoded
     const hasSameHead = encoded.id === audience.id && encoded.revision === revision
     // Fragments leave together, so the budget has to take them for one answer.
@@ -92,12 +120,18 @@ export class WatchAnswers {
     return call.send(w.finish())
   }
 
-  #encode(told: Told, revision: number, audience: Audience): EncodedEvents {
+  *#encode(
+    told: Told,
+    revision: number,
+    audience: Audience,
+    large?: { readonly budget: SliceBudget; readonly bytes: number },
+  ): Slices<EncodedEvents> {
     const { records, rows } = told
     const { id, prevKv, fragment } = audience
     const { watching } = this.#member
     const messages: Uint8Array[] = []
-    let w = this.begun(revision, id, records.keyLength(rows[0]!) + records.valueLength(rows[0]!))
+    const capacity = large?.bytes ?? records.keyLength(rows[0]!) + records.valueLength(rows[0]!)
+    let w = this.begun(revision, id, capacity)
     const headBytes = w.length
     for (const row of rows) {
       const main = records.modRevision(row)
@@ -113,6 +147,7 @@ export class WatchAnswers {
       const mark = w.begin()
       writeEvent(w, { records, row }, before)
       w.end(mark)
+      if (large?.budget.spend(bytes + records.keyLength(row)) === true) yield
     }
     messages.push(w.finish())
     const encoded = { rows, id, revision, headBytes, messages }

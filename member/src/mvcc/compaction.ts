@@ -7,7 +7,7 @@
 import { type HashScope, HashTask, WORDS_PER_RECORD } from './hash.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import { isRetained, Slab, SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from './slab.ts'
-import type { Slices } from './sliced-read.ts'
+import type { Slices } from './slices.ts'
 import type { State } from './state.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
@@ -82,6 +82,7 @@ export class Compactor {
   #bytesAfterStep = Infinity
   /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
   readonly #pins: Horizon[] = []
+  #suspensions = 0
   /** Sealed slabs that keep nothing below these prefixes. Trims are frequent, and skip them. */
   readonly #untrimmable = new WeakMap<Slab, TrimmedPrefixes['prefixes']>()
 
@@ -114,6 +115,16 @@ export class Compactor {
       return yield* work
     } finally {
       this.#pins.splice(this.#pins.indexOf(pin), 1)
+    }
+  }
+
+  /** Steps do nothing for as long as `work` lasts. */
+  *suspended(work: Slices<void>): Slices<void> {
+    this.#suspensions++
+    try {
+      yield* work
+    } finally {
+      this.#suspensions--
     }
   }
 
@@ -161,6 +172,7 @@ export class Compactor {
    * is needed to keep up with writes. Returns whether more is left.
    */
   step(maxRecords: number): boolean {
+    if (this.#suspensions > 0) return !this.isSwept
     const { log } = this.#state
     const writtenWords = Math.max(0, log.usedBytes - this.#bytesAfterStep) / 4
     const extra = Math.floor((writtenWords * BYTES_PER_WRITTEN_BYTE) / WORDS_PER_RECORD)

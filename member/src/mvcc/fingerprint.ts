@@ -4,7 +4,7 @@
 
 import { HashTask, WORDS_PER_RECORD } from './hash.ts'
 import type { Slab } from './slab.ts'
-import type { Slices } from './sliced-read.ts'
+import type { Slices } from './slices.ts'
 import type { State } from './state.ts'
 
 /**
@@ -12,7 +12,8 @@ import type { State } from './state.ts'
  * compact revision of that moment.
  */
 export function* fingerprintOf(state: State, sliceRecords: number): Slices<string> {
-  const { revision, compactRevision, keyCount, liveBytes, trimmed } = state
+  const { revision, compactRevision, trimmed } = state
+  const { keyCount, liveBytes } = state.totals
   const task = new HashTask({ revision, compactRevision, trimmed, includesTrimmed: true })
   const cursor: Cursor = { sequence: 0, unindexedCount: 0 }
   do yield
@@ -35,11 +36,10 @@ function readSlice(
   const { task, cursor } = options
   const { slabs } = state.log
   let left = options.sliceRecords
-  const after = firstWhere(slabs.length, (i) => slabs[i]!.firstSequence > cursor.sequence)
-  for (let position = Math.max(0, after - 1); position < slabs.length; position++) {
+  let { position, record } = state.log.seek(cursor.sequence)
+  for (; position < slabs.length; position++, record = 0) {
     const slab = slabs[position]!
-    const first = firstWhere(slab.count, (i) => slab.sequenceAt(i) >= cursor.sequence)
-    for (let record = first; record < slab.count; record++) {
+    for (; record < slab.count; record++) {
       const word = slab.offsetAt(record)
       if (slab.main(word) > task.revision) return false
       if (left <= 0) {
@@ -57,15 +57,4 @@ function readSlice(
 function isIndexed(state: State, slab: Slab, word: number): boolean {
   const location = state.locate(slab.key(word))
   return location >= 0 && state.log.slabOf(location) === slab && state.log.wordOf(location) === word
-}
-
-/** A binary search, which returns `count` if the condition holds nowhere. */
-function firstWhere(count: number, holds: (position: number) => boolean): number {
-  let [low, high] = [0, count]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (holds(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
 }

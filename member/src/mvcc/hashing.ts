@@ -11,7 +11,7 @@ export class Hashing {
   readonly #compactor: Compactor
   readonly #revision: number
   #task: HashTask | undefined
-  /** The first revision that has not been added. */
+  /** The sequence number of the first record that has not been added. */
   #from = 0
 
   /** @param revision not 0 for the latest, which would be another one at each step. */
@@ -21,7 +21,7 @@ export class Hashing {
     this.#revision = revision
   }
 
-  /** Reads about `maxRecords` records of ordinary size, and always whole revisions. Undefined while more is left. */
+  /** Reads about `maxRecords` records of ordinary size. Undefined while more is left. */
   step(maxRecords: number): HashResult | Refusal | undefined {
     const found = this.#compactor.hashAt(this.#revision)
     if ('ok' in found) return found
@@ -44,21 +44,18 @@ export class Hashing {
     const { log } = this.#state
     const { slabs } = log
     let left = maxRecords
-    let position = log.slabPositionOfMain(this.#from)
-    let record = slabs[position]?.positionOfMain(this.#from) ?? 0
-    for (let last = -1; position < slabs.length; position++, record = 0) {
+    let { position, record } = log.seek(this.#from)
+    for (; position < slabs.length; position++, record = 0) {
       const slab = slabs[position]!
       for (; record < slab.count; record++) {
         const word = slab.offsetAt(record)
-        const main = slab.main(word)
-        if (main > task.revision) return true
-        if (left <= 0 && main !== last) {
-          this.#from = main
+        if (slab.main(word) > task.revision) return true
+        if (left <= 0) {
+          this.#from = slab.sequenceAt(record)
           return false
         }
         task.add(slab, word)
         left -= 1 + slab.dataWords(word) / WORDS_PER_RECORD
-        last = main
       }
     }
     return true

@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
 import { leaseText } from './records.ts'
+import type { SliceBudget, Slices } from './slices.ts'
 
 /** A key and the lease it hangs on: both halves zero for none. */
 interface LeasedKey {
@@ -19,6 +20,14 @@ interface Attached {
   highest: string
 }
 
+/** What an open write has done to one lease. */
+interface Hidden {
+  /** The lease as the write found it. Its names are changed in place. */
+  readonly attached: Attached | undefined
+  readonly added: Set<string>
+  readonly removed: string[]
+}
+
 /** These estimate the heap that a lease with keys takes, and a key beside its own bytes. */
 const LEASE_HEAP_BYTES = 320
 const NAME_HEAP_BYTES = 64
@@ -26,9 +35,21 @@ const NAME_HEAP_BYTES = 64
 export class LeasedKeys {
   readonly #leases = new Map<string, Attached>()
   #nameBytes = 0
+  #isHiding = false
+  readonly #hidden = new Map<string, Hidden>()
 
   get heapBytes(): number {
     return this.#nameBytes + this.#leases.size * LEASE_HEAP_BYTES
+  }
+
+  /** Until `showChanges`, readers see the leases as they are now. */
+  hideChanges(): void {
+    this.#isHiding = true
+  }
+
+  showChanges(): void {
+    this.#isHiding = false
+    this.#hidden.clear()
   }
 
   attach({ key, leaseHigh, leaseLow }: LeasedKey): void {
@@ -36,6 +57,7 @@ export class LeasedKeys {
     const lease = leaseText(leaseHigh, leaseLow)
     const name = asBuffer(key).toString('latin1')
     const attached = this.#leases.get(lease)
+    this.#hiddenOf(lease)?.added.add(name)
     this.#nameBytes += key.length + NAME_HEAP_BYTES
     if (attached === undefined) {
       this.#leases.set(lease, { names: new Set([name]), lowest: name, highest: name })
@@ -50,8 +72,11 @@ export class LeasedKeys {
     if (leaseHigh === 0 && leaseLow === 0) return
     const lease = leaseText(leaseHigh, leaseLow)
     const keys = this.#leases.get(lease)?.names
-    if (keys?.delete(asBuffer(key).toString('latin1')) === true) {
+    const name = asBuffer(key).toString('latin1')
+    if (keys?.delete(name) === true) {
       this.#nameBytes -= key.length + NAME_HEAP_BYTES
+      const hidden = this.#hiddenOf(lease)
+      if (hidden?.added.delete(name) === false) hidden.removed.push(name)
     }
     if (keys?.size === 0) this.#leases.delete(lease)
   }
@@ -61,19 +86,62 @@ export class LeasedKeys {
    * is enough then for a lease whose keys lie together, however many they are.
    */
   areCovered(lease: string, covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean): boolean {
-    const attached = this.#leases.get(lease)
+    const attached = this.#hidden.get(lease)?.attached ?? this.#leases.get(lease)
     if (attached === undefined) return true
-    const { names, lowest, highest } = attached
+    const { lowest, highest } = attached
     if (covers(Buffer.from(lowest, 'latin1'), Buffer.from(`${highest}\0`, 'latin1'))) return true
+    const names = this.#hidden.has(lease) ? this.#namesOf(lease) : attached.names
     for (const name of names) if (!covers(Buffer.from(name, 'latin1'))) return false
     return true
   }
 
-  /** In key order. */
-  of(lease: string): Uint8Array[] {
-    const names = this.#leases.get(lease)?.names
-    return names === undefined
-      ? []
-      : [...names].toSorted().map((name) => Buffer.from(name, 'latin1'))
+  /** At least the number of the lease's keys. */
+  countMaxOf(lease: string): number {
+    const removedCount = this.#hidden.get(lease)?.removed.length ?? 0
+    return removedCount + (this.#leases.get(lease)?.names.size ?? 0)
   }
+
+  /** Returns the keys that the lease has at the first slice, in key order. */
+  *of(lease: string, budget: SliceBudget): Slices<Iterable<Uint8Array>> {
+    return keysOf(yield* sorted(this.#namesOf(lease), budget))
+  }
+
+  #namesOf(lease: string): string[] {
+    const hidden = this.#hidden.get(lease)
+    if (hidden === undefined) return [...(this.#leases.get(lease)?.names ?? [])]
+    const { attached, added, removed } = hidden
+    const names = [...(attached?.names ?? [])]
+    return removed.concat(added.size === 0 ? names : names.filter((name) => !added.has(name)))
+  }
+
+  #hiddenOf(lease: string): Hidden | undefined {
+    if (!this.#isHiding) return undefined
+    if (!this.#hidden.has(lease)) {
+      this.#hidden.set(lease, { attached: this.#leases.get(lease), added: new Set(), removed: [] })
+    }
+    return this.#hidden.get(lease)
+  }
+}
+
+function* keysOf(names: readonly string[]): Generator<Uint8Array, void> {
+  for (const name of names) yield Buffer.from(name, 'latin1')
+}
+
+/** A merge sort, because that of arrays cannot pause. It overwrites `names`. */
+function* sorted(names: string[], budget: SliceBudget): Slices<string[]> {
+  const { length } = names
+  let [from, to] = [names, names.slice()]
+  for (let width = 1; width < length; width *= 2) {
+    for (let start = 0; start < length; start += 2 * width) {
+      const middle = Math.min(start + width, length)
+      const end = Math.min(middle + width, length)
+      for (let i = start, left = start, right = middle; i < end; i++) {
+        const isLeft = right === end || (left < middle && from[left]! < from[right]!)
+        to[i] = from[isLeft ? left++ : right++]!
+        if (budget.spend(to[i]!.length)) yield
+      }
+    }
+    ;[from, to] = [to, from]
+  }
+  return from
 }

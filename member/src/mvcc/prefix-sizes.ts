@@ -6,7 +6,7 @@ import { prefixEnd } from '../../../lib/bytes.ts'
 import { PrefixTree } from './prefix-tree.ts'
 import { placesOf } from './range.ts'
 import { isRetained } from './slab.ts'
-import type { Slices } from './sliced-read.ts'
+import type { Slices } from './slices.ts'
 import type { State } from './state.ts'
 
 const BATCH_KEYS = 256

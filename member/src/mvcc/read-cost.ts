@@ -3,7 +3,7 @@
 
 import { placesOf, planOf } from './range.ts'
 import { type Interval, intervalKind, type RangeQuery, type TxnRequest } from './requests.ts'
-import { PLACES_PER_KEY } from './sliced-read.ts'
+import { PLACES_PER_KEY } from './slices.ts'
 import type { State } from './state.ts'
 
 /** In keys that are looked at: about a millisecond. */
@@ -20,12 +20,12 @@ export function rangeCost(state: State, query: RangeQuery): number {
   const { collectMax, needsSort, target } = planOf(query)
   const rows = Math.min(span, collectMax)
   const sorting = needsSort ? rows * (target === 'value' ? VALUE_COST : SORT_COST) : 0
-  if ((query.revision ?? 0) > 0) return span + sorting
+  if ((query.revision ?? 0) > 0 || state.isWriting) return span + sorting
   const deleted = rows === 0 ? 0 : Math.min(span, state.index.entryCount - state.keyCount)
   return rows + sorting + deleted / PASSED_PER_KEY + span / PLACES_PER_KEY
 }
 
-/** Of the guards and the ranges in both branches of a transaction. */
+/** Of the guards and the operations in both branches of a transaction. */
 export function txnCost(state: State, { compares, success, failure }: TxnRequest): number {
   let cost = 0
   for (const compare of compares) {
@@ -40,6 +40,9 @@ function branchCost(state: State, ops: TxnRequest['success']): number {
   for (const op of ops) {
     if (op.type === 'range') cost += rangeCost(state, op.range)
     else if (op.type === 'txn') cost += txnCost(state, op.txn)
+    // A delete copies its keys, whose length is not known here.
+    else if (op.type === 'delete' && spanOf(state, op.delete) > 1) return Infinity
+    else cost++
   }
   return cost
 }

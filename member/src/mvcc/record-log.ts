@@ -175,6 +175,20 @@ export class RecordLog {
     this.#firstSequences.splice(position, count, replacement.firstSequence)
   }
 
+  /**
+   * Where a scan in slices goes on: the first record with at least this sequence number, by the
+   * position of its slab and its own position there, which may be the end of that slab.
+   */
+  seek(sequence: number): { position: number; record: number } {
+    const after = firstWhere(this.#slabs.length, (i) => this.#firstSequences[i]! > sequence)
+    const position = Math.max(0, after - 1)
+    const slab = this.#slabs[position]
+    return {
+      position,
+      record: firstWhere(slab?.count ?? 0, (i) => slab!.sequenceAt(i) >= sequence),
+    }
+  }
+
   /** Position of the first slab that holds a main revision of at least `main`; the number of slabs if none does. */
   slabPositionOfMain(main: number): number {
     let low = 0
@@ -216,4 +230,15 @@ export class RecordLog {
     this.#open = true
     return slab
   }
+}
+
+/** A binary search, which returns `count` if the condition holds nowhere. */
+function firstWhere(count: number, holds: (position: number) => boolean): number {
+  let [low, high] = [0, count]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (holds(middle)) high = middle
+    else low = middle + 1
+  }
+  return low
 }

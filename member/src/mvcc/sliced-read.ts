@@ -19,31 +19,27 @@ import { Records } from './records.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import { checkRange } from './request-shape.ts'
 import type { Compare, Interval, RangeQuery, TxnOp, TxnRequest } from './requests.ts'
+import { BYTES_PER_KEY, PLACES_PER_KEY, type SliceBudget, type Slices } from './slices.ts'
 import type { State } from './state.ts'
 import { holdsAt, type TxnOpResult, type TxnResult } from './txn.ts'
 
-/** Work that pauses at each `yield`. Once begun, it is run to its end or ended with `return`. */
-export type Slices<Result> = Generator<void, Result, void>
-
 /** Keys that a slice looks at, compares or copies. */
 export const SLICE_KEYS = 512
-/** Comparing so many bytes of values counts as one key more. */
-export const BYTES_PER_KEY = 1024
-/** Counting or skipping this many places of the index, a leaf at a time, counts as one key. */
-export const PLACES_PER_KEY = 1024
 
 export class SlicedRead {
   readonly #state: State
   /** Where the store stood at the beginning. */
   readonly #at: Readable
-  readonly #sliceKeys: number
-  #spent = 0
+  readonly #budget: SliceBudget
+  readonly #isInTxn: boolean
 
-  constructor(state: State, sliceKeys: number) {
+  /** With `txn`, it reads for the open write and sees its changes. */
+  constructor(state: State, budget: SliceBudget, txn?: { readonly revision: number }) {
     this.#state = state
-    const { revision, compactRevision, trimmed } = state
-    this.#at = { revision, compactRevision, trimmed }
-    this.#sliceKeys = sliceKeys
+    const { compactRevision, trimmed } = state
+    this.#at = { revision: (txn ?? state).revision, compactRevision, trimmed }
+    this.#budget = budget
+    this.#isInTxn = txn !== undefined
   }
 
   /** The oldest revision that these operations read without being refused. */
@@ -92,25 +88,25 @@ export class SlicedRead {
     const bytes = compare.target === 'value' ? (compare.value?.length ?? 0) : 0
     let holds: boolean | undefined
     yield* this.#walk(compare, this.#at.revision, (at) => {
-      this.#spent += bytes / BYTES_PER_KEY
+      this.#budget.add(bytes / BYTES_PER_KEY)
       holds = holdsAt(this.#state, compare, at)
       return holds
     })
     return holds ?? holdsAt(this.#state, compare, -1)
   }
 
-  /** The query must be known not to be refused. Its rows may have been `collected` earlier. */
-  *evaluate(query: RangeQuery, collected?: Collected): Slices<RangeResult> {
+  /** The query must be known not to be refused. */
+  *evaluate(query: RangeQuery): Slices<RangeResult> {
     const { revision } = this.#at
     const { limit, needsSort, isFiltered } = planOf(query)
-    const { kvs: found, count } = collected ?? (yield* this.#collect(query))
+    const { kvs: found, count } = yield* this.#collect(query)
     const more = query.countOnly !== true && (isFiltered ? found.length : count) > limit
     if (!needsSort && found.length <= limit) return { ok: true, revision, kvs: found, count, more }
     const rows = needsSort ? yield* this.#sort(found, query) : undefined
     const kvs = new Records({ keysOnly: found.keysOnly })
     for (let i = 0; i < Math.min(found.length, limit); i++) {
       kvs.pushFrom(found, rows?.[i] ?? i)
-      if (this.#spend()) yield
+      if (this.#budget.spend()) yield
     }
     return { ok: true, revision, kvs, count, more }
   }
@@ -121,8 +117,7 @@ export class SlicedRead {
     const { collectMax, isFiltered } = planOf(query)
     const found = new Records({ keysOnly: query.keysOnly === true })
     const { from, to } = placesOf(state, query)
-    const isLatest = main === state.revision
-    const known = isLatest ? state.index.liveCount(from, to) : undefined
+    const known = this.#isIndexed(main) ? state.index.liveCount(from, to) : undefined
     const countMax = known === undefined ? (query.countMax ?? Infinity) : collectMax
     let count = 0
     yield* this.#walk(query, main, (at) => {
@@ -141,16 +136,16 @@ export class SlicedRead {
     const { index, log } = state
     let { from: place, to } = placesOf(state, interval)
     while (place < to) {
-      if (main === state.revision) {
+      if (this.#isIndexed(main)) {
         const live = index.firstLive(place, to)
-        this.#spent += (live - place) / PLACES_PER_KEY
+        this.#budget.add((live - place) / PLACES_PER_KEY)
         if (live >= to) return
         place = live
       }
       const at = state.liveAt(log.mustLocate(index.sequenceAt(place)), main)
       if (at >= 0 && !visit(at)) return
       place = index.next(place)
-      if (place >= to || !this.#spend()) continue
+      if (place >= to || !this.#budget.spend()) continue
       // No place and no location outlives a pause; a key does.
       const next = log.mustLocate(index.sequenceAt(place))
       const key = log.slabOf(next).key(log.wordOf(next))
@@ -166,13 +161,13 @@ export class SlicedRead {
     let rows = new Uint32Array(length)
     for (let i = 0; i < length; i++) {
       rows[i] = compare === undefined ? length - 1 - i : i
-      if (this.#spend()) yield
+      if (this.#budget.spend()) yield
     }
     if (compare === undefined) return rows
     const sign = query.sortOrder === 'descend' ? -1 : 1
     const isByValue = query.sortTarget === 'value'
     const isInOrder = (a: number, b: number): boolean => {
-      if (isByValue) this.#spent += found.storedValueLength(a) / BYTES_PER_KEY
+      if (isByValue) this.#budget.add(found.storedValueLength(a) / BYTES_PER_KEY)
       return sign * compare(a, b) <= 0
     }
     let merged = new Uint32Array(length)
@@ -194,15 +189,14 @@ export class SlicedRead {
       for (let i = start, left = start, right = middle; i < end; i++) {
         const isLeft = right === end || (left < middle && isInOrder(rows[left]!, rows[right]!))
         merged[i] = rows[isLeft ? left++ : right++]!
-        if (this.#spend()) yield
+        if (this.#budget.spend()) yield
       }
     }
   }
 
-  /** Counts one key. Returns whether that ends the slice. */
-  #spend(): boolean {
-    if (++this.#spent < this.#sliceKeys) return false
-    this.#spent = 0
-    return true
+  /** Whether the index says which keys exist at `main`. It only knows the newest changes. */
+  #isIndexed(main: number): boolean {
+    if (this.#isInTxn) return main === this.#at.revision
+    return main === this.#state.revision && !this.#state.isWriting
   }
 }

@@ -54,11 +54,14 @@ export class StoreSnapshot {
 
   constructor(state: State, remembered: readonly Remembered[]) {
     const slabs = state.log.slabs.slice()
+    // An open write has added records above the revision.
+    while ((slabs.at(-1)?.firstMain ?? 0) > state.revision) slabs.pop()
+    const lastCount = slabs.at(-1)?.positionOfMain(state.revision + 1) ?? 0
     this.revision = state.revision
     this.compactRevision = state.compactRevision
     this.trimmed = state.trimmed
-    this.bytes = state.log.usedBytes
-    this.#pinned = { slabs, lastCount: slabs.at(-1)?.count ?? 0, remembered }
+    this.bytes = state.totals.usedBytes
+    this.#pinned = { slabs, lastCount, remembered }
   }
 
   /** The stream in pieces of 4 to `maxBytes` bytes, each made when it is requested. */

@@ -21,6 +21,14 @@ export interface Change {
   readonly leaseLow: number
 }
 
+interface Totals {
+  readonly keyCount: number
+  readonly liveBytes: number
+  readonly liveKeyBytes: number
+  readonly usedBytes: number
+  readonly leasedHeapBytes: number
+}
+
 export class State {
   readonly log = new RecordLog()
   readonly index = new KeyIndex(this.log)
@@ -33,6 +41,39 @@ export class State {
   readonly leased = new LeasedKeys()
   liveBytes = 0
   liveKeyBytes = 0
+  #beforeWrite: Totals | undefined
+
+  /**
+   * Whether a write in slices is open. The index, the log and the counters then include changes
+   * above `revision`, which readers must not see.
+   */
+  get isWriting(): boolean {
+    return this.#beforeWrite !== undefined
+  }
+
+  /** The totals at `revision`. */
+  get totals(): Totals {
+    return this.#beforeWrite ?? this
+  }
+
+  get usedBytes(): number {
+    return this.log.usedBytes
+  }
+
+  get leasedHeapBytes(): number {
+    return this.leased.heapBytes
+  }
+
+  beginSlicedWrite(): void {
+    const { keyCount, liveBytes, liveKeyBytes, usedBytes, leasedHeapBytes } = this
+    this.#beforeWrite = { keyCount, liveBytes, liveKeyBytes, usedBytes, leasedHeapBytes }
+    this.leased.hideChanges()
+  }
+
+  endSlicedWrite(): void {
+    this.#beforeWrite = undefined
+    this.leased.showChanges()
+  }
 
   /** Location of the newest record of `key`, also if it is a deletion, or -1. */
   locate(key: Uint8Array): Location {
@@ -103,8 +144,8 @@ export class State {
     return isRewrite ? location : -1
   }
 
-  /** Deletes the key at `place`, which must exist at the latest revision. */
-  delete(place: Place, main: number, sub: number): void {
+  /** Deletes the key at `place`, which must exist at the latest revision. Returns its length. */
+  delete(place: Place, main: number, sub: number): number {
     const sequence = this.index.sequenceAt(place)
     const location = this.log.mustLocate(sequence)
     const slab = this.log.slabOf(location)
@@ -128,6 +169,7 @@ export class State {
     })
     slab.supersede(word, main)
     this.index.update(place, added, false)
+    return key.length
   }
 
   /**

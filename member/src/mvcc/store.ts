@@ -3,6 +3,9 @@
 //
 // Pure and synchronous: the state after a sequence of operations is a function of that sequence, whatever compaction
 // steps, captures and reads come between. Refusals are results. A change copies its key and value.
+//
+// A write in slices stays open between them. Until its last slice every reader here sees the
+// revision before it, and compaction waits (docs/decisions/storage.md#0076).
 
 import { invariant } from '../../../lib/assert.ts'
 import { prefixEnd } from '../../../lib/bytes.ts'
@@ -16,17 +19,18 @@ import type { PrefixTree } from './prefix-tree.ts'
 import { evaluateRange, placesOf, pushAt, type RangeResult, refuseRevision } from './range.ts'
 import { type KeyValue, Records } from './records.ts'
 import { type Refusal, refuse } from './refusal.ts'
-import { type ChangesResult, readChanges } from './history.ts'
+import { type ChangesResult, readChanges, readRevision } from './history.ts'
 import type { Location } from './record-log.ts'
 import { checkRange } from './request-shape.ts'
 import type { DeleteRequest, PutRequest, RangeQuery, TxnRequest } from './requests.ts'
 import { CHEAP_COST_MAX, rangeCost, txnCost } from './read-cost.ts'
-import { SLICE_KEYS, SlicedRead, type Slices } from './sliced-read.ts'
+import { SLICE_KEYS, SlicedRead } from './sliced-read.ts'
 import { SlicedTxn } from './sliced-txn.ts'
+import { atOnce, SliceBudget, type Slices } from './slices.ts'
 import { StoreSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import { PREFIXES_BYTES_MAX, TrimmedPrefixes } from './trimmed-prefixes.ts'
-import { evaluateTxn, isReadOnlyTxn, type TxnOptions, type TxnResult } from './txn.ts'
+import { executeTxn, isReadOnlyTxn, planTxn, type TxnOptions, type TxnResult } from './txn.ts'
 import { TxnWork } from './txn-work.ts'
 import { readVersions, type VersionsQuery, type VersionsResult } from './versions.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
@@ -42,8 +46,9 @@ export type { RangeResult } from './range.ts'
 export type { KeyValue, Records } from './records.ts'
 export type { Refusal, RefusalReason } from './refusal.ts'
 export type * from './requests.ts'
-export type { Slices } from './sliced-read.ts'
-export type { SlicedTxn } from './sliced-txn.ts'
+export { intervalKind } from './requests.ts'
+export { SLICE_KEYS } from './sliced-read.ts'
+export { atOnce, SliceBudget, type Slices } from './slices.ts'
 export type { ChunkOptions, StoreSnapshot } from './snapshot.ts'
 export type { DeleteResult, PutResult, WriteTxn } from './write-txn.ts'
 export { Watchers } from './watchers.ts'
@@ -56,11 +61,21 @@ export type {
   WatchRequest,
 } from './watchers.ts'
 
+/** The methods of a store that change it. */
+export type StoreWrite =
+  | 'put'
+  | `${'delete' | 'deleteLeased' | 'txn'}${'' | 'InSlices'}`
+  | 'begin'
+  | 'compact'
+  | 'maybeTrim'
+  | 'raiseRevision'
+
 export class Store {
   readonly #state: State
   readonly #compactor: Compactor
   readonly #counts = new OperationCounts()
-  #isWriting = false
+  /** Whether a transaction from `begin` is open. */
+  #isExclusive = false
 
   /** An empty store, or one around a restored state (restore.ts). */
   constructor(restored?: { readonly state: State; readonly remembered: readonly Remembered[] }) {
@@ -88,6 +103,11 @@ export class Store {
     return this.#compactor.isSwept
   }
 
+  /** Whether a write in slices is open. Reading the present then costs as much as reading the past. */
+  get isWriting(): boolean {
+    return this.#state.isWriting
+  }
+
   get counts(): Readonly<OperationCounts> {
     return this.#counts
   }
@@ -98,7 +118,7 @@ export class Store {
 
   /** Keys that exist at the latest revision. */
   get keyCount(): number {
-    return this.#state.keyCount
+    return this.#state.totals.keyCount
   }
 
   /** Memory behind the store, in bytes. Differs between members with the progress of their compaction. */
@@ -108,22 +128,22 @@ export class Store {
 
   /** Bytes of all records in memory, also of those not yet removed by compaction. Differs between members. */
   get usedBytes(): number {
-    return this.#state.log.usedBytes
+    return this.#state.totals.usedBytes
   }
 
   /** Bytes of the keys that exist at the latest revision and of their values. The same on all members. */
   get liveBytes(): number {
-    return this.#state.liveBytes
+    return this.#state.totals.liveBytes
   }
 
   /** The part of `liveBytes` that is keys. Deleting a key stores it once more, in its tombstone. */
   get liveKeyBytes(): number {
-    return this.#state.liveKeyBytes
+    return this.#state.totals.liveKeyBytes
   }
 
   /** An estimate of the heap that the index of leased keys takes. */
   get leasedHeapBytes(): number {
-    return this.#state.leased.heapBytes
+    return this.#state.totals.leasedHeapBytes
   }
 
   /**
@@ -132,6 +152,7 @@ export class Store {
    */
   range(query: RangeQuery): RangeResult | Refusal {
     this.#checkIdle()
+    if (this.isWriting) return atOnce(this.rangeInSlices(query))
     this.#counts.range++
     const reason = checkRange(query)
     if (reason !== undefined) return refuse(reason, this.#state)
@@ -147,7 +168,7 @@ export class Store {
   /** What `range` gives at the first slice, whatever is changed or compacted before the last. */
   *rangeInSlices(query: RangeQuery, sliceKeys = SLICE_KEYS): Slices<RangeResult | Refusal> {
     this.#checkIdle()
-    const read = new SlicedRead(this.#state, sliceKeys)
+    const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
     const oldest = read.oldestNeeded([{ type: 'range', range: query }])
     this.#counts.range++
     return yield* this.#compactor.keeping(oldest, read.range(query))
@@ -158,13 +179,18 @@ export class Store {
     this.#checkIdle()
     if (revision !== undefined && revision < this.#state.compactRevision) return undefined
     if (revision !== undefined && this.trimmed.hides({ key }, revision)) return undefined
-    return this.#recordAt(this.#state.locateLive(key, revision ?? Infinity))
+    return this.#recordAt(
+      this.#state.locateLive(key, Math.min(revision ?? Infinity, this.revision)),
+    )
   }
 
   /** Returns a page of the kept versions of a key, newest first. */
   versions(query: VersionsQuery): VersionsResult {
     this.#checkIdle()
-    return readVersions(this.#state, query)
+    return readVersions(this.#state, {
+      ...query,
+      revision: Math.min(query.revision, this.revision),
+    })
   }
 
   /** Sums up the keys below `prefix` and their history, as prefix-sizes.ts describes. */
@@ -175,16 +201,16 @@ export class Store {
 
   /** Opens the next main revision. Until its commit, only the transaction may be used. */
   begin(): WriteTxn {
-    this.#checkIdle()
-    this.#isWriting = true
+    this.#checkWritable()
+    this.#isExclusive = true
     return new WriteTxn(this.#state, () => {
-      this.#isWriting = false
+      this.#isExclusive = false
     })
   }
 
   /** One put in a revision of its own. */
   put(request: PutRequest): PutResult | Refusal {
-    this.#checkIdle()
+    this.#checkWritable()
     this.#counts.put++
     const main = this.#state.revision + 1
     const result = putInto(this.#state, request, { main, sub: 0 })
@@ -201,18 +227,44 @@ export class Store {
     return result
   }
 
+  *deleteInSlices(request: DeleteRequest, sliceKeys = SLICE_KEYS): Slices<DeleteResult | Refusal> {
+    const txn = this.#beginSliced()
+    this.#counts.delete++
+    const result = yield* txn.deleteInSlices(request, new SliceBudget(sliceKeys))
+    txn.commit()
+    return result
+  }
+
   /** Deletes every key that hangs on the lease, in key order and in one revision. Returns the revision afterwards. */
   deleteLeased(lease: string): number {
-    const keys = this.leasedKeys(lease)
-    const txn = this.begin()
-    this.#counts.delete += keys.length
-    for (const key of keys) txn.delete({ key })
+    return atOnce(this.deleteLeasedInSlices(lease))
+  }
+
+  *deleteLeasedInSlices(lease: string, sliceKeys = SLICE_KEYS): Slices<number> {
+    const budget = new SliceBudget(sliceKeys)
+    const keys = yield* this.#state.leased.of(lease, budget)
+    const txn = this.#beginSliced()
+    for (const key of keys) {
+      txn.delete({ key })
+      this.#counts.delete++
+      if (budget.spend(key.length)) yield
+    }
     return txn.commit()
   }
 
   /** The keys that hang on the lease, in key order. */
   leasedKeys(lease: string): Uint8Array[] {
-    return this.#state.leased.of(lease)
+    return [...atOnce(this.leasedKeysInSlices(lease))]
+  }
+
+  /** What `leasedKeys` gives at the first slice. */
+  leasedKeysInSlices(lease: string): Slices<Iterable<Uint8Array>> {
+    return this.#state.leased.of(lease, new SliceBudget(SLICE_KEYS))
+  }
+
+  /** Whether `leasedKeys` may hold up other work. */
+  isCostlyLease(lease: string): boolean {
+    return this.#state.leased.countMaxOf(lease) > CHEAP_COST_MAX
   }
 
   /** Whether `covers` holds for every key of the lease. It is asked about a range around them first. */
@@ -225,21 +277,30 @@ export class Store {
 
   /** Guards, then one of two branches, all or nothing. Its shape has been validated (validateTxn). */
   txn(request: TxnRequest, options: TxnOptions = {}): TxnResult | Refusal {
-    this.#checkIdle()
-    const result = evaluateTxn(this.#state, request, { ...options, begin: () => this.begin() })
-    if (result.ok) this.#counts.addTxn(result)
-    return result
+    const path = planTxn(this.#state, request, options)
+    if ('ok' in path) return path
+    const txn = this.begin()
+    return this.#commitTxn(txn, atOnce(executeTxn(txn, path)))
+  }
+
+  /** With `skipsRanges` the ranges of the result are empty, for a member that has no client to answer. */
+  *txnInSlices(
+    request: TxnRequest,
+    options: TxnOptions & { readonly skipsRanges?: boolean; readonly sliceKeys?: number },
+  ): Slices<TxnResult | Refusal> {
+    const { skipsRanges = false, sliceKeys = SLICE_KEYS } = options
+    const sliced = new SlicedTxn(this.#state, { sliceKeys, skipsRanges })
+    yield* sliced.judgeGuards(request)
+    const path = planTxn(this.#state, request, options, sliced)
+    if ('ok' in path) return path
+    const txn = this.#beginSliced()
+    return this.#commitTxn(txn, yield* executeTxn(txn, path, sliced))
   }
 
   /** As `txn`, for one that only reads (`isReadOnlyTxn`). */
   readTxn(request: TxnRequest): TxnResult | Refusal {
     invariant(isReadOnlyTxn(request), 'a transaction that writes is read')
-    return this.txn(request)
-  }
-
-  /** What lets `txn` leave its guards and ranges to slices. */
-  slicedTxn(sliceKeys = SLICE_KEYS): SlicedTxn {
-    return new SlicedTxn(this.#state, sliceKeys)
+    return this.isWriting ? atOnce(this.readTxnInSlices(request)) : this.txn(request)
   }
 
   /** Whether `txn` or `readTxn` may hold up other work. */
@@ -255,7 +316,7 @@ export class Store {
   /** What `readTxn` gives at the first slice, whatever is changed or compacted before the last. */
   *readTxnInSlices(request: TxnRequest, sliceKeys = SLICE_KEYS): Slices<TxnResult | Refusal> {
     this.#checkIdle()
-    const read = new SlicedRead(this.#state, sliceKeys)
+    const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
     const oldest = read.oldestNeeded([...request.success, ...request.failure])
     const result = yield* this.#compactor.keeping(oldest, read.txn(request))
     if (result.ok) this.#counts.addTxn(result)
@@ -264,7 +325,7 @@ export class Store {
 
   /** Makes everything before `revision` unreadable at once. Memory comes back by {@link compactStep}. */
   compact(revision: number): { readonly ok: true } | Refusal {
-    this.#checkIdle()
+    this.#checkWritable()
     return this.#compactor.compact(revision)
   }
 
@@ -273,7 +334,7 @@ export class Store {
    * one gives its history back too. Returns false if there is no room for another prefix.
    */
   maybeTrim(prefix: Uint8Array, revision: number): boolean {
-    this.#checkIdle()
+    this.#checkWritable()
     const state = this.#state
     const goal = Math.min(revision, state.revision)
     let trimmed = state.trimmed.with(prefix, goal)
@@ -305,7 +366,7 @@ export class Store {
    * until now, has given to a change. Throws INVALID_ARGUMENT if that leaves the range of revisions.
    */
   raiseRevision(by: number): void {
-    this.#checkIdle()
+    this.#checkWritable()
     const raised = this.#state.revision + by
     if (by < 0 || !Number.isSafeInteger(raised)) {
       throw new RaftbaseError('INVALID_ARGUMENT', 'revision out of range', {
@@ -315,10 +376,10 @@ export class Store {
     this.#state.revision = raised
   }
 
-  /** A part of the work compaction leaves behind, about `maxRecords` records. Returns whether more is left. */
+  /** A part of the work compaction leaves behind, about `maxRecords` records. Returns whether more can be done now. */
   compactStep(maxRecords: number): boolean {
     this.#checkIdle()
-    return this.#compactor.step(maxRecords)
+    return !this.isWriting && this.#compactor.step(maxRecords)
   }
 
   /** The state hash at `revision`, 0 for the latest. Reads the whole state in one go unless remembered. */
@@ -344,16 +405,36 @@ export class Store {
    * The changes from main revision `from` on, ending with the revision in which `maxCount` changes or `maxBytes` of keys and
    * values are reached. Refused if `from` is below the compact revision; empty if it is in the future.
    */
-  changes(from: number, maxCount: number, maxBytes = Infinity): ChangesResult | Refusal {
+  changes(
+    from: number,
+    maxCount: number,
+    maxBytes = Infinity,
+    revisionKeysMax = Infinity,
+  ): ChangesResult | Refusal {
     this.#checkIdle()
     if (from < this.#state.compactRevision) return refuse('compacted', this.#state)
-    return readChanges(this.#state, { from, maxCount, maxBytes })
+    return readChanges(this.#state, { from, maxCount, maxBytes, revisionKeysMax })
   }
 
   /** As `changes`, for a caller that asks after every change: what {@link compactStep} has not removed yet is there. */
-  news(from: number, maxCount: number): ChangesResult {
+  news(from: number, maxCount: number, revisionKeysMax: number): ChangesResult {
     this.#checkIdle()
-    return readChanges(this.#state, { from, maxCount, maxBytes: Infinity })
+    return readChanges(this.#state, { from, maxCount, maxBytes: Infinity, revisionKeysMax })
+  }
+
+  /** The changes of one revision, as `news` would give them. */
+  changesInSlices(revision: number, budget: SliceBudget): Slices<Records> {
+    return readRevision(this.#state, revision, budget)
+  }
+
+  /** Keeps the versions of `revision` while `work` lasts, as far as they are not compacted yet. */
+  keeping(revision: number, work: Slices<void>): Slices<void> {
+    return this.#compactor.keeping(Math.max(revision, this.compactRevision), work)
+  }
+
+  /** Removes nothing at all while `work` lasts, not even what is compacted already. */
+  keepingAll(work: Slices<void>): Slices<void> {
+    return this.#compactor.suspended(work)
   }
 
   /** The key as it was before revision `main`; undefined if it did not exist, or was removed after a compaction. */
@@ -375,7 +456,24 @@ export class Store {
     return records.at(0)
   }
 
+  #beginSliced(): WriteTxn {
+    this.#checkWritable()
+    this.#state.beginSlicedWrite()
+    return new WriteTxn(this.#state, () => this.#state.endSlicedWrite())
+  }
+
+  #commitTxn(txn: WriteTxn, result: TxnResult): TxnResult {
+    txn.commit()
+    this.#counts.addTxn(result)
+    return result
+  }
+
+  #checkWritable(): void {
+    this.#checkIdle()
+    invariant(!this.isWriting, 'store changed while a write in slices is open')
+  }
+
   #checkIdle(): void {
-    invariant(!this.#isWriting, 'store used while a transaction is open')
+    invariant(!this.#isExclusive, 'store used while a transaction is open')
   }
 }

@@ -16,7 +16,7 @@ import {
   type TxnOp,
   type TxnRequest,
 } from './requests.ts'
-import { BYTES_PER_KEY, PLACES_PER_KEY } from './sliced-read.ts'
+import { BYTES_PER_KEY, PLACES_PER_KEY } from './slices.ts'
 import type { State } from './state.ts'
 
 const SORTED_KEY_WEIGHT = 4

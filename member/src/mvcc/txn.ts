@@ -18,6 +18,7 @@ import type {
   TxnRequest,
 } from './requests.ts'
 import type { Slab } from './slab.ts'
+import { BYTES_PER_KEY, type SliceBudget, type Slices } from './slices.ts'
 import type { State } from './state.ts'
 import type { DeleteResult, PutResult, WriteTxn } from './write-txn.ts'
 
@@ -38,16 +39,14 @@ export interface TxnResult {
 
 /** See sliced-txn.ts. */
 interface SlicedParts {
+  readonly budget: SliceBudget
   nextVerdict(): boolean
-  beforeWrite(): void
-  putOff(query: RangeQuery, txn: WriteTxn): TxnOpResult
+  range(query: RangeQuery, txn: WriteTxn): Slices<RangeResult>
 }
 
 export interface TxnOptions {
   /** Whether this lease exists now; without it every lease does. */
   readonly leaseExists?: (lease: string) => boolean
-  /** Has judged the guards, and reads the ranges later. */
-  readonly sliced?: SlicedParts | undefined
 }
 
 /** Which branch of a transaction was chosen, and of those nested in it, in order. */
@@ -58,20 +57,17 @@ interface Path {
 }
 
 /**
- * Evaluates `request` on `state`; `begin` opens the transaction that executes it, and is not called when it is refused.
+ * Chooses the branches of `request`, or refuses it. Nothing is changed. `sliced` has evaluated the guards.
  * The request's shape has been validated before (validateTxn); a bad one that gets here is refused where it is met.
  */
-export function evaluateTxn(
+export function planTxn(
   state: State,
   request: TxnRequest,
-  options: TxnOptions & { readonly begin: () => WriteTxn },
-): TxnResult | Refusal {
-  const path = choose(state, request, options.sliced)
-  const refusal = precheck(state, path, options)
-  if (refusal !== undefined) return refusal
-  const txn = options.begin()
-  const responses = execute(txn, path, options.sliced)
-  return { ok: true, revision: txn.commit(), succeeded: path.succeeded, responses }
+  options: TxnOptions,
+  sliced?: SlicedParts,
+): Path | Refusal {
+  const path = choose(state, request, sliced)
+  return precheck(state, path, options) ?? path
 }
 
 /** Whether it changes nothing and needs no log entry: only ranges at the top level. */
@@ -133,29 +129,39 @@ function refusePut(state: State, put: PutRequest, options: TxnOptions): Refusal 
   return refuse('keyNotFound', state)
 }
 
-function execute(txn: WriteTxn, path: Path, sliced: SlicedParts | undefined): TxnOpResult[] {
+/** Executes the chosen branches, and pauses only with `sliced`. The caller commits. */
+export function* executeTxn(txn: WriteTxn, path: Path, sliced?: SlicedParts): Slices<TxnResult> {
+  const responses: TxnOpResult[] = []
   let nestedCount = 0
-  return path.ops.map((op): TxnOpResult => {
+  for (const op of path.ops) {
     switch (op.type) {
-      case 'range':
-        if (sliced !== undefined) return sliced.putOff(op.range, txn)
-        return { type: 'range', range: mustSucceed(txn.range(op.range)) }
-      case 'put':
-        sliced?.beforeWrite()
-        return { type: 'put', put: executePut(txn, op.put) }
-      case 'delete':
-        sliced?.beforeWrite()
-        return { type: 'delete', delete: mustSucceed(txn.delete(op.delete)) }
-      case 'txn': {
-        const nested = path.nested[nestedCount++]!
-        const responses = execute(txn, nested, sliced)
-        const { revision } = txn
-        return { type: 'txn', txn: { ok: true, revision, succeeded: nested.succeeded, responses } }
+      case 'range': {
+        const range =
+          sliced === undefined ? txn.range(op.range) : yield* sliced.range(op.range, txn)
+        responses.push({ type: 'range', range: mustSucceed(range) })
+        break
       }
+      case 'put':
+        responses.push({ type: 'put', put: executePut(txn, op.put) })
+        sliced?.budget.add(op.put.value.length / BYTES_PER_KEY)
+        break
+      case 'delete': {
+        const deleted = yield* txn.deleteInSlices(op.delete, sliced?.budget)
+        responses.push({ type: 'delete', delete: mustSucceed(deleted) })
+        break
+      }
+      case 'txn':
+        responses.push({
+          type: 'txn',
+          txn: yield* executeTxn(txn, path.nested[nestedCount++]!, sliced),
+        })
+        break
       default:
         throw new InvariantViolation('operation passed the pre-check', { type: op.type })
     }
-  })
+    if (sliced?.budget.spend() === true) yield
+  }
+  return { ok: true, revision: txn.revision, succeeded: path.succeeded, responses }
 }
 
 /**

@@ -3,12 +3,15 @@
 // revision is kept for it. Every matching change is delivered once, in order, and no revision is split.
 //
 // Pure and synchronous: the owner says when the store has changed and when there is time for those behind.
+// A large revision is delivered over several such calls, and later revisions wait for it.
 
 import type { ChangesResult } from './history.ts'
 import { IntervalIndex } from './interval-index.ts'
+import { CHANGE_BYTES, matchRuns, rowsOf, type WatchFilter } from './large-revision.ts'
 import type { KeyValue, Records } from './records.ts'
 import type { Refusal } from './refusal.ts'
-import type { Interval } from './requests.ts'
+import { SLICE_KEYS } from './sliced-read.ts'
+import { SliceBudget, type Slices } from './slices.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Changes that one watcher has asked for. */
@@ -18,6 +21,8 @@ export interface Told {
   readonly records: Records
   /** Of `records`, in revision order. */
   readonly rows: readonly number[]
+  /** Only for a large revision: about what the rows take as events. `tell` must not visit them all. */
+  readonly largeBytes?: number
 }
 
 /** The owner of a watcher; none of these may throw. */
@@ -26,16 +31,16 @@ export interface WatchOwner {
   readonly isReady: boolean
   /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
   admit?(bytes: number, told: Told): boolean
+  /** Takes the place of `admit` for a large revision, and does the work that `tell` has no time for. */
+  prepare?(bytes: number, told: Told): Slices<boolean>
   tell(told: Told): void
   /** What it should hear next has been compacted away. It is watched no more. */
   compacted(compactRevision: number): void
 }
 
-export interface WatchRequest extends Interval {
+export interface WatchRequest extends WatchFilter {
   /** The first revision of interest; 0 or absent: the next one. */
   readonly startRevision?: number
-  readonly isWithoutPuts?: boolean
-  readonly isWithoutDeletes?: boolean
 }
 
 export interface Watcher {
@@ -56,8 +61,10 @@ export interface HistorySlice {
 
 /** Of what those in step are told in one go. */
 const NEWS_RECORDS_MAX = 1000
-/** This estimates what an encoded change takes beside its key and value. */
-const CHANGE_BYTES = 64
+/** A revision with more changes is large, and is delivered in slices. */
+const REVISION_KEYS_MAX = 4096
+/** One call does this many slices of such a delivery: a few milliseconds. */
+const SLICES_AT_ONCE = 8
 
 function bytesOf(records: Records, rows: readonly number[]): number {
   let bytes = 0
@@ -65,13 +72,43 @@ function bytesOf(records: Records, rows: readonly number[]): number {
   return bytes
 }
 
+/** Does a few slices of `work`, and returns it unless it has ended. */
+function advance(work: Slices<void> | undefined): Slices<void> | undefined {
+  if (work === undefined) return undefined
+  for (let i = 0; i < SLICES_AT_ONCE; i++) {
+    if (work.next().done === true) return undefined
+  }
+  return work
+}
+
+/** Returns whether the owner takes a large revision now. It gives up once the watcher has ended. */
+function* prepared(watcher: Watcher, bytes: number, told: Told): Slices<boolean> {
+  const { owner } = watcher
+  const work = owner.isReady ? owner.prepare?.(bytes, told) : undefined
+  while (watcher.standing !== 'ended') {
+    if (work === undefined) return owner.isReady && owner.admit?.(bytes, told) !== false
+    const step = work.next()
+    if (step.done === true) return step.value
+    yield
+  }
+  return false
+}
+
 /** What is asked of the store (store.ts). */
 interface ReadStore {
   readonly revision: number
   readonly compactRevision: number
   readonly trimmed: TrimmedPrefixes
-  changes(from: number, maxCount: number, maxBytes: number): ChangesResult | Refusal
-  news(from: number, maxCount: number): ChangesResult
+  changes(
+    from: number,
+    maxCount: number,
+    maxBytes: number,
+    revisionKeysMax: number,
+  ): ChangesResult | Refusal
+  news(from: number, maxCount: number, revisionKeysMax: number): ChangesResult
+  changesInSlices(revision: number, budget: SliceBudget): Slices<Records>
+  keeping(revision: number, work: Slices<void>): Slices<void>
+  keepingAll(work: Slices<void>): Slices<void>
   before(key: Uint8Array, main: number): KeyValue | undefined
 }
 
@@ -90,8 +127,16 @@ export class Watchers {
   #isTombstone = false
   #pausedCount = 0
   #eventCount = 0
+  readonly #revisionKeysMax: number
+  /** Delivers a large revision to those in step, and then the revisions that have followed it. */
+  #backlog: Slices<void> | undefined
+  /** The large revision that those in step are getting. It is too late to join them for it. */
+  #largeRevision: number | undefined
+  /** Delivers a large revision to those behind. */
+  #replay: Slices<void> | undefined
 
-  constructor(store: ReadStore) {
+  constructor(store: ReadStore, revisionKeysMax = REVISION_KEYS_MAX) {
+    this.#revisionKeysMax = revisionKeysMax
     this.#store = store
     this.#toldRevision = store.revision + 1
   }
@@ -105,8 +150,9 @@ export class Watchers {
     return { slow: this.#allBehind.size + this.#pausedCount, events: this.#eventCount }
   }
 
+  /** Whether `catchUp` has work to do. */
   get hasBehind(): boolean {
-    return this.#allBehind.size > 0
+    return this.#allBehind.size > 0 || this.#backlog !== undefined || this.#replay !== undefined
   }
 
   /** The interval is not empty. What is compacted already is found out by the next `catchUp`. */
@@ -146,30 +192,43 @@ export class Watchers {
 
   /** The store may have changed: those in step hear of it. To be called before a compaction removes anything. */
   changed(): void {
-    const { revision } = this.#store
-    while (this.#toldRevision <= revision) {
-      if (this.#inStep.count === 0) {
-        this.#toldRevision = revision + 1
-        return
-      }
-      const changes = this.#store.news(this.#toldRevision, NEWS_RECORDS_MAX)
-      this.#tellNews(changes.records)
-      this.#toldRevision = changes.nextRevision
+    while (this.#backlog === undefined && this.#toldRevision <= this.#store.revision) {
+      if (!this.#tellNext()) this.#backlog = this.#store.keepingAll(this.#tellBacklog())
     }
+    this.#backlog = advance(this.#backlog)
   }
 
   /** Leads those behind through a part of history. Returns whether there is more to do. */
   catchUp(slice: HistorySlice): boolean {
+    this.#backlog = advance(this.#backlog)
+    if (this.#replay === undefined) this.#readHistory(slice)
+    this.#replay = advance(this.#replay)
+    return this.hasBehind
+  }
+
+  /** Another store has taken the place of this one, with the same past and more. */
+  install(store: ReadStore): void {
+    this.#backlog?.return()
+    this.#replay?.return()
+    this.#backlog = this.#replay = this.#largeRevision = undefined
+    this.#store = store
+    this.#fallBehind()
+  }
+
+  #readHistory(slice: HistorySlice): void {
     this.#endTrimmed()
     let lowest = Infinity
     for (const watcher of this.#allBehind) lowest = Math.min(lowest, watcher.nextRevision)
-    if (lowest === Infinity) return false
-    const changes = this.#store.changes(lowest, slice.recordsMax, slice.bytesMax)
-    if (!changes.ok) {
-      this.#endCompacted()
-      return this.hasBehind
-    }
+    if (lowest === Infinity) return
+    const { recordsMax, bytesMax } = slice
+    const changes = this.#store.changes(lowest, recordsMax, bytesMax, this.#revisionKeysMax)
+    if (!changes.ok) return this.#endCompacted()
     const { records, nextRevision } = changes
+    if (changes.isNextLarge === true && nextRevision === lowest) {
+      const watchers = [...this.#allBehind].filter((watcher) => watcher.nextRevision === lowest)
+      this.#replay = this.#store.keeping(lowest - 1, this.#tellLarge(lowest, watchers))
+      return
+    }
     this.#match(this.#behind, records, 0, records.length)
     this.#touched = []
     // The revision of the answer: nothing of interest lies between the last change it has and this.
@@ -180,16 +239,64 @@ export class Watchers {
         this.#pause(watcher)
         continue
       }
-      watcher.nextRevision = nextRevision
-      if (watcher.standing === 'behind' && nextRevision >= this.#toldRevision) this.#place(watcher)
+      this.#moveOn(watcher, nextRevision)
     }
-    return this.hasBehind
   }
 
-  /** Another store has taken the place of this one, with the same past and more. */
-  install(store: ReadStore): void {
-    this.#store = store
-    this.#fallBehind()
+  #moveOn(watcher: Watcher, nextRevision: number): void {
+    watcher.nextRevision = nextRevision
+    if (watcher.standing === 'behind' && nextRevision >= this.#toldRevision) this.#place(watcher)
+  }
+
+  /** Delivers the next revisions to those in step. Returns false if it has stopped at a large one. */
+  #tellNext(): boolean {
+    if (this.#inStep.count === 0) {
+      this.#toldRevision = this.#store.revision + 1
+      return true
+    }
+    const changes = this.#store.news(this.#toldRevision, NEWS_RECORDS_MAX, this.#revisionKeysMax)
+    this.#tellNews(changes.records)
+    this.#toldRevision = changes.nextRevision
+    return changes.isNextLarge !== true
+  }
+
+  *#tellBacklog(): Slices<void> {
+    while (this.#toldRevision <= this.#store.revision) {
+      if (!this.#tellNext()) {
+        const revision = this.#toldRevision
+        const watchers = [...this.#inStep.all()].filter((one) => one.nextRevision <= revision)
+        this.#largeRevision = revision
+        yield* this.#tellLarge(revision, watchers)
+        this.#largeRevision = undefined
+        this.#toldRevision = revision + 1
+      }
+      yield
+    }
+  }
+
+  /** Between slices, a watcher can only leave `watchers` by ending. */
+  *#tellLarge(revision: number, watchers: readonly Watcher[]): Slices<void> {
+    const budget = new SliceBudget(SLICE_KEYS)
+    const records = yield* this.#store.changesInSlices(revision, budget)
+    const matched = yield* matchRuns(records, watchers, budget)
+    for (const watcher of watchers) if (!matched.has(watcher)) this.#moveOn(watcher, revision + 1)
+    let last: { runs: string; rows: number[]; bytes: number } | undefined
+    for (const [watcher, runs] of matched) {
+      // Watchers of the same rows share one list, by which their owners can share the encoding.
+      if (last?.runs !== runs.join()) {
+        last = { runs: runs.join(), ...(yield* rowsOf(records, runs, budget)) }
+      }
+      const told = { revision, records, rows: last.rows, largeBytes: last.bytes }
+      const isAdmitted = yield* prepared(watcher, last.bytes, told)
+      if (watcher.standing === 'ended') continue
+      watcher.nextRevision = told.revision
+      if (isAdmitted) {
+        this.#eventCount += told.rows.length
+        watcher.owner.tell(told)
+        this.#moveOn(watcher, revision + 1)
+      } else this.#pause(watcher)
+      yield
+    }
   }
 
   #tellNews(records: Records): void {
@@ -246,7 +353,8 @@ export class Watchers {
 
   #place(watcher: Watcher): void {
     this.#takeOut(watcher)
-    const isInStep = watcher.nextRevision >= this.#toldRevision
+    const isInTime = watcher.nextRevision !== this.#largeRevision
+    const isInStep = watcher.nextRevision >= this.#toldRevision && isInTime
     watcher.standing = isInStep ? 'inStep' : 'behind'
     if (!isInStep) this.#allBehind.add(watcher)
     const index = isInStep ? this.#inStep : this.#behind

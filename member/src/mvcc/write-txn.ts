@@ -8,6 +8,7 @@ import { type KeyValue, leaseHalf, Records } from './records.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import type { DeleteRequest, PutRequest, RangeQuery } from './requests.ts'
 import type { Slab } from './slab.ts'
+import { atOnce, PLACES_PER_KEY, type SliceBudget, type Slices } from './slices.ts'
 import type { State } from './state.ts'
 
 export interface PutResult {
@@ -56,6 +57,14 @@ export class WriteTxn {
 
   /** Deletes the live keys of the interval in key order. Refuses only an empty key. */
   delete(request: DeleteRequest): DeleteResult | Refusal {
+    return atOnce(this.deleteInSlices(request, undefined))
+  }
+
+  /** Places stay valid between slices, because nothing else changes the index before the commit. */
+  *deleteInSlices(
+    request: DeleteRequest,
+    budget: SliceBudget | undefined,
+  ): Slices<DeleteResult | Refusal> {
     this.#checkOpen()
     const state = this.#state
     const reason = checkDelete(request)
@@ -63,6 +72,7 @@ export class WriteTxn {
     const prevKvs = new Records()
     const { from, to } = placesOf(state, request)
     const { index } = state
+    budget?.add(Math.max(0, to - from) / PLACES_PER_KEY)
     let deleted = 0
     for (
       let place = index.firstLive(from, to);
@@ -72,9 +82,10 @@ export class WriteTxn {
       if (request.prevKv === true) {
         pushAt(state, prevKvs, state.log.mustLocate(index.sequenceAt(place)))
       }
-      state.delete(place, this.#main, this.#changeCount)
+      const keyBytes = state.delete(place, this.#main, this.#changeCount)
       this.#changeCount++
       deleted++
+      if (budget?.spend(keyBytes) === true) yield
     }
     return { ok: true, revision: this.revision, deleted, prevKvs }
   }

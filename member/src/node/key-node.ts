@@ -39,6 +39,12 @@ export interface KeyChange {
   readonly kv: KeyValue | undefined
 }
 
+/** An array, or a list that makes each change when it is asked for. */
+export interface KeyChanges {
+  readonly length: number
+  at(position: number): KeyChange | undefined
+}
+
 /** None of these may throw. */
 export interface KeyListener {
   /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
@@ -48,6 +54,8 @@ export interface KeyListener {
    * can be taken; if not, `resume` of the watch says when.
    */
   changed(changes: readonly KeyChange[]): boolean
+  /** As `changed`, for one revision of about `bytes` that is too large to go through in one go. */
+  changedMany?(changes: KeyChanges, bytes: number): boolean
   /** What comes next is compacted: the present has to be read anew. Nothing follows. */
   compacted(compactRevision: number): void
   /** The member takes part no more or, with an error, the caller may read no more. Nothing follows. */

@@ -27,6 +27,11 @@ export class Yielder {
     })
   }
 
+  /** Runs the remaining slices of `work`. */
+  async finish(work: Iterator<void, void>): Promise<void> {
+    while (work.next().done !== true) await this.pause()
+  }
+
   /** Between two steps that each take far longer than a slice. The end of a turn alone comes before any socket is read again. */
   async pauseWholeTurn(): Promise<void> {
     if (this.#clock.monotonicMs() - this.#sinceMs < SLICE_MS) return

@@ -10,7 +10,7 @@ import { UserShares } from '../auth/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { slicesOfTexts } from '../budget/sliced-writer.ts'
 import type { Caller } from '../node/auth-node.ts'
-import type { KeyChange, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
+import type { KeyChange, KeyChanges, KeyListener, KeyNode, KeyWatch } from '../node/key-node.ts'
 import { EventStream, eventHead, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 import { deletionJson, entryBytes, entryJson } from './key-json.ts'
 
@@ -142,16 +142,25 @@ class KeyStream implements KeyListener {
   }
 
   changed(changes: readonly KeyChange[]): boolean {
-    if (this.#events === undefined) {
-      this.#early += [...eventTexts(changes)].join('')
-      return false
-    }
+    if (this.#events === undefined) return this.#keepEarly(changes)
     const shared = this.#encode(changes)
     const heldBytes =
       shared?.reduce((sum, { length }) => sum + length, 0) ??
       changes.reduce((sum, change) => sum + entryBytes(change.kv ?? change), 0)
     this.#events.writeSlices(shared?.values() ?? slicesOfTexts(eventTexts(changes)), heldBytes)
     return !this.#events.isBlocked
+  }
+
+  /** The events are encoded as the client reads them. */
+  changedMany(changes: KeyChanges, bytes: number): boolean {
+    if (this.#events === undefined) return this.#keepEarly(changes)
+    this.#events.writeSlices(slicesOfTexts(eventTexts(changes)), bytes)
+    return !this.#events.isBlocked
+  }
+
+  #keepEarly(changes: KeyChanges): false {
+    this.#early += [...eventTexts(changes)].join('')
+    return false
   }
 
   compacted(compactRevision: number): void {
@@ -194,9 +203,10 @@ function sharedEvents(changes: readonly KeyChange[], bytesMax: number): Shared {
   return slices
 }
 
-function* eventTexts(changes: readonly KeyChange[]): Generator<string, void> {
-  for (const [i, { key, modRevision, kv }] of changes.entries()) {
-    const id = changes[i + 1]?.modRevision === modRevision ? undefined : modRevision
+function* eventTexts(changes: KeyChanges): Generator<string, void> {
+  for (let i = 0; i < changes.length; i++) {
+    const { key, modRevision, kv } = changes.at(i)!
+    const id = changes.at(i + 1)?.modRevision === modRevision ? undefined : modRevision
     yield eventHead(kv === undefined ? 'delete' : 'put', id)
     yield* kv === undefined ? deletionJson(key, modRevision) : entryJson(kv)
     yield '\n\n'

@@ -4,7 +4,7 @@ import type { InitialMember } from '../../../lib/identity.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, identityOf, memberIdOf } from '../node/identity.ts'
-import type { StateMachine } from '../apply/state-machine.ts'
+import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
 import {
   type AcknowledgedAddress,
@@ -346,10 +346,7 @@ export class SimCluster implements View {
     if (this.#heard.get(member) === stateMachine) return
     this.#heard.set(member, stateMachine)
     for (const checker of this.#checkers) checker.onState?.(stateMachine)
-    const apply = stateMachine.applyNormal.bind(stateMachine)
-    // In one go, however costly: the checkers compare what every member has read.
-    stateMachine.applyNormal = (index, term, data) => {
-      const result = apply(index, term, data)
+    const report = (index: number, term: number, result: ApplyResult | undefined): void => {
       try {
         for (const hook of this.#appliedHooks)
           hook(member, { index, term, result, stateMachine }, this)
@@ -357,6 +354,18 @@ export class SimCluster implements View {
         // Thrown into the member it would look like a failure of the member.
         this.world.fail(error)
       }
+    }
+    const apply = stateMachine.applyNormal.bind(stateMachine)
+    stateMachine.applyNormal = (index, term, data, decoded) => {
+      const result = apply(index, term, data, decoded)
+      report(index, term, result)
+      return result
+    }
+    const applyInSlices = stateMachine.applyInSlices.bind(stateMachine)
+    stateMachine.applyInSlices = function* (entry, decoded) {
+      // Every member reads the ranges here, because the checkers compare the results.
+      const result = yield* applyInSlices(entry, decoded, { skipsRanges: false })
+      report(entry.index, entry.term, result)
       return result
     }
   }

@@ -234,23 +234,6 @@ test('a transaction costs all puts of its dearer branch, and needs leases wherev
   expect(new Set(everywhere(put('a')).map(levelOf))).toEqual(new Set([0]))
 })
 
-test('a transaction in slices leaves its ranges for later, and needs its leases all the same', () => {
-  const machine = prepared()
-  const endings = [leaseOf('both'), 'f'.repeat(16)].map((lease) => {
-    const request = txn({ success: [put('k', lease), { type: 'range', range: pair('k') }] })
-    const sliced = machine.store.slicedTxn()
-    Array.from(sliced.judgeGuards(request))
-    const data = encodeRequest({ origin: ID, sequence: 1, caller: ROOT, request })
-    const ahead = { decoded: undefined, sliced }
-    const { outcome } = machine.applyNormal(machine.appliedIndex + 1, 1, data, ahead)!
-    return [outcome.type, Array.from(sliced.readRanges()).length]
-  })
-  expect(endings).toEqual([
-    ['txn', 1],
-    ['refused', 0],
-  ])
-})
-
 describe('in the bytes of an entry', () => {
   test('every option of a write, and every change of users and roles, is kept', () => {
     const permission = { type: 'read', ...span('read') } as const

@@ -1,6 +1,6 @@
 // Answers that leave in slices have the same bytes as whole ones, and count until they have left.
 
-import { PassThrough } from 'node:stream'
+import { PassThrough, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
@@ -47,4 +47,20 @@ test('a message of a watch has the same JSON field by field', () => {
   const message = fromJson(response, JSON.stringify(fields))
   const line = [...resultLine(response, message)].join('')
   expect(line).toBe(`{"result":${toJson(response, message)}}\n`)
+})
+
+test('the event loop turns while a client takes a long answer as fast as it is encoded (X12)', async () => {
+  let count = 0
+  const stream = new Writable({ write: (_chunk, _encoding, done) => done() })
+  const writer = new SlicedWriter(stream, undefined)
+  stream.on('drain', () => writer.drained())
+  function* slices(): Generator<Uint8Array> {
+    for (; count < 100; count++) yield new Uint8Array(SLICE_BYTES)
+  }
+  const atFirstTurn = new Promise<number>((resolve) => setImmediate(() => resolve(count)))
+  writer.writeSlices(slices(), 0)
+  writer.end()
+  await new Promise((resolve) => stream.once('finish', resolve))
+  expect(await atFirstTurn).toBeLessThan(10)
+  expect(count).toBe(100)
 })

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { atOnce } from '../../../member/src/etcd-api/long-answer.ts'
+import { atOnce } from '../../../member/src/mvcc/slices.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 
 const bytes = (text: string) => Buffer.from(text)

@@ -70,11 +70,10 @@ test.each(SEEDS)('a transaction that writes gives the same in slices (X12, seed 
     const drawn = source.txn(store.revision)
     const look: TxnOp = { type: 'range', range: ALL }
     const txn = { ...drawn, success: drawn.success.flatMap((op) => [look, op]) }
-    const sliced = store.slicedTxn(1 + prng.next(9))
-    for (const _ of sliced.judgeGuards(txn)) store.compactStep(3)
-    const result = store.txn(txn, { sliced })
-    for (const _ of sliced.readRanges()) store.compactStep(3)
-    expect(plain(result)).toEqual(plain(whole.txn(txn)))
+    const work = store.txnInSlices(txn, { sliceKeys: 1 + prng.next(9) })
+    let step = work.next()
+    for (; step.done !== true; step = work.next()) store.compactStep(3)
+    expect(plain(step.value)).toEqual(plain(whole.txn(txn)))
     const [next, compacts] = [source.put(), source.chance(5)]
     for (const one of [whole, store]) {
       one.put(next)

@@ -65,10 +65,10 @@ test.each<[string, boolean, TxnOp[]]>([
 test('deleted keys, and a count after a change, take no slices', () => {
   const success = [write('x'), get('many', { countOnly: true }), get('lock', OLDEST)]
   const txn = txnOf({ compares: [guard('lock')], success })
-  const sliced = store.slicedTxn()
-  expect([...sliced.judgeGuards(txn)]).toHaveLength(1)
-  const { responses } = accepted(store.txn(txn, { sliced }))
-  expect([...sliced.readRanges()]).toHaveLength(2)
+  const work = store.txnInSlices(txn, {})
+  // It pauses once after the guards, and once before each range.
+  expect([1, 2, 3].map(() => work.next().done)).toEqual([false, false, false])
+  const { responses } = accepted(work.next().value!)
   expect(responses).toMatchObject([{}, { range: { count: 2000 } }, { range: { count: 1 } }])
 })
 

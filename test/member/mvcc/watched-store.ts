@@ -78,9 +78,11 @@ export class WatchedStore {
   readonly #watched = new Map<Listener, Watcher>()
   readonly #all: Listener[] = []
   #store = new Store()
-  readonly #watchers = new Watchers(this.#store)
+  readonly #watchers: Watchers
 
   constructor(seed: number) {
+    // With odd seeds, most revisions of several changes count as large.
+    this.#watchers = new Watchers(this.#store, seed % 2 === 1 ? 2 : undefined)
     this.#prng = new SeededPrng(seed)
     this.#source = new RequestSource(this.#prng, edgeKeys(this.#prng, 20))
   }

@@ -183,6 +183,6 @@ test('watchers and leases that have ended leave nothing behind', () => {
       store.deleteLeased(lease)
     }
   })
-  expect(maps.map(({ size }) => size)).toEqual([0, 0])
+  expect(maps.map(({ size }) => size)).toEqual([0, 0, 0])
   expect([watchers.count, store.keyCount]).toEqual([0, 0])
 })

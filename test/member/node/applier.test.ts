@@ -238,7 +238,7 @@ test('a costly transaction leaves the event loop in between, and only its own me
   const indexesOf = ({ applier }: typeof own): unknown[] =>
     [1, 2, 3].map(() => applier.applySlice())
   expect(indexesOf(other)).toEqual([3000, 3002, undefined])
-  expect(indexesOf(own)).toEqual([3000, 3001, 3001])
+  expect(indexesOf(own)).toEqual([3000, 3000, 3000])
   own.applyAll()
   expect(await answer).toMatchObject({
     txn: { responses: [{ range: { count: 3000 } }, { delete: { deleted: 1 } }] },
@@ -259,6 +259,63 @@ test('a costly transaction that its caller may not make is refused at once (X12)
   expect(applier.applySlice()).toBe(3002)
   expect(applier.stateMachine.store.get(Buffer.from('k1'))).toBeDefined()
 })
+
+test('a request does not time out while its own entry is being applied (X12)', async () => {
+  const { applier, proposals, timers } = costlyScene(OWN)
+  const data = new Uint8Array(1)
+  const answer = proposals.add({ data, timeoutMs: 10, read: ({ outcome }) => outcome.type })
+  while (applier.hasWork) {
+    applier.applySlice()
+    proposals.sweep(timers.monotonicMs())
+  }
+  expect(await answer).toBe('txn')
+})
+
+const LEASE = '00000000000000ab'
+const PREFIX = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
+
+test.each<RequestBody>([
+  { type: 'deleteRange', ...PREFIX },
+  { type: 'txn', compares: [], success: [{ type: 'delete', delete: PREFIX }], failure: [] },
+  { type: 'leaseRevoke', id: LEASE },
+])(
+  'a $type of many keys leaves the event loop in between, and takes effect at once (X12)',
+  (bulk) => {
+    const requests: RequestBody[] = [
+      { type: 'finalize', level: 1, epoch: undefined },
+      { type: 'leaseGrant', id: LEASE, ttlSeconds: 60 },
+    ]
+    for (let i = 0; i < 6000; i++) {
+      requests.push({ type: 'put', key: Buffer.from(`k${i}`), value: PREFIX.key, lease: LEASE })
+    }
+    const log = [...requests, bulk].map((request, i): Entry => {
+      return { ...entry(i + 1), data: encodeRequest({ origin: OTHER, sequence: i, request }) }
+    })
+    const { applier, timers } = scene({ before: log.slice(0, -1) })
+    let nowMs = 0
+    timers.monotonicMs = () => (nowMs += SLICE_MS)
+    const { stateMachine: state } = applier
+    const seen = ({ appliedIndex, store, leases } = state) => [
+      appliedIndex,
+      store.revision,
+      store.keyCount,
+      leases.size,
+    ]
+    const [before, hashBefore] = [seen(), state.hash()]
+    applier.enqueue(log.slice(-1))
+    let writingCount = 0
+    let hashMeanwhile: number | undefined
+    while (applier.applySlice() === requests.length) {
+      expect(seen()).toEqual(before)
+      if (state.store.isWriting && ++writingCount === 5) hashMeanwhile = state.hash()
+    }
+    expect(hashMeanwhile).toBe(hashBefore)
+    expect(writingCount).toBeGreaterThan(10)
+    const replayed = scene({ before: log }).applier.stateMachine
+    expect([seen(), state.hash()]).toEqual([seen(replayed), replayed.hash()])
+    expect([state.store.revision, state.store.keyCount]).toEqual([before[1]! + 1, 0])
+  },
+)
 
 test('a snapshot ends the work on a costly transaction', () => {
   const { applier } = costlyScene(OWN)

@@ -52,8 +52,14 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
     if (!propose(request.id, answer)) return { accepted: false, reason: 'transferring' }
     return { accepted: true, term: 1, firstIndex: ++index }
   }
-  const raft = { status: () => ({ term: 1, role: 'leader' }), entriesAfter: () => [] }
-  const state = { appliedTerm: 1, leases: held, alarms: new Alarms(), auth: { isUsed: false } }
+  const raft = { status: () => ({ term: 1, role: 'leader', committed: 1 }), entriesAfter: () => [] }
+  const state = {
+    appliedIndex: 1,
+    appliedTerm: 1,
+    leases: held,
+    alarms: new Alarms(),
+    auth: { isUsed: false },
+  }
   const leases = new Leases({
     id: ID,
     origin: ID,
@@ -70,10 +76,14 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
   onTestFinished(() => leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping')))
   leases.wake()
   return {
-    async look(afterMs = LOOK_MS): Promise<void> {
+    leases,
+    /** With `applied` 0, the leader is still applying an entry that reads must wait for. */
+    async look(afterMs = LOOK_MS, applied = 1): Promise<void> {
+      state.appliedIndex = applied
       timers.advance(afterMs)
       const context = reads.startRound()
-      if (context !== undefined) reads.confirmed(context, 1, 1)
+      if (context !== undefined) reads.confirmed(context, 1, applied)
+      reads.applied(applied)
       proposals.sweep(timers.monotonicMs())
       await setImmediate()
     },
@@ -112,4 +122,17 @@ test('leases that run out together end in batches of 500, with no pause in betwe
     if (held.size < ids.length) left.push(held.size)
   }
   expect(left).toEqual([700, 200, 0])
+})
+
+test('a lease outlives an entry that takes longer to apply than its TTL, if a renewal waits (X12)', async () => {
+  const proposed: string[] = []
+  const leader = leaderWith(new Map([[LEASE, 2]]), (id) => proposed.push(id) > 0)
+  await leader.look()
+  const answers: unknown[] = []
+  const note = (answer: unknown): void => void answers.push(answer)
+  const waiting = { number: 0, deadlineMs: 0, askedAtMs: undefined, told: note, failed: note }
+  leader.leases.enter({ lease: LEASE, renews: true, ...waiting }, 7000)
+  for (let ms = 0; ms < 4500; ms += LOOK_MS) await leader.look(LOOK_MS, 0)
+  for (let ms = 0; ms < 1200; ms += LOOK_MS) await leader.look()
+  expect([answers, proposed]).toEqual([[{ remainingMs: 2000, grantedSeconds: 2 }], []])
 })

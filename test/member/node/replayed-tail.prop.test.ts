@@ -71,7 +71,7 @@ test.each(Array.from({ length: 8 }, (_, seed) => seed))(
       model.apply(batch)
       // The memory of what is read is used again.
       const copies = entries.map((entry) => ({ ...entry, data: entry.data.slice() }))
-      tail.add({ ...batch, entries: copies })
+      Array.from(tail.add({ ...batch, entries: copies }))
       for (const { data } of copies) data.fill(0)
     }
     const initial = tail.initialState(model.hardState)

@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { Registry } from '../../../lib/metrics.ts'
 import { registerCallMetrics } from '../../../member/src/etcd-api/call-metrics.ts'
-import { atOnce } from '../../../member/src/etcd-api/long-answer.ts'
+import { atOnce } from '../../../member/src/mvcc/slices.ts'
 import { LoadSampler } from '../../../member/src/node/usage/load-sampler.ts'
 import { SlowRequests } from '../../../member/src/node/usage/slow-requests.ts'
 import { busiestPrefixes } from '../../../member/src/node/usage/usage.ts'

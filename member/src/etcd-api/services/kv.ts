@@ -14,6 +14,7 @@ import {
 } from '../../apply/request.ts'
 import type { ApplyOutcome } from '../../apply/state-machine.ts'
 import {
+  atOnce,
   checkDelete,
   checkPut,
   checkRange,
@@ -43,7 +44,7 @@ import {
 import { tooManyOps } from '../error-map.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { writeInnerHeader } from '../header.ts'
-import { atOnce, nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-answer.ts'
+import { nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-answer.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from '../records.ts'
 import { onceSwept } from '../swept.ts'
 import { type UnaryCall, unary } from '../unary.ts'
@@ -124,7 +125,7 @@ export const deleteRange = unary<DeleteRangeRequest>({
   applied(call, _member, outcome) {
     invariant(outcome.type === 'deleteRange', 'a delete was answered as something else')
     if (roomFor(outcome.delete.prevKvs) > PIECE_BYTES) {
-      call.answerLong(outcome.delete.revision, atOnce(deleteParts(outcome.delete)))
+      call.finishInSlices(answerLong(call, outcome.delete.revision, deleteParts(outcome.delete)))
       return
     }
     const w = call.begun(outcome.delete.revision)
@@ -228,7 +229,8 @@ function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void 
     return
   }
   if (roomForTxn(result) > PIECE_BYTES) {
-    call.answerLong(result.revision, atOnce(txnParts(result)))
+    if (isReadOnlyTxn(call.request.txn)) call.answerLong(result.revision, atOnce(txnParts(result)))
+    else call.finishInSlices(answerLong(call, result.revision, txnParts(result)))
     return
   }
   const w = call.begun(result.revision)
@@ -236,8 +238,18 @@ function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void 
   call.answer(w)
 }
 
+function* answerLong<Request>(
+  call: UnaryCall<Request>,
+  revision: number,
+  parts: Slices<Part[]>,
+): Slices<void> {
+  call.answerLong(revision, yield* parts)
+}
+
+/** Rows are not looked at if their number alone makes the answer a long one. */
 function roomFor(kvs: Records): number {
-  return kvs.bytes + RECORD_OVERHEAD_BYTES * (kvs.length + 1)
+  const overheadBytes = RECORD_OVERHEAD_BYTES * (kvs.length + 1)
+  return overheadBytes > PIECE_BYTES ? overheadBytes : overheadBytes + kvs.bytes
 }
 
 function roomForTxn({ responses }: TxnResult): number {

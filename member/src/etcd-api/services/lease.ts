@@ -5,6 +5,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import { randomId } from '../../../../lib/prng.ts'
 import { fromLease, LEASE_LEVEL, toLease } from '../../apply/request.ts'
 import type { Remaining } from '../../lease/lessor.ts'
+import type { Slices } from '../../mvcc/store.ts'
 import type { WaitingLease } from '../../node/requests/leases.ts'
 import type { ServingMember } from '../../node/facade.ts'
 import {
@@ -17,11 +18,14 @@ import {
   type LeaseRevokeRequest,
   type LeaseTimeToLiveRequest,
 } from '../../wire/lease.gen.ts'
-import type { Writer } from '../../wire/writer.ts'
+import { Writer } from '../../wire/writer.ts'
 import { LEASES_NEED_LEVEL, NOT_FOR_LEARNERS, TTL_TOO_LARGE } from '../error-map.ts'
+import { written } from '../long-answer.ts'
 import { type UnaryCall, unary } from '../unary.ts'
 
 const TTL_SECONDS_MAX = 9_000_000_000n
+/** A long list of keys is encoded in parts of this size, one in each slice. */
+const KEYS_PART_BYTES = 15 * 1024
 
 const ID = 2 << 3
 const TTL = 3 << 3
@@ -111,21 +115,53 @@ class TimeToLive implements WaitingLease {
 
   told(remaining: Remaining | undefined): void {
     const { store } = this.#member.stateMachine
-    const { ID: id, keys: wantsKeys } = this.#call.request
-    if (wantsKeys && !this.#call.has({ type: 'leases', use: 'read', ids: [this.lease] })) return
-    const w = this.#call.begun(store.revision)
-    writeNumber(w, ID, id)
+    const call = this.#call
+    const wantsKeys = call.request.keys
+    if (wantsKeys && store.isCostlyLease(this.lease)) {
+      call.inSlices(this.#answerWithManyKeys(remaining))
+    } else if (!wantsKeys || this.#mayReadKeys()) {
+      const w = call.begun(store.revision)
+      this.#writeTimes(w, remaining)
+      if (wantsKeys) writeKeys(w, store.leasedKeys(this.lease))
+      call.answer(w)
+    }
+  }
+
+  *#answerWithManyKeys(remaining: Remaining | undefined): Slices<void> {
+    if (!this.#mayReadKeys()) return
+    const { store } = this.#member.stateMachine
+    const { revision } = store
+    const parts = [written((w) => this.#writeTimes(w, remaining))]
+    let w = new Writer()
+    for (const key of yield* store.leasedKeysInSlices(this.lease)) {
+      writeKeys(w, [key])
+      if (w.length < KEYS_PART_BYTES) continue
+      parts.push(w.finish())
+      w = new Writer()
+      yield
+    }
+    this.#call.answerLong(revision, [...parts, w.finish()])
+  }
+
+  #mayReadKeys(): boolean {
+    return this.#call.has({ type: 'leases', use: 'read', ids: [this.lease] })
+  }
+
+  #writeTimes(w: Writer, remaining: Remaining | undefined): void {
+    writeNumber(w, ID, this.#call.request.ID)
     writeNumber(w, TTL, remaining === undefined ? -1n : BigInt(wholeSeconds(remaining)))
     if (remaining !== undefined) writeNumber(w, GRANTED_TTL, BigInt(remaining.grantedSeconds))
-    for (const key of wantsKeys ? store.leasedKeys(this.lease) : []) {
-      w.byte(KEYS)
-      w.bytes(key)
-    }
-    this.#call.answer(w)
   }
 
   failed(error: unknown): void {
     this.#call.failed(error)
+  }
+}
+
+function writeKeys(w: Writer, keys: readonly Uint8Array[]): void {
+  for (const key of keys) {
+    w.byte(KEYS)
+    w.bytes(key)
   }
 }
 

@@ -4,7 +4,13 @@
 
 import { EMPTY_BYTES, equalBytes } from '../../../../lib/bytes.ts'
 import { toSafe } from '../../apply/request.ts'
-import type { Told, Watcher, WatchOwner, WatchRequest as WatchedRange } from '../../mvcc/store.ts'
+import type {
+  Slices,
+  Told,
+  Watcher,
+  WatchOwner,
+  WatchRequest as WatchedRange,
+} from '../../mvcc/store.ts'
 import type { ServingMember } from '../../node/facade.ts'
 import {
   decodeWatchRequest,
@@ -312,6 +318,12 @@ class OneWatch implements WatchOwner {
     return this.#call.admit(this.prevKv ? bytes + this.#call.answers.previousBytes(told) : bytes)
   }
 
+  prepare(bytes: number, told: Told): Slices<boolean> {
+    const admit = (size: number): boolean => this.#call.admit(size)
+    const revision = this.#headerRevision(told)
+    return this.#call.answers.prepare(told, { bytes, revision, audience: this, admit })
+  }
+
   whyNotAllowed(): string | undefined {
     return whyNotAllowed(this.#rights, this.interval)
   }
@@ -327,10 +339,13 @@ class OneWatch implements WatchOwner {
 
   tell(told: Told): void {
     this.#hasHeard = true
-    const { store } = this.#member.stateMachine
-    // With the past a client learns how far the store is.
-    const revision = this.watcher.standing === 'behind' ? store.revision : told.revision
+    const revision = this.#headerRevision(told)
     if (!this.#call.answers.sendEvents(told, revision, this)) this.#call.isReady = false
+  }
+
+  /** With the past a client learns how far the store is. */
+  #headerRevision({ revision }: Told): number {
+    return this.watcher.standing === 'behind' ? this.#member.stateMachine.store.revision : revision
   }
 
   compacted(compactRevision: number): void {

@@ -3,13 +3,13 @@
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
-import { type DecodedRequest, requestIn, type TxnBody } from '../../apply/request.ts'
+import { requestIn } from '../../apply/request.ts'
 import {
   type ApplyOutcome,
   type ApplyResult,
-  refusalOfRequest,
+  type BulkRequest,
+  isBulk,
   type StateMachine,
-  type WorkedAhead,
 } from '../../apply/state-machine.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
@@ -24,6 +24,8 @@ const SLICE_MS = 5
 const SLOW_MS = 100
 /** The clock is looked at after this many entries. */
 const SLICE_ENTRIES = 4
+/** A slice also ends after this many pauses within entries, in case the clock stands still. */
+const SLICE_PAUSES = 256
 /** Granularity of forgetting the tail. */
 const CHECKPOINT_BYTES = 128 * 1024
 /** Of the tail so much stays although every member has it: one whose last record was torn off asks for it again. */
@@ -71,7 +73,7 @@ export class Applier {
   #next = 0
   #queuedBytes = 0
   #paused = false
-  /** What is left to do for the next entry, a costly transaction. */
+  /** What is left to do for the next entry, which is applied in slices. */
   #costly: Slices<void> | undefined
   /** Stretches of at least CHECKPOINT_BYTES of applied entries still in memory, oldest first: last index and size. */
   #checkpoints: { readonly index: Index; readonly bytes: number }[] = []
@@ -136,16 +138,24 @@ export class Applier {
     const { clock, reads } = this.#options
     const startMs = clock.monotonicMs()
     let bytes = 0
+    let pauses = 0
     const from = this.#next
     do {
       const end = Math.min(this.#next + SLICE_ENTRIES, this.#queue.length)
       while (this.#next < end) {
         const entry = this.#queue[this.#next]!
-        if (!this.#step(entry)) break
+        if (!this.#step(entry)) {
+          pauses++
+          break
+        }
         this.#next++
         bytes += entry.data.length
       }
-    } while (this.#next < this.#queue.length && clock.monotonicMs() - startMs < SLICE_MS)
+    } while (
+      this.#next < this.#queue.length &&
+      pauses < SLICE_PAUSES &&
+      clock.monotonicMs() - startMs < SLICE_MS
+    )
     if (clock.monotonicMs() - startMs >= SLOW_MS) this.#options.metrics?.count('slowApply')
     const count = this.#next - from
     if (this.#next === this.#queue.length) {
@@ -196,6 +206,7 @@ export class Applier {
     this.#options.onPaused?.()
     this.#paused = true
     this.#queuedBytes = 0
+    // Readers of the old state go on seeing it without the unfinished entry.
     this.#costly = undefined
     this.#queue = []
     this.#next = 0
@@ -221,50 +232,43 @@ export class Applier {
   #step(entry: Entry): boolean {
     if (this.#costly === undefined) {
       const decoded = requestIn(entry.data)
-      if (decoded?.request?.type !== 'txn' || !this.#isCostly(decoded.request, decoded)) {
-        this.#answer(this.#apply(entry, { decoded, sliced: undefined }))
+      this.#beforeApply(entry)
+      if (!isBulk(decoded, this.#stateMachine.store)) {
+        this.#afterApply(entry, applyEntry(this.#stateMachine, entry, this.#options.log, decoded))
         return true
       }
-      this.#costly = this.#applyInSlices(entry, decoded.request, decoded)
+      this.#costly = this.#applyInSlices(entry, decoded)
     }
     if (this.#costly.next().done !== true) return false
     this.#costly = undefined
     return true
   }
 
-  /** A transaction that its caller may not make is refused without a look at any key. */
-  #isCostly(txn: TxnBody, { caller }: DecodedRequest): boolean {
-    const state = this.#stateMachine
-    return state.store.isCostlyTxn(txn) && refusalOfRequest(state, caller, txn) === undefined
+  *#applyInSlices(entry: Entry, decoded: BulkRequest): Slices<void> {
+    const isOwn = decoded.origin === this.#options.origin
+    const work = this.#stateMachine.applyInSlices(entry, decoded, { skipsRanges: !isOwn })
+    let step = work.next()
+    for (; step.done !== true; step = work.next()) {
+      if (isOwn) this.#options.proposals.applying(decoded.sequence)
+      yield
+    }
+    this.#afterApply(entry, step.value)
   }
 
-  *#applyInSlices(entry: Entry, txn: TxnBody, decoded: DecodedRequest): Slices<void> {
-    const sliced = this.#stateMachine.store.slicedTxn()
-    if (decoded.origin !== this.#options.origin) sliced.skipRanges()
-    yield* sliced.judgeGuards(txn)
-    const result = this.#apply(entry, { decoded, sliced })
-    yield* sliced.readRanges()
-    this.#answer(result)
-  }
-
-  #answer(result: ApplyResult | undefined): void {
-    const { proposals, origin } = this.#options
-    if (result !== undefined && result.origin === origin) proposals.applied(result.sequence, result)
-  }
-
-  #apply(entry: Entry, ahead: WorkedAhead): ApplyResult | undefined {
-    const { proposals } = this.#options
-    const stateMachine = this.#stateMachine
+  #beforeApply(entry: Entry): void {
     // failpoint: beforeApply if entry.data.length > 0
     // failpoint: beforeMembership if entry.change !== undefined
-    if (entry.term > stateMachine.appliedTerm) proposals.termApplied(entry.term)
-    const result = applyEntry(stateMachine, entry, this.#options.log, ahead)
+    if (entry.term > this.#stateMachine.appliedTerm) this.#options.proposals.termApplied(entry.term)
+  }
+
+  #afterApply(entry: Entry, result: ApplyResult | undefined): void {
+    const { proposals, origin } = this.#options
     // failpoint: afterApply if entry.data.length > 0
     // failpoint: afterMembership if entry.change !== undefined
     if (result !== undefined && !isOfKeys(result.outcome)) this.#options.onOutcome?.(result.outcome)
     this.#retain(entry)
     if (this.#awaited?.index === entry.index) this.#awaited.callback()
-    return result
+    if (result !== undefined && result.origin === origin) proposals.applied(result.sequence, result)
   }
 
   #forgetOldest(): Index {

@@ -3,7 +3,8 @@
 // This version must skip it too: applying it would diverge, and stopping would stop every member.
 
 import type { Logger } from '../../../../lib/logger.ts'
-import type { ApplyResult, StateMachine, WorkedAhead } from '../../apply/state-machine.ts'
+import type { DecodedRequest } from '../../apply/request.ts'
+import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'
 import type { Entry } from '../../raft/types.ts'
 
@@ -14,11 +15,11 @@ export function applyEntry(
   machine: StateMachine,
   { index, term, data, change }: Entry,
   log: EntryLog,
-  ahead?: WorkedAhead,
+  decoded?: DecodedRequest,
 ): ApplyResult | undefined {
   const result =
     change === undefined
-      ? machine.applyNormal(index, term, data, ahead)
+      ? machine.applyNormal(index, term, data, decoded)
       : machine.applyConfChange(
           index,
           term,

@@ -9,6 +9,7 @@ import type { Need } from '../../apply/state-machine.ts'
 import type { Compare, KeyValue, Told, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
 import {
   conditionFailed,
+  type KeyChange,
   type KeyCondition,
   type KeyListener,
   type KeyNode,
@@ -41,10 +42,10 @@ export class Keys implements KeyNode {
     const first = firstOf(prefix)
     member.access.mustHave(options.caller, needOf(prefix))
     const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
-    const at = revision === undefined ? {} : { revision, countMax: limit + 1 }
-    const query = { key, rangeEnd: prefixEnd(prefix), limit, ...at }
+    const at = revision === undefined ? {} : { revision }
+    const query = { key, rangeEnd: prefixEnd(prefix), limit, countMax: limit + 1, ...at }
     // A page of the past may have to pass any number of keys that did not exist then.
-    const isCostly = revision !== undefined && store.isCostlyRange(query)
+    const isCostly = (revision !== undefined || store.isWriting) && store.isCostlyRange(query)
     const found = isCostly
       ? await member.requests.inSlices(store.rangeInSlices(query), options)
       : store.range(query)
@@ -176,13 +177,18 @@ class OneWatch implements WatchOwner, KeyWatch {
     return this.#listener.admit?.(bytes) ?? true
   }
 
-  tell({ records, rows }: Told): void {
-    const changes = rows.map((row) => ({
+  tell({ records, rows, largeBytes }: Told): void {
+    const changeAt = (row: number): KeyChange => ({
       key: records.key(row),
       modRevision: records.modRevision(row),
       kv: records.isTombstone(row) ? undefined : records.at(row),
-    }))
-    this.isReady = this.#listener.changed(changes)
+    })
+    if (largeBytes === undefined || this.#listener.changedMany === undefined) {
+      this.isReady = this.#listener.changed(rows.map(changeAt))
+      return
+    }
+    const at = (i: number) => (i < rows.length ? changeAt(rows[i]!) : undefined)
+    this.isReady = this.#listener.changedMany({ length: rows.length, at }, largeBytes)
   }
 
   compacted(compactRevision: number): void {

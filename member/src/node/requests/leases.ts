@@ -220,6 +220,12 @@ export class Leases {
   /** Only while this member certainly leads; else, and for a lease whose end is under way, nobody is told anything. */
   #answer(questions: LeaseAsk['questions'], tell: (answers: LeaseTold['answers']) => void): void {
     const { reads, driver, clock, settings } = this.#options
+    // The confirmation waits for entries to be applied, and one that deletes many keys can outlast
+    // a lease. Renewing on arrival too keeps the lease alive, and promises the client nothing yet.
+    if (driver.raft.status().committed > this.#options.stateMachine().appliedIndex) {
+      const [lessor, nowMs] = [this.#current(), clock.monotonicMs()]
+      for (const { lease, renews } of questions) if (renews) lessor?.renew(lease, nowMs)
+    }
     const confirmed = (): void => {
       const lessor = this.#current()
       if (lessor === undefined || this.#closed !== undefined) return

@@ -39,6 +39,8 @@ interface ProposalLimits {
 }
 
 const NO_DATA = new Uint8Array(0)
+/** A request whose entry is being applied waits this long for the next slice. */
+const APPLYING_GRACE_MS = 1000
 
 export class Proposals<Result> {
   readonly #clock: Clock
@@ -230,6 +232,14 @@ export class Proposals<Result> {
     const proposal = this.#pending.get(sequence)
     if (proposal === undefined) return
     this.#settle(proposal).applied(result)
+  }
+
+  /** Its entry is being applied in slices. It does not time out while those go on. */
+  applying(sequence: number): void {
+    const proposal = this.#pending.get(sequence)
+    if (proposal === undefined) return
+    const graceEndMs = this.#clock.monotonicMs() + APPLYING_GRACE_MS
+    proposal.deadlineMs = Math.max(proposal.deadlineMs, graceEndMs)
   }
 
   /** The first entry of `term` is being applied: what was sent in earlier terms and is not applied never will be. */

@@ -87,8 +87,10 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     timers: options.timers,
     prng: options.prng,
     onBatch: (batch) => {
-      tail.add(batch)
-      return mustSweep(stateMachine, settings) ? sweep(stateMachine, yielder) : yielder.pause()
+      const rest = (): Promise<void> | undefined =>
+        mustSweep(stateMachine, settings) ? sweep(stateMachine, yielder) : yielder.pause()
+      const adding = tail.add(batch)
+      return adding.next().done === true ? rest() : yielder.finish(adding).then(rest)
     },
     onFlush: options.onFlush,
     onFailure: options.onFailure,

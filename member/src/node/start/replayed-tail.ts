@@ -3,7 +3,9 @@
 // memory that is used again and again, and become objects once the log has ended: a start leaves no garbage in the heap that
 // the process would hold on to.
 
-import type { StateMachine } from '../../apply/state-machine.ts'
+import { requestIn } from '../../apply/request.ts'
+import { isBulk, type StateMachine } from '../../apply/state-machine.ts'
+import type { Slices } from '../../mvcc/store.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { HardState, SnapshotMeta } from '../../raft/types.ts'
 import type { LogRecord } from '../../wal/wal.ts'
@@ -47,15 +49,15 @@ export class ReplayedTail {
     return this.#appliedBytes
   }
 
-  /** Copies what it keeps of `batch`. */
-  add(batch: LogRecord): void {
+  /** Copies what it keeps of `batch`. It pauses only within an entry that changes many keys. */
+  *add(batch: LogRecord): Slices<void> {
     const entries = this.#entries
     if (batch.snapshot !== undefined) entries.cutAfter(entries.start.index)
     const first = batch.entries[0]
     if (first !== undefined) entries.cutAfter(first.index - 1)
     for (const entry of batch.entries) entries.push(entry)
     if (batch.hardState !== undefined) this.#commit = Math.max(this.#commit, batch.hardState.commit)
-    this.#applyCommitted()
+    yield* this.#applyCommitted()
     const max = this.#max()
     if (this.#size() > max * (1 + EXCESS)) this.#forgetOld(max)
   }
@@ -79,13 +81,16 @@ export class ReplayedTail {
     }
   }
 
-  #applyCommitted(): void {
+  *#applyCommitted(): Slices<void> {
     const machine = this.#stateMachine
     const upTo = Math.min(this.#commit, this.#entries.lastIndex)
     while (machine.appliedIndex < upTo) {
       const entry = this.#entries.at(machine.appliedIndex + 1)
       this.#appliedBytes += entry.data.length
-      applyEntry(machine, entry, this.#log)
+      const decoded = requestIn(entry.data)
+      if (isBulk(decoded, machine.store)) {
+        yield* machine.applyInSlices(entry, decoded, { skipsRanges: true })
+      } else applyEntry(machine, entry, this.#log, decoded)
     }
   }
 

@@ -1,0 +1,47 @@
+// Executes in slices the requests whose work grows with the store rather than with their own size
+// (docs/decisions/storage.md#0076). Nothing is visible before the last slice, and the outcome is
+// the one that the state machine gives in one go.
+
+import { intervalKind, type Refusal, type Slices, type Store } from '../mvcc/store.ts'
+import { LEASE_LEVEL, type RequestBody } from './operations.ts'
+import type { ApplyOutcome } from './outcome.ts'
+import type { DecodedRequest } from './request.ts'
+
+export interface BulkRequest extends DecodedRequest {
+  readonly request: Extract<RequestBody, { type: 'deleteRange' | 'txn' | 'leaseRevoke' }>
+}
+
+/** Whether applying the request in one go may hold up other work. Members may disagree on this. */
+export function isBulk(
+  decoded: DecodedRequest | undefined,
+  store: Pick<Store, 'isCostlyTxn'>,
+): decoded is BulkRequest {
+  const request = decoded?.request
+  if (request?.type === 'txn') return store.isCostlyTxn(request)
+  if (request?.type === 'deleteRange') return intervalKind(request) !== 'point'
+  return request?.type === 'leaseRevoke'
+}
+
+export function* executeInSlices(
+  { store, leases }: { readonly store: Store; readonly leases: Map<string, number> },
+  { request, level }: BulkRequest,
+  options: { readonly skipsRanges: boolean },
+): Slices<ApplyOutcome | Refusal> {
+  if (request.type === 'deleteRange') {
+    const deleted = yield* store.deleteInSlices(request)
+    return deleted.ok ? { type: 'deleteRange', delete: deleted } : deleted
+  }
+  if (request.type === 'txn') {
+    const leaseExists = (lease: string): boolean => level < LEASE_LEVEL || leases.has(lease)
+    const txn = yield* store.txnInSlices(request, { ...options, leaseExists })
+    return txn.ok ? { type: 'txn', txn } : txn
+  }
+  const { id } = request
+  if (!leases.has(id)) {
+    const { revision, compactRevision } = store
+    return { ok: false, reason: 'leaseNotFound', revision, compactRevision }
+  }
+  const revision = yield* store.deleteLeasedInSlices(id)
+  leases.delete(id)
+  return { type: 'leaseRevoke', id, revision }
+}
