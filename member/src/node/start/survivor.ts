@@ -6,6 +6,7 @@
 // then on every start finishes the exchange, whatever the membership file says.
 
 import { join } from 'node:path'
+import { invariant } from '../../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Prng } from '../../../../lib/prng.ts'
@@ -188,14 +189,16 @@ export class Survivor {
         : await restoreState(snapshots.read(snapshot.path), yielder, FEATURE_LEVEL)
     const { log } = this.#options
     const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0, log })
-    const { hardState, lastIndex } = await this.#readLog(directory, after, (batch) => {
-      tail.add(batch)
-      return yielder.pause()
+    const { hardState, lastIndex } = await this.#readLog(directory, after, async (batch) => {
+      await yielder.finish(tail.add(batch))
+      await yielder.pause()
     })
     // A follower learns of a commit later than the client: what it takes for uncommitted may have been acknowledged.
     const term = hardState?.term ?? 0
     const allCommitted = { term, vote: undefined, commit: lastIndex }
-    tail.add({ entries: [], snapshot: undefined, hardState: allCommitted })
+    await yielder.finish(tail.add({ entries: [], snapshot: undefined, hardState: allCommitted }))
+    const { appliedIndex } = machine
+    invariant(appliedIndex >= lastIndex, 'recovery skips entries', { appliedIndex, lastIndex })
     return { machine, term: Math.max(term, machine.appliedTerm) }
   }
 
