@@ -2,6 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
+import { addToSpans, filterSpans, isInSpans, type KeySpans, spansOfOne } from './key-spans.ts'
 import { leaseText } from './records.ts'
 import type { SliceBudget, Slices } from './slices.ts'
 
@@ -15,9 +16,8 @@ interface LeasedKey {
 /** Keys as text of one character a byte, which sorts as the bytes do. */
 interface Attached {
   readonly names: Set<string>
-  /** No name lies outside of these two. They may be of keys that have gone. */
-  lowest: string
-  highest: string
+  /** No name lies outside of these. They never shrink when a key goes. */
+  readonly spans: KeySpans
 }
 
 /** What an open write has done to one lease. */
@@ -60,12 +60,11 @@ export class LeasedKeys {
     this.#hiddenOf(lease)?.added.add(name)
     this.#nameBytes += key.length + NAME_HEAP_BYTES
     if (attached === undefined) {
-      this.#leases.set(lease, { names: new Set([name]), lowest: name, highest: name })
+      this.#leases.set(lease, { names: new Set([name]), spans: spansOfOne(name) })
       return
     }
     attached.names.add(name)
-    if (name < attached.lowest) attached.lowest = name
-    if (name > attached.highest) attached.highest = name
+    addToSpans(attached.spans, name)
   }
 
   detach({ key, leaseHigh, leaseLow }: LeasedKey): void {
@@ -82,16 +81,20 @@ export class LeasedKeys {
   }
 
   /**
-   * Whether each key of the lease is covered. `covers` must say yes to a range only if it would to each key in it: one question
-   * is enough then for a lease whose keys lie together, however many they are.
+   * Whether each key of the lease is covered. `covers` must accept a range only if it would accept each key in it. A few
+   * questions are then enough for a lease whose keys lie under a few prefixes, however many keys it has.
    */
   areCovered(lease: string, covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean): boolean {
     const attached = this.#hidden.get(lease)?.attached ?? this.#leases.get(lease)
     if (attached === undefined) return true
-    const { lowest, highest } = attached
-    if (covers(Buffer.from(lowest, 'latin1'), Buffer.from(`${highest}\0`, 'latin1'))) return true
-    const names = this.#hidden.has(lease) ? this.#namesOf(lease) : attached.names
-    for (const name of names) if (!covers(Buffer.from(name, 'latin1'))) return false
+    const doubtful = filterSpans(
+      attached.spans,
+      (low, high) => !covers(Buffer.from(low, 'latin1'), Buffer.from(`${high}\0`, 'latin1')),
+    )
+    if (doubtful.length === 0) return true
+    for (const name of this.#hidden.has(lease) ? this.#namesOf(lease) : attached.names) {
+      if (isInSpans(doubtful, name) && !covers(Buffer.from(name, 'latin1'))) return false
+    }
     return true
   }
 

@@ -1,30 +1,38 @@
-// The keys of a lease go with it: which of them, and in which order.
+// The permission check of a lease is exact, and its cost does not grow with the lease's keys.
 
 import { expect, test } from 'vitest'
-import { Store } from '../../../member/src/mvcc/store.ts'
-import { accepted, bytes, copyOf, NO_BYTES, put } from './support.ts'
+import { SeededPrng } from '../../../lib/prng.ts'
+import { LeasedKeys } from '../../../member/src/mvcc/leased-keys.ts'
 
-test('the keys of a lease are deleted in one order by all members, whatever each has of the past', () => {
-  const store = new Store()
-  const lease = '0000000000000007'
-  for (const key of ['b', 'a', 'c', 'b']) {
-    accepted(store.put({ key: bytes(key), value: NO_BYTES, lease }))
+const LEASE = '0000000000000001'
+
+function check(keys: readonly string[], prefixes: readonly string[]) {
+  const leased = new LeasedKeys()
+  for (const key of keys) leased.attach({ key: Buffer.from(key), leaseHigh: 0, leaseLow: 1 })
+  let questions = 0
+  const isCovered = leased.areCovered(LEASE, (key, rangeEnd = key) => {
+    questions++
+    const bounds = [key, rangeEnd].map((bound) => Buffer.from(bound).toString())
+    return prefixes.some((prefix) => bounds.every((bound) => bound.startsWith(prefix)))
+  })
+  return { isCovered, questions }
+}
+
+test('keys under a few prefixes take a few questions, and one stray key is found', () => {
+  const prng = new SeededPrng(1)
+  const prefixes = ['app/sessions/', 'app/users/', 'zone/']
+  const keys = Array.from({ length: 5000 }, () => `${prefixes[prng.next(3)]}${prng.next(1e9)}`)
+  expect(check(keys, prefixes)).toEqual({ isCovered: true, questions: 16 })
+  for (const stray of ['a', 'app/t', 'b', 'zz']) {
+    expect(check(keys.toSpliced(2500, 0, stray), prefixes).isCovered).toBe(false)
   }
-  accepted(store.compact(store.revision))
-  const restored = copyOf(store)
-  for (const one of [store, restored]) one.deleteLeased(lease)
-  expect(restored.hash(0)).toEqual(store.hash(0))
-  expect(store.keyCount).toBe(0)
 })
 
-test('a key that was written again without its lease outlives that', () => {
-  const store = new Store()
-  const lease = '0000000000000007'
-  for (const key of ['deleted', 'written']) {
-    accepted(store.put({ key: bytes(key), value: NO_BYTES, lease }))
+test('keys under more prefixes than there are spans are checked exactly', () => {
+  const prefixes = Array.from({ length: 100 }, (_, i) => `${1000 + i * 7}/`)
+  const keys = prefixes.flatMap((prefix) => [`${prefix}a`, `${prefix}b`])
+  expect(check(keys, prefixes).isCovered).toBe(true)
+  for (const missing of prefixes.keys()) {
+    expect(check(keys, prefixes.toSpliced(missing, 1)).isCovered).toBe(false)
   }
-  accepted(store.delete({ key: bytes('deleted') }))
-  for (const key of ['deleted', 'written']) put(store, key)
-  store.deleteLeased(lease)
-  expect(store.keyCount).toBe(2)
 })

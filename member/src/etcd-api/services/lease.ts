@@ -129,9 +129,11 @@ class TimeToLive implements WaitingLease {
 
   *#answerWithManyKeys(remaining: Remaining | undefined): Slices<void> {
     if (!this.#mayReadKeys()) return
-    const { store } = this.#member.stateMachine
+    const { store, leases } = this.#member.stateMachine
     const { revision } = store
-    const parts = [written((w) => this.#writeTimes(w, remaining))]
+    // The lease may have been revoked while this read was queued.
+    const current = leases.has(this.lease) ? remaining : undefined
+    const parts = [written((w) => this.#writeTimes(w, current))]
     let w = new Writer()
     for (const key of yield* store.leasedKeysInSlices(this.lease)) {
       writeKeys(w, [key])
