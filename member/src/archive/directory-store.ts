@@ -165,7 +165,7 @@ export class DirectoryStore implements ArchiveStore {
     try {
       // This is read first, because a concurrent write may make the folder during the stat.
       const wasDurable = folder === this.#durableFolder
-      if (wasDurable && (await statOf(folder)) !== undefined) return
+      if ((await statOf(folder)) !== undefined && wasDurable) return
       this.#durableFolder = undefined
       if (wasDurable) {
         const cure = 'check that the volume is mounted, and that nothing else deletes files there'
