@@ -24,7 +24,7 @@ export interface ArchiveReport {
   /** How many spans cannot be restored. A gap counts until retention passes it. */
   readonly gapCount: number
   readonly lastGap?: ArchiveSpan
-  /** How many files have disappeared from the storage since the start. 0.3.0 does not report it. */
+  /** How many files were deleted or truncated in the storage since the start. 0.3.0 does not report it. */
   readonly lostFileCount?: number
   /** Whether a base is missing, so that the log which is being archived cannot be restored yet. */
   readonly needsBase: boolean

@@ -228,6 +228,7 @@ export class Archiver {
     // The clock of a second archiver, which also removes expired files, may be a little ahead.
     const lost = await writer.relist(
       () => Math.max(...this.#clocksMs()) + SKEW_MS_MAX - policy.retentionMs,
+      (file) => checkFile(this.#options, file, () => this.#stopping.signal.throwIfAborted()),
     )
     this.#listedAtMs = clock.monotonicMs()
     if (lost.length > 0) {
@@ -240,7 +241,10 @@ export class Archiver {
         last: lost.at(-1)!.name,
         cure: "check the volume's mount, cleanup jobs and the bucket's lifecycle rules",
       }
-      log.error(facts, 'files have disappeared from the archive, taking a new base')
+      log.error(
+        facts,
+        'files have disappeared from the archive or were truncated, taking a new base',
+      )
     }
     const { gaps, files } = writer.timeline
     const losses = gaps.filter(({ isLoss }) => isLoss)

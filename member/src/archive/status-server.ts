@@ -28,7 +28,10 @@ export async function serveStatus(
     registry.gaugeFrom({ name: `raftbase_archive_${name}`, help }, () => read(report()))
   }
   registry.counterFrom(
-    { name: 'raftbase_archive_lost_files_total', help: 'Files that disappeared from the storage.' },
+    {
+      name: 'raftbase_archive_lost_files_total',
+      help: 'Files that disappeared or were truncated.',
+    },
     () => report().lostFileCount ?? 0,
   )
   const server = answeringServer({

@@ -24,6 +24,7 @@ import type { ArchivePolicy } from './policy.ts'
 import type { ArchiveStore, Chunks } from './ports.ts'
 import { STEP_BACK_MS } from './restore-plan.ts'
 import { seal } from './sealed-file.ts'
+import { type TruncationCheck, Truncations } from './truncations.ts'
 
 const MERGED_BYTES = 16 * 1024 * 1024
 /** A batch of this size is worth a file of its own. */
@@ -53,6 +54,8 @@ export class TimelineWriter {
   needsListing = false
   readonly #options: WriterOptions
   readonly #files: Map<string, ArchiveFile>
+  /** These files count as missing, and are left in the storage for a person to examine. */
+  readonly #truncations = new Truncations()
   #lossRecords: readonly LossRecord[]
   /** These records count already, but are not in the storage yet. */
   #unstoredRecords: LossRecord[] = []
@@ -135,21 +138,30 @@ export class TimelineWriter {
   }
 
   async remove(files: readonly ArchiveFile[]): Promise<void> {
-    await removeFiles(this.#options.store, files)
+    const whole = files.filter(({ name }) => !this.#truncations.has(name))
+    await removeFiles(this.#options.store, whole)
     for (const { name } of files) this.#files.delete(name)
     this.#timeline = undefined
   }
 
   /**
-   * Notices what others have added or deleted, and resolves with the files that are lost (see
-   * `findLoss`). It must not run beside `remove` or the methods for loss records.
+   * Notices what others have added, deleted or truncated, and resolves with the files that are lost
+   * (see `findLoss`). It must not run beside `remove` or the methods for loss records.
    */
-  async relist(cutoffMs: () => number): Promise<readonly ArchiveFile[]> {
+  async relist(
+    cutoffMs: () => number,
+    read: TruncationCheck['read'],
+  ): Promise<readonly ArchiveFile[]> {
     const before = this.timeline
     const listed = await this.#options.store.list(`${this.name}/`)
     this.needsListing = false
+    const found = timelinesOf(listed)[0]?.files ?? []
+    const knownSize = (name: string): number | undefined => this.#files.get(name)?.sizeBytes
+    await this.#truncations.update(found, { knownSize, read })
     for (const { name } of before.files) this.#files.delete(name)
-    for (const file of timelinesOf(listed)[0]?.files ?? []) this.#files.set(file.name, file)
+    for (const file of found) {
+      if (!this.#truncations.has(file.name)) this.#files.set(file.name, file)
+    }
     this.#setRecords([...lossRecordsIn(this.name, listed), ...this.#unstoredRecords])
     const { files, records } = findLoss(before, this.timeline, cutoffMs())
     if (files.length === 0) return files

@@ -1,7 +1,7 @@
 // Files disappear under a running archiver. The simulator checks that merges and retention, also by
 // a second archiver, are never taken for a loss.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type ArchiveFile, isBase, isLog } from '../../../member/src/archive/catalog.ts'
 import { DEFAULT_POLICY, listingPauseMs } from '../../../member/src/archive/policy.ts'
 import { BackupFailure, exists } from '../../../member/src/backup/failure.ts'
@@ -49,6 +49,70 @@ test.for<[string, (file: ArchiveFile) => boolean, number]>([
   await rig.pass(ABOUT_A_MINUTE_MS)
   expect(rig.archiver.report().gapCount).toBe(0)
   await rig.verify()
+})
+
+test.for<[string, (file: ArchiveFile) => boolean, number, number]>([
+  ['an emptied log file', ({ revision }) => revision === 4, 0, 3],
+  ['a truncated log file', ({ revision }) => revision === 4, -1, 3],
+  ['a truncated base', isBase, -1, 1],
+])('%s is a loss until it is whole again', async ([, isLost, end, from]) => {
+  const rig = await ArchiveRig.started()
+  await rig.write(5)
+  const [name, bytes] = lose(rig, isLost)[0]!
+  rig.store.files.set(name, bytes.subarray(0, end))
+  await rig.pass(5000)
+  const lastGap = { from: { revision: from }, to: { revision: 6 } }
+  expect(rig.archiver.report()).toMatchObject({ lostFileCount: 1, lastGap, failures: [] })
+  expect(rig.complaints).toEqual([
+    expect.stringContaining('were truncated'),
+    expect.stringContaining('gap in the archive'),
+  ])
+  await rig.write(1)
+  expect(await rig.hashAt(LATEST)).toBe(rig.hashes.get(7))
+
+  rig.store.files.set(name, bytes.subarray(0, -2))
+  await rig.pass(2000)
+  expect(rig.archiver.report()).toMatchObject({ lostFileCount: 1, gapCount: 1 })
+  rig.store.files.set(name, bytes)
+  await rig.pass(2000)
+  expect(rig.archiver.report().gapCount).toBe(0)
+  await rig.verify()
+})
+
+test('a file that was emptied before a restart is a loss, and outlasts retention', async () => {
+  const rig = await ArchiveRig.started({ retentionMs: 30_000 })
+  await rig.write(5)
+  rig.process.kill()
+  const name = rig.logOf(4)
+  rig.store.files.set(name, new Uint8Array())
+  await rig.start()
+  expect(rig.archiver.report()).toMatchObject({ lostFileCount: 1, gapCount: 1 })
+  await rig.pass(40_000)
+  expect(rig.archiver.report()).toMatchObject({ gapCount: 0, failures: [] })
+  expect(rig.timeline.files.filter(({ revision }) => revision < 6)).toMatchObject([{ name }])
+})
+
+test('an emptied file stays although a merged file replaces it', async () => {
+  const rig = await ArchiveRig.started({ mergedFiles: 6, cleanupMs: 10_000 })
+  await rig.write(6)
+  const name = rig.logOf(2)
+  rig.store.files.set(name, new Uint8Array())
+  await rig.pass(30_000)
+  expect(rig.timeline.files.filter(({ revision }) => revision === 2)).toMatchObject([{ name }])
+  expect(rig.complaints).toEqual([])
+})
+
+test.for([0, 60])('a whole file that is listed with %i bytes is read once', async (sizeBytes) => {
+  const rig = await ArchiveRig.started()
+  await rig.write(5)
+  const [name, list] = [rig.logOf(4), rig.store.list.bind(rig.store)]
+  rig.store.list = async (prefix) =>
+    (await list(prefix)).map((file) => (file.name === name ? { name, sizeBytes } : file))
+  const read = vi.spyOn(rig.store, 'read')
+  await rig.pass(5000)
+  expect(read.mock.calls).toEqual([[name]])
+  expect(rig.archiver.report()).toMatchObject({ lostFileCount: 0, gapCount: 0, failures: [] })
+  expect(rig.bases).toHaveLength(1)
 })
 
 test('a lost end is named while the cluster is away, and is not restored as the latest', async () => {
