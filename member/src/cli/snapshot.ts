@@ -16,6 +16,7 @@ import { readFileRequest, runLocalCommand } from './local-command.ts'
 import { isOfUser, ProblemError } from '../rest-client/member-client.ts'
 import type { Download } from '../rest-client/request.ts'
 import { withLocalSnapshot } from '../backup/local-snapshot.ts'
+import { endpointsOfOneCluster } from './one-cluster.ts'
 import { renderPairs } from './table.ts'
 
 interface SaveRequest {
@@ -65,6 +66,7 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
   if (existing?.isFile() === false || /^\/dev\/(std(in|out|err)$|fd\/)/.test(request.path)) {
     throw new CommandError(`${request.path} is not a regular file: save to a file, and copy that`)
   }
+  await endpointsOfOneCluster(cluster)
   const interrupted = new AbortController()
   const onSignal = (): void => interrupted.abort(new CommandError('interrupted'))
   process.once('SIGINT', onSignal)

@@ -6,13 +6,16 @@ import { getHeapStatistics } from 'node:v8'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
 import { printError, printOut } from '../../../lib/terminal.ts'
+import { ClusterClient } from '../rest-client/cluster-client.ts'
 import { type Change, isBackWithLease, isPending } from '../undo/change.ts'
+import type { UndoAccess } from '../undo/cluster.ts'
 import type { Plan } from '../undo/plan.ts'
 import { type Outcome, undo } from '../undo/undo.ts'
 import { CommandError, describeFailure, printWarning } from './client-command.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'
 import { counted } from './migrate-progress.ts'
+import { endpointsOfOneCluster } from './one-cluster.ts'
 import { commandLine, readUndoFlags } from './undo-flags.ts'
 import { countOf, jsonLines, outcomeLines, planLines, whyUnchanged } from './undo-report.ts'
 
@@ -38,7 +41,8 @@ export async function runUndo(command: Command, argv: readonly string[]): Promis
   if (refusal !== undefined) return refusal
   const bytesMax = HEAP_SHARE * getHeapStatistics().heap_size_limit
   try {
-    const running = undo({ ...given, archive, bytesMax, signal, warn, confirm })
+    const access = await dialog.narrow(given.access)
+    const running = undo({ ...given, access, archive, bytesMax, signal, warn, confirm })
     return await dialog.conclude(await running.finally(() => dialog.close()))
   } catch (error) {
     printError(describeFailure(error, { command, output }))
@@ -59,6 +63,7 @@ class Dialog {
   readonly signal = this.#stop.signal
   #attempted: readonly Change[] = []
   #progress: TimerHandle | undefined
+  #narrowed: { readonly endpoints?: string } = {}
 
   constructor(invocation: Invocation) {
     this.#invocation = invocation
@@ -87,6 +92,19 @@ class Dialog {
       this.tell(`${counted(countOf(plan, 'pending'), 'key')} to go.`),
     )
     return true
+  }
+
+  /**
+   * An endpoint that does not respond may belong to another cluster, so neither this run nor the
+   * commands that it prints use it.
+   */
+  async narrow(access: UndoAccess): Promise<UndoAccess> {
+    const cluster = new ClusterClient(access)
+    const endpoints = await endpointsOfOneCluster(cluster).finally(() => cluster.close())
+    const unused = access.endpoints.filter((url) => !endpoints.includes(url))
+    for (const url of unused) this.warn(`${url} is left out, because it did not name its cluster`)
+    if (unused.length > 0) this.#narrowed = { endpoints: endpoints.join(',') }
+    return { ...access, endpoints }
   }
 
   /** Prints the outcome. Returns the exit code, or throws why the undo has not come to its end. */
@@ -161,13 +179,24 @@ class Dialog {
 
   #resumeCommand({ toRevision: to, fromRevision: from, timeline }: Plan): string {
     const isNamed = this.#invocation.flags.isGiven('timeline')
-    return commandLine(this.#invocation, { to, from, timeline: isNamed ? timeline : undefined })
+    return commandLine(this.#invocation, {
+      ...this.#narrowed,
+      to,
+      from,
+      timeline: isNamed ? timeline : undefined,
+    })
   }
 
   #reverseCommand({ reversal }: Outcome): string | undefined {
     if (reversal === undefined) return undefined
     const { toRevision: to, fromRevision: from } = reversal
-    return commandLine(this.#invocation, { to, from, timeline: undefined, yes: undefined })
+    return commandLine(this.#invocation, {
+      ...this.#narrowed,
+      to,
+      from,
+      timeline: undefined,
+      yes: undefined,
+    })
   }
 }
 

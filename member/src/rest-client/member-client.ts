@@ -90,8 +90,8 @@ export class MemberClient {
   }
 
   /** What this member says about itself. Rejects when it does not answer in time or not as a member does. */
-  async status(apiUrl: string): Promise<Status> {
-    const answer = await this.request({ method: 'GET', apiUrl, path: '/v1/status' })
+  async status(apiUrl: string, timeoutMs = this.#timeoutMs): Promise<Status> {
+    const answer = await this.request({ method: 'GET', apiUrl, path: '/v1/status', timeoutMs })
     // One that is parked may not know its id.
     if (typeof answer['dataDirectory'] !== 'object') throw notAMember()
     return answer as unknown as Status

@@ -130,6 +130,14 @@ test.each([
   },
 )
 
+test('save refuses endpoints of different clusters', async () => {
+  const endpoints = [await member(good), await member(good, { clusterId: 'f'.repeat(16) })]
+  const { code, stderr } = await save('a.snap', endpoints)
+  expect(code).toBe(1)
+  expect(stderr).toMatch(/2 different clusters.*CLUSTER_MISMATCH/)
+  expect(await readdir(directory)).toEqual([])
+})
+
 test('save leaves nothing behind when nobody hands out a whole one', async () => {
   const endpoints = [await member(cutOff), 'http://127.0.0.1:9']
   const { code, stderr } = await save('a.snap', endpoints, '--consistency=serializable')

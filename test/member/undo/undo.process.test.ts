@@ -194,6 +194,28 @@ test('a relative time counts from the clock of the cluster, and is pinned to a r
   expect(stdout).toContain(`--to ${to} --from ${to + 1}`)
 })
 
+test('endpoints of different clusters are refused, and a silent one is not offered again', async () => {
+  const to = await site.lose('mixed/', 1)
+  const other = await fakeMember(() => ({ json: { dataDirectory: {}, clusterId: 'f'.repeat(16) } }))
+  expect(await site.command('mixed/', to, `--endpoints=${site.api},${other.url}`, '--yes')).toEqual(
+    {
+      code: 1,
+      stdout: '',
+      stderr: expect.stringMatching(/2 different clusters.*CLUSTER_MISMATCH/),
+    },
+  )
+  const frozen = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
+  await once(frozen.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void frozen.close())
+  const silent = `http://127.0.0.1:${(frozen.address() as AddressInfo).port}`
+  const done = await site.command('mixed/', to, `--endpoints=${silent},${site.api}`, '--yes')
+  expect(await site.values('mixed/')).toEqual({ 0: 'old' })
+  expect(done.stderr).toContain(`${silent} is left out`)
+  for (const output of [done.stderr, done.stdout]) {
+    expect(/ --endpoints (\S+)/.exec(output)?.[1]).toBe(site.api)
+  }
+})
+
 test.each([{ clusterId: '00000000000000ff' }, { revision: 1_000_000 }])(
   'a client URL is refused if the REST API says %o',
   async (other) => {
