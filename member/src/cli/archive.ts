@@ -60,7 +60,7 @@ export function runRestore(command: Command, argv: readonly string[]): Promise<n
           ...context,
           load: async () => loadAsBackup({ ...(await open(context)), point }),
         }),
-      describe: (result) => describeRestored(target, result),
+      describe: (result) => describeRestored(flags, target, result),
     }
   })
 }
@@ -170,7 +170,11 @@ function describeStatus({ result, timelines }: ArchiveStatus): string {
   return renderTable(HEADINGS, rows)
 }
 
-function describeRestored(target: RestoreTarget, result: BackupRestored | RestoreSkipped): string {
+function describeRestored(
+  flags: CommandFlags,
+  target: RestoreTarget,
+  result: BackupRestored | RestoreSkipped,
+): string {
   const { directory, name } = target
   if (result.result === 'skipped')
     return `${directory} has data of ${name} already: left as it is\n`
@@ -186,5 +190,5 @@ function describeRestored(target: RestoreTarget, result: BackupRestored | Restor
       `timeline ${source.timeline} at revision ${source.revision}, last changed ${source.time}`,
     ],
   ])
-  return pairs + describeStart(target)
+  return pairs + describeStart(flags, target)
 }

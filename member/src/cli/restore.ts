@@ -38,7 +38,12 @@ type RestoreRequest = RestoreTarget & FileRequest
 
 /** Returns the exit code. */
 export function runRestore(command: Command, argv: readonly string[]): Promise<number> {
-  return runLocalCommand({ command, argv, read: readRestoreRequest, run: restore })
+  return runLocalCommand({
+    command,
+    argv,
+    read: (flags) => ({ request: readRestoreRequest(flags), flags }),
+    run: ({ request, flags }) => restore(request, flags),
+  })
 }
 
 export function readRestoreRequest(flags: CommandFlags): RestoreRequest {
@@ -154,7 +159,7 @@ export function restoreFile(
   )
 }
 
-async function restore(request: RestoreRequest): Promise<Printed> {
+async function restore(request: RestoreRequest, flags: CommandFlags): Promise<Printed> {
   const { directory, name, token } = request
   const fs = new DiskFileSystem()
   const store = findStore(directory) ?? directory
@@ -175,12 +180,12 @@ async function restore(request: RestoreRequest): Promise<Printed> {
     revision,
     source: { file: request.file, ...source },
   }
-  return { json, text: describe(request, restored) }
+  return { json, text: describe(request, restored) + describeStart(flags, request) }
 }
 
 function describe(request: RestoreRequest, { identity, source, revision }: RestoredMember): string {
   const { directory, name, file } = request
-  const pairs = renderPairs([
+  return renderPairs([
     ['DATA DIRECTORY', directory],
     ['MEMBER', `${name} ${identity.memberId}`],
     ['CLUSTER', identity.clusterId],
@@ -188,17 +193,28 @@ function describe(request: RestoreRequest, { identity, source, revision }: Resto
     ['KEYS', String(source.keyCount)],
     ['FROM', `${file}, of cluster ${source.clusterId} at revision ${source.revision}`],
   ])
-  return pairs + describeStart(request)
 }
 
-export function describeStart({ directory, name, token, members }: RestoreTarget): string {
+/** Returns the line with the command that starts the restored member. */
+export function describeStart(flags: CommandFlags, target: RestoreTarget): string {
+  const { directory, name, token, members } = target
   const { peerUrls } = members.find((member) => member.name === name)!
   // A name can be advertised, and not be listened on.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
-  const flags = [
+  // The flag would override the listen address in the file, which may be a wildcard.
+  const isInFile =
+    flags.given('peer-url')?.source === 'file' && flags.given(ADVERTISED)?.source !== 'flag'
+  const fileFlag = (setting: string): string | undefined => {
+    const path = flags.given(setting)?.text
+    return path === undefined ? undefined : `-${setting} ${shellWord(resolve(path))}`
+  }
+  const words = [
+    fileFlag('config'),
     `-name ${name} -data-dir ${shellWord(directory)}`,
-    ...(canListen ? [`-peer-url ${shellWord(peerUrls.join(','))}`] : []),
-    `-initial-cluster-token ${shellWord(token)} -initial-cluster ${shellWord(describeInitialCluster(members))}`,
+    canListen && !isInFile ? `-peer-url ${shellWord(peerUrls.join(','))}` : undefined,
+    // A member refuses the -initial flags beside a membership file.
+    fileFlag('membership-file') ??
+      `-initial-cluster-token ${shellWord(token)} -initial-cluster ${shellWord(describeInitialCluster(members))}`,
   ]
-  return `Start it with: raftbase ${flags.join(' ')}\n`
+  return `Start it with: raftbase ${words.filter((word) => word !== undefined).join(' ')}\n`
 }

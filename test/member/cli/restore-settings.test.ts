@@ -60,6 +60,15 @@ test('flags win over variables, and variables over the -config file', async () =
   expect(stdout).toContain(`-data-dir '${directory}' `)
 })
 
+test('the start command names the -config file, and keeps its listen address', async () => {
+  const { restore, json, directory } = await prepare()
+  const file = json({ ...SETTINGS, 'peer-url': 'http://0.0.0.0:2', 'advertise-peer-url': PEERS.b })
+  const { stdout } = await restore('--config', file)
+  expect(stdout).toContain(
+    `Start it with: raftbase -config ${file} -name b -data-dir '${directory}' -initial-cluster-token orders `,
+  )
+})
+
 test('a membership file gives the initial cluster and the token', async () => {
   const { restore, identity, json } = await prepare()
   const members = Object.entries(PEERS).map(([name, peerUrl], ordinal) => {
@@ -68,7 +77,8 @@ test('a membership file gives the initial cluster and the token', async () => {
   const document = { schema: 1, cluster: 'c', phase: 'Bootstrapping', epoch: 1, members }
   const file = json({ ...document, token: 'orders', initialCluster: LIST })
   setVariables({ 'membership-file': file, name: 'b', 'advertise-peer-url': PEERS.b })
-  await restore()
+  // A member refuses the -initial flags beside a membership file.
+  expect((await restore()).stdout).toContain(`-peer-url ${PEERS.b} -membership-file ${file}\n`)
   expect(await identity()).toMatchObject(RESTORED)
 })
 
