@@ -70,6 +70,12 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'a of cases asks whoeverAnswers',
   ],
   [
+    'that trusts a snapshot restored for one member is refused among several',
+    { trustsDataDir: true },
+    { restored: identityOf({ token: TOKEN, name: 'a', members: [at('a')] }) },
+    'DATA_DIR_FOREIGN',
+  ],
+  [
     'that trusts the data of a removed one is refused',
     TRUSTING,
     { identity: OWN, isTombstoned: true },

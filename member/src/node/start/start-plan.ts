@@ -2,7 +2,12 @@
 // directory is the dangerous case: a member that has lost its disk has forgotten its votes and what it acknowledged, and must not
 // take part under the id it had (docs/decisions/consensus.md#0010).
 
-import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/identity.ts'
+import {
+  addedAs,
+  DEFAULT_TOKEN,
+  describeInitialCluster,
+  type InitialMember,
+} from '../../../../lib/identity.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type MembershipDocument, splitInitialCluster } from '../../../../lib/membership-file.ts'
 import type { PeerAddress } from '../../transport/transport.ts'
@@ -129,7 +134,12 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
   }
   const isNew = initialClusterState === 'new'
   const there = recorded ?? directory.restored
-  if (there !== undefined && configured.trustsDataDir === true) {
+  // Members that were each restored alone would become separate clusters, so they are refused below.
+  const isSplit =
+    recorded === undefined &&
+    there !== undefined &&
+    isAloneAmongPeers(there.initialCluster, describeInitialCluster(initialCluster))
+  if (there !== undefined && configured.trustsDataDir === true && !isSplit) {
     return recorded === undefined ? beginRestored(there, 'whoeverAnswers') : resume(there)
   }
   const token = tokenOf(configured, recorded)
