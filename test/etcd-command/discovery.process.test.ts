@@ -46,9 +46,11 @@ test('founders wait until their records agree, and need none once they have data
   await Promise.all([first, second, third].map((member) => member.prints(READY)))
   await third.stop()
   cached = []
-  const again = start('c', c, stale, '--discovery-token=t', '--discovery-password=hunter2')
+  const again = start('c', c, stale, '--discovery-token=t', '-discovery-password', 'hunter2')
   await again.prints(READY)
   expect(again.stderr).not.toContain('hunter2')
+  const variables = await (await fetch(`${c.client}/debug/vars`)).text()
+  expect(variables).toContain('"--discovery-token=***","-discovery-password","***"')
   const { members } = await callUntilDone(`${c.client}/v3/cluster/member/list`, {
     linearizable: true,
   })

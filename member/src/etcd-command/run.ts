@@ -11,6 +11,7 @@ import { terminationMessage, writeTerminationMessage } from '../../../lib/termin
 import { printError, printOut } from '../../../lib/terminal.ts'
 import { serveMember } from '../cli/serve-member.ts'
 import type { MemberConfig } from '../config/config.ts'
+import { isSecretFlag } from '../metrics/secret-flags.ts'
 import { VERSION } from '../version.ts'
 import { readCommandLine } from './command-line.ts'
 import { configure, gather } from './configure.ts'
@@ -22,7 +23,6 @@ import { type StartContext, startFollowingDns } from './rediscovery.ts'
 /** What etcd finds only when it starts, and not when it reads its flags. */
 const FOUND_AT_START =
   /couldn't find local name|but missing from --|has duplicate url|error setting up initial|TLS key\/cert/
-const SECRET = /^discovery(-(user|password|token|proxy|endpoints))?$/
 const NOTIFY_ACCESS =
   'a child process reports readiness to systemd: add NotifyAccess=all to the unit unless it has that, or its start times out'
 const FILE_LOADED =
@@ -125,7 +125,7 @@ function tellIfRemoved(error: Error, log: Logger): Error {
 
 /** What counts, from whichever source. Values that may hold a password are left out. */
 function argumentsOf(given: Given): readonly string[] {
-  return [...given].map(([name, { text }]) => `--${name}=${SECRET.test(name) ? '***' : text}`)
+  return [...given].map(([name, { text }]) => `--${name}=${isSecretFlag(name) ? '***' : text}`)
 }
 
 function refuse(log: Logger, problems: readonly string[], given: Given): number {

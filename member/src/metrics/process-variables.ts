@@ -1,11 +1,12 @@
 // What a process says of itself under `/debug/vars`, by the names that programs in Go have for it.
 
 import { descriptorsMax } from './descriptors.ts'
+import { withoutSecrets } from './secret-flags.ts'
 
 export function processVariables(): Readonly<Record<string, unknown>> {
   const { heapUsed, heapTotal, rss } = process.memoryUsage()
   return {
-    cmdline: process.argv,
+    cmdline: withoutSecrets(process.argv),
     file_descriptor_limit: descriptorsMax() ?? 0,
     memstats: { Alloc: heapUsed, HeapAlloc: heapUsed, HeapSys: heapTotal, Sys: rss },
   }
