@@ -170,3 +170,15 @@ test('a lease lists all keys and is revoked, and a restart replays that', async 
   expectAtMostNightly('restart: the longest stall', stallMs, 2 * STALL_MS_MAX)
   expect(await statusOf(follower)).toMatchObject({ revision: revision + 2 })
 }, 300_000)
+
+test('a long list of leases arrives whole and in order of expiry, also as JSON', async () => {
+  const ids = Array.from({ length: 5000 }, (_, i) => BigInt(10_000 - i))
+  await inParallel({ count: ids.length, atOnce: 100 }, async (i) => {
+    await client.grant({ ID: ids[i]!, TTL: BigInt(3600 * (i + 1)) })
+  })
+  const listed = await measured('a list of leases', () => client.leases())
+  expect(listed.filter((id) => id !== LEASE)).toEqual(ids)
+  const url = `http://127.0.0.1:${leader.clientPort}/v3/lease/leases`
+  const response = await fetch(url, { method: 'POST', body: '{}' })
+  expect(await response.json()).toMatchObject({ leases: listed.map((id) => ({ ID: String(id) })) })
+})

@@ -89,7 +89,10 @@ export interface ServingMember {
     Requests,
     'enterWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices' | 'load'
   >
-  readonly leases: Pick<Leases, 'enter' | 'abandon' | 'list' | 'ttlSecondsMin' | 'freeQuestions'>
+  readonly leases: Pick<
+    Leases,
+    'enter' | 'abandon' | 'list' | 'listInSlices' | 'ttlSecondsMin' | 'freeQuestions'
+  >
   readonly firstLevel: Pick<FirstLevel, 'wait'>
   readonly watching: Pick<Watching, 'watch' | 'cancel' | 'resume' | 'isInStep' | 'before'>
 

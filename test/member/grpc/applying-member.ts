@@ -73,6 +73,7 @@ export class ApplyingMember {
     ttlSecondsMin: 1,
     freeQuestions: 200_000,
     list: () => [...this.stateMachine.leases.keys()],
+    listInSlices: () => oneSliceLater([...this.stateMachine.leases.keys()]),
     abandon: () => undefined,
     enter: (question: WaitingLease): void => void this.#answer(question),
   }
@@ -203,4 +204,9 @@ export class ApplyingMember {
     this.watching.applied()
     return result
   }
+}
+
+function* oneSliceLater<Result>(result: Result): Generator<void, Result, void> {
+  yield
+  return result
 }

@@ -357,6 +357,16 @@ describe('the leases of a leader', () => {
     expect([sent, leases.list()]).toEqual([[{ type: 'LeaseTold', answers }], [idOf(2), idOf(1)]])
   })
 
+  test('a long list is ordered over several slices', () => {
+    const ttls = Array.from({ length: 3000 }, (_, i) => 10 + ((i * 7) % 100))
+    const { leases } = leading(ttls)
+    const work = leases.listInSlices()
+    let [step, sliceCount] = [work.next(), 1]
+    for (; step.done !== true; sliceCount++) step = work.next()
+    expect(sliceCount).toBeGreaterThan(3)
+    expect([...step.value]).toEqual(leases.list())
+  })
+
   test('who is deposed before it is confirmed tells nothing', async () => {
     const { leases, world, sent, confirm, wait } = leading([10])
     await wait(500)

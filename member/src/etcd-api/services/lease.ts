@@ -24,8 +24,9 @@ import { written } from '../long-answer.ts'
 import { type UnaryCall, unary } from '../unary.ts'
 
 const TTL_SECONDS_MAX = 9_000_000_000n
-/** A long list of keys is encoded in parts of this size, one in each slice. */
-const KEYS_PART_BYTES = 15 * 1024
+/** A long list of keys or leases is encoded in parts of this size, one in each slice. */
+const PART_BYTES = 15 * 1024
+const LISTED_AT_ONCE_MAX = 4096
 
 const ID = 2 << 3
 const TTL = 3 << 3
@@ -81,21 +82,53 @@ export const leaseTimeToLive = unary<LeaseTimeToLiveRequest>({
 export const leaseLeases = unary<LeaseLeasesRequest>({
   decode: decodeLeaseLeasesRequest,
   begin(call, member) {
-    if (member.isLearner) {
-      call.end(NOT_FOR_LEARNERS)
-      return
+    if (member.isLearner) call.end(NOT_FOR_LEARNERS)
+    else if (member.stateMachine.leases.size > LISTED_AT_ONCE_MAX) {
+      call.inSlices(answerWithManyLeases(call, member))
+    } else if (mayListLeases(call, member)) {
+      const w = call.begun(member.stateMachine.store.revision)
+      for (const id of member.leases.list()) writeLease(w, id)
+      call.answer(w)
     }
-    if (!call.has({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })) return
-    const w = call.begun(member.stateMachine.store.revision)
-    for (const id of member.leases.list()) {
-      w.byte(LEASES)
-      const mark = w.begin()
-      writeNumber(w, STATUS_ID, fromLease(id))
-      w.end(mark)
-    }
-    call.answer(w)
   },
 })
+
+function* answerWithManyLeases(
+  call: UnaryCall<LeaseLeasesRequest>,
+  member: ServingMember,
+): Slices<void> {
+  if (!mayListLeases(call, member)) return
+  const { revision } = member.stateMachine.store
+  const ids = yield* member.leases.listInSlices()
+  call.answerLong(revision, yield* inParts(ids, writeLease))
+}
+
+function mayListLeases(call: UnaryCall<LeaseLeasesRequest>, member: ServingMember): boolean {
+  return call.has({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })
+}
+
+function writeLease(w: Writer, id: string): void {
+  w.byte(LEASES)
+  const mark = w.begin()
+  writeNumber(w, STATUS_ID, fromLease(id))
+  w.end(mark)
+}
+
+function* inParts<Item>(
+  items: Iterable<Item>,
+  write: (w: Writer, item: Item) => void,
+): Slices<Uint8Array[]> {
+  const parts: Uint8Array[] = []
+  let w = new Writer()
+  for (const item of items) {
+    write(w, item)
+    if (w.length < PART_BYTES) continue
+    parts.push(w.finish())
+    w = new Writer()
+    yield
+  }
+  return [...parts, w.finish()]
+}
 
 /** Waits for the leader's answer. */
 class TimeToLive implements WaitingLease {
@@ -133,16 +166,10 @@ class TimeToLive implements WaitingLease {
     const { revision } = store
     // The lease may have been revoked while this read was queued.
     const current = leases.has(this.lease) ? remaining : undefined
-    const parts = [written((w) => this.#writeTimes(w, current))]
-    let w = new Writer()
-    for (const key of yield* store.leasedKeysInSlices(this.lease)) {
-      writeKeys(w, [key])
-      if (w.length < KEYS_PART_BYTES) continue
-      parts.push(w.finish())
-      w = new Writer()
-      yield
-    }
-    this.#call.answerLong(revision, [...parts, w.finish()])
+    const times = written((w) => this.#writeTimes(w, current))
+    const keys = yield* store.leasedKeysInSlices(this.lease)
+    const parts = yield* inParts(keys, (w, key) => writeKeys(w, [key]))
+    this.#call.answerLong(revision, [times, ...parts])
   }
 
   #mayReadKeys(): boolean {

@@ -14,6 +14,7 @@ import {
   type StateMachine,
 } from '../../apply/state-machine.ts'
 import { Lessor, type Remaining } from '../../lease/lessor.ts'
+import type { Slices } from '../../mvcc/store.ts'
 import type { MemberId, Term } from '../../raft/types.ts'
 import type { LeaseAsk, LeaseTold, Transport } from '../../transport/transport.ts'
 import type { Driver } from '../loop/driver.ts'
@@ -27,6 +28,7 @@ import type { NodeObserver } from '../types.ts'
 const LOOK_MS = 100
 /** At most this many revocations are in flight, so that writes of clients get their turn. */
 const REVOKED_MAX = 500
+const LISTED_PER_SLICE = 1000
 /** Questions that wait, and those in one message. */
 const QUESTIONS_MAX = 200_000
 const MESSAGE_QUESTIONS_MAX = 10_000
@@ -104,6 +106,29 @@ export class Leases {
     return Array.from(leases, ([id, ttlSeconds]) => ({ id, rank: rank(id, ttlSeconds) }))
       .toSorted((a, b) => a.rank - b.rank)
       .map(({ id }) => id)
+  }
+
+  /** As `list`, for the leases that exist at the first slice. The order is exact to the second. */
+  *listInSlices(): Slices<Iterable<string>> {
+    const { stateMachine, clock } = this.#options
+    const ids = [...stateMachine().leases.keys()]
+    const begunMs = clock.monotonicMs()
+    const bySecond = new Map<number, string[]>()
+    for (let start = 0; start < ids.length; start += LISTED_PER_SLICE) {
+      yield
+      const [{ leases }, lessor, nowMs] = [stateMachine(), this.#current(), clock.monotonicMs()]
+      for (const id of ids.slice(start, start + LISTED_PER_SLICE)) {
+        const left = lessor?.remaining(id, nowMs)
+        const second =
+          left === undefined
+            ? (leases.get(id) ?? 0)
+            : Math.floor((left.remainingMs + nowMs - begunMs) / 1000)
+        const group = bySecond.get(second)
+        if (group === undefined) bySecond.set(second, [id])
+        else group.push(id)
+      }
+    }
+    return inOrder(bySecond)
   }
 
   /** Asks the leader, wherever it is. */
@@ -359,4 +384,8 @@ function isKept(outcome: ApplyOutcome): boolean {
 
 function plain({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {
   return { number, lease, renews }
+}
+
+function* inOrder(bySecond: ReadonlyMap<number, readonly string[]>): Generator<string, void> {
+  for (const second of Float64Array.from(bySecond.keys()).toSorted()) yield* bySecond.get(second)!
 }
