@@ -58,6 +58,7 @@ async function openMember(world: ReturnType<typeof worldOf>, options: OpenMember
   world.running++
   return {
     identity: directory.identity,
+    stateMachine: { members: new Map(FOUNDERS.map((one) => [of(one.name).memberId, one])) },
     start: async () => world.onStart(),
     bury: () => directory.bury(),
     async stop(): Promise<void> {
