@@ -60,7 +60,7 @@ test('half objects share one budget, and give it back however their calls end (X
   expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
 })
 
-test('watchers share the JSON of an event of 3 MiB', () => {
+test('watchers share the JSON of an event of 3 MiB', async () => {
   const route = routeOf({ method: 'POST', path: '/v3/watch' })!
   const events = Array.from({ length: 32 }, () => ({ kv: { value: 'AAAA'.repeat(2 ** 15) } }))
   const encoded = fromJson(route.response, JSON.stringify({ events }))
@@ -87,6 +87,7 @@ test('watchers share the JSON of an event of 3 MiB', () => {
     return slices
   }
   const [first, second] = [read(), read()]
+  await expect.poll(() => second.at(-1)?.at(-1)).toBe('\n'.charCodeAt(0))
   expect(second.every((slice, i) => slice === first[i])).toBe(true)
   expect(second.join('') === `{"result":${toJson(route.response, encoded)}}\n`).toBe(true)
 })
