@@ -1,6 +1,6 @@
 // How far the first start is, whether the cluster begins empty, from a file, or on volumes that an earlier one kept. Pure.
 
-import type { FindingOf } from '../../api/conditions.ts'
+import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { idsOnVolumes } from '../facts/adoption.ts'
 import { describeMembers, namesOf } from '../facts/members.ts'
 import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
@@ -9,7 +9,9 @@ import type { Model } from '../steps/model.ts'
 export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
   const type = 'Bootstrapped'
   const { hasFormed, history, foreignClaims, statefulSet, electorate, members, clusterId } = model
-  if (hasFormed) {
+  // A cluster that forms while it is being deleted records no ID, and its pods then disappear.
+  const before = conditionOf(model.cluster.status.conditions, type)
+  if (hasFormed || (model.isDeleting && before?.status === 'True')) {
     const message = `the cluster has formed as ${clusterId}`
     return { type, status: 'True', reason: 'ClusterFormed', message }
   }
