@@ -20,6 +20,8 @@ data:
       health = "Suspended"
     elseif ready.status == "True" then
       health = "Healthy"
+    elseif ready.reason == "ApplicationStarting" then
+      health = "Progressing"
     elseif status.phase == "Failed" or status.phase == "NoQuorum" or status.phase == "Degraded" then
       health = "Degraded"
     end
