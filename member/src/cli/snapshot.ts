@@ -66,7 +66,7 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
   if (existing?.isFile() === false || /^\/dev\/(std(in|out|err)$|fd\/)/.test(request.path)) {
     throw new CommandError(`${request.path} is not a regular file: save to a file, and copy that`)
   }
-  await endpointsOfOneCluster(cluster)
+  const confirmed = await endpointsOfOneCluster(cluster)
   const interrupted = new AbortController()
   const onSignal = (): void => interrupted.abort(new CommandError('interrupted'))
   process.once('SIGINT', onSignal)
@@ -74,7 +74,9 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
   try {
     const reasons: string[] = []
     let isUnconfirmed = false
-    for (const apiUrl of await sources(cluster, request)) {
+    // An endpoint that has not named its cluster may belong to another, and so may the members that it lists.
+    const isNarrowed = confirmed.length < cluster.endpoints.length
+    for (const apiUrl of isNarrowed ? confirmed : await sources(cluster, request)) {
       const saved = await attempt(cluster, { ...request, apiUrl, signal: interrupted.signal })
       if ('file' in saved) return describeSaved(request.path, apiUrl, saved)
       interrupted.signal.throwIfAborted()

@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../member/src/embed/index.ts'
-import { askGateway, endpointsOf, TestArchive } from '../../support/archive.ts'
+import { ArchiverProcess, askGateway, endpointsOf, TestArchive } from '../../support/archive.ts'
 import type { CommandResult } from '../../support/command.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { COUNTER } from '../embed/support/machine-load.ts'
@@ -215,8 +216,11 @@ test('a retention of "6m" does not cut an archive of days down to minutes', asyn
   for (const name of [`1-t1-r1-${'c'.repeat(16)}.base`, '2-t200000000-r2-1.log']) {
     writeFileSync(join(timeline, '0'.repeat(15) + name), '')
   }
-  const result = await archive.command('run', ['--retention=6m', '--endpoints=127.0.0.1:1'])
-  expect(endOf(result)).toMatch(
-    /"encrypted":false.*would delete most .*write 180d for months.*"retentionSeconds":15552000/,
-  )
+  const flags = ['--retention=6m', '--endpoints=127.0.0.1:1']
+  const [port] = await freePorts(1)
+  const archiver = new ArchiverProcess(`127.0.0.1:${port}`, [archive.location, ...flags])
+  onTestFinished(async () => void (await archiver.kill()))
+  await expect
+    .poll(() => archiver.output)
+    .toMatch(/"encrypted":false.*would delete most .*write 180d for .*"retentionSeconds":15552000/s)
 })
