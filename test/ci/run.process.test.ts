@@ -85,7 +85,8 @@ test.each([
     /FAILED: killed.test.js: hangs\n.*did not finish/,
   ],
   ['a target without tests', /FAILED: lint\n.*exit code 2.*\n.*a.ts:1: unused variable/],
-  ['more failures than fit', /FAILED: many.test.js: number 50\n!!! FAILED: 10 more in many\n/],
+  // Vitest reports quick tests in batches, in no fixed order.
+  ['more failures than fit', /FAILED: many.test.js: number \d+\n!!! FAILED: 10 more in many\n/],
   ['a skipped test', /LEFT OUT: a.tests.test.js: is skipped\n/],
   ['the totals, in the last line', /\n\d+ passed, \d+ failed\n$/],
 ])('the summary reports %s', (_, expected) => {
