@@ -45,7 +45,7 @@ async function leanFlags(): Promise<readonly string[]> {
 export const NO_WATCH_CACHE = ['--watch-cache=false'] as const
 
 /** 36 for Kubernetes 1.36. */
-async function apiServerMinorVersion(): Promise<number> {
+export async function apiServerMinorVersion(): Promise<number> {
   const options = { timeoutMs: COMMAND_TIMEOUT_MS, env: QUICK_GO }
   const { stdout } = await runCommand(findProgram('kube-apiserver')!, ['--version'], options)
   return Number(/v1\.(\d+)/.exec(stdout)?.[1])

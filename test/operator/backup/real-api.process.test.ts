@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { parse } from 'yaml'
 import type { RaftBackup, RaftBackupSchedule } from '../../../operator/src/api/backup.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import { ApiServer, hasApiServer } from '../../support/api-server.ts'
+import { ApiServer, apiServerMinorVersion, hasApiServer } from '../../support/api-server.ts'
 import { CHART, helm, SERVER_VALIDATES } from '../../support/helm.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import { OperatorProcess } from '../support/operator-process.ts'
@@ -63,7 +63,9 @@ async function playJob(name: string, message: Readonly<Record<string, unknown>>)
   const containerStatuses = [{ ...container, state: { terminated } }]
   await must('PATCH', `${PODS}/${name}/status`, { status: { containerStatuses } })
   const now = new Date().toISOString()
-  const types = isSuccess ? ['SuccessCriteriaMet', 'Complete'] : ['FailureTarget', 'Failed']
+  // Kubernetes 1.30 allows SuccessCriteriaMet only on Jobs with a success policy.
+  const met = (await apiServerMinorVersion()) > 30 ? ['SuccessCriteriaMet'] : []
+  const types = isSuccess ? [...met, 'Complete'] : ['FailureTarget', 'Failed']
   const conditions = types.map((type) => ({ type, status: 'True' }))
   const status = { conditions, startTime: now, ...(isSuccess ? { completionTime: now } : {}) }
   await must('PATCH', `${JOBS}/${name}/status`, { status })
