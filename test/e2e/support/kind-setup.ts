@@ -177,9 +177,9 @@ async function loadImages(images: readonly string[], kindCluster: string | undef
   const load = process.env['E2E_LOAD_IMAGE']
   await timed('images loaded', async () => {
     if (kindCluster !== undefined)
-      await run('kind', ['load', 'docker-image', ...images, '--name', kindCluster], 240_000)
+      await run('kind', ['load', 'docker-image', ...images, '--name', kindCluster], 540_000)
     else if (load !== undefined && load !== '')
-      await run('sh', ['-c', `${load} ${images.join(' ')}`], 240_000)
+      await run('sh', ['-c', `${load} ${images.join(' ')}`], 540_000)
     else say(`E2E_LOAD_IMAGE is not set: the nodes are expected to have ${images.join(' and ')}`)
   })
 }
