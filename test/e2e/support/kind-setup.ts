@@ -219,9 +219,10 @@ async function removeNamespaces(names: readonly string[]): Promise<void> {
 async function requireTools(tools: readonly string[]): Promise<void> {
   const missing: string[] = []
   for (const tool of tools) {
-    const result = await runCommand(tool, ['version'], { timeoutMs: 20_000 }).catch(() => undefined)
-    // kubectl has no cluster to ask yet; docker needs its engine.
-    if (result === undefined || (tool === 'docker' && result.code !== 0)) missing.push(tool)
+    // Without --client, kubectl waits for the cluster of the user's kubeconfig, which may be gone.
+    const argv = tool === 'kubectl' ? ['version', '--client'] : ['version']
+    const result = await runCommand(tool, argv, { timeoutMs: 20_000 }).catch(() => undefined)
+    if (result?.code !== 0) missing.push(tool)
   }
   if (missing.length === 0) return
   throw new Error(
