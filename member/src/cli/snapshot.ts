@@ -85,6 +85,9 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
       const code = saved.error instanceof ProblemError ? saved.error.problem.code : undefined
       isUnconfirmed ||= code === 'TIMEOUT' || code === 'NO_LEADER'
     }
+    for (const apiUrl of cluster.endpoints.filter((url) => !confirmed.includes(url))) {
+      reasons.push(`${apiUrl}: it was skipped, because it did not report its cluster`)
+    }
     if (isUnconfirmed) reasons.push(WITHOUT_MAJORITY)
     throw new CommandError(reasons.join('; '), 'PEER_UNREACHABLE')
   } finally {
