@@ -40,7 +40,7 @@ export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise
     cwd: SOURCES,
     input: {
       main: 'main.ts',
-      embed: 'embed/index.ts',
+      embed: 'sdk/index.ts',
       simulator: 'simulator/simulate-machine.ts',
       ...THREAD_ENTRIES,
     },

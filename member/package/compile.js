@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTPUTS = ['dist/lib', 'dist/member'].map((path) => join(ROOT, path))
 /** What programs import, and what their tests do. */
-const ENTRIES = ['member/src/embed/index', 'member/src/simulator/simulate-machine']
+const ENTRIES = ['member/src/sdk/index', 'member/src/simulator/simulate-machine']
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 
 if (existsSync(COMPILER) && process.features.typescript) {

@@ -25,7 +25,7 @@ export function makeReference(): string {
   try {
     const compiler = join(ROOT, 'node_modules/.bin/tsc')
     execFileSync(compiler, ['-p', 'member/package', '--outDir', directory], { cwd: ROOT })
-    const member = exportsOf(join(directory, 'member/src/embed/index.d.ts'))
+    const member = exportsOf(join(directory, 'member/src/sdk/index.d.ts'))
     const simulator = declaredIn(join(directory, 'member/src/simulator/simulate-machine.d.ts'))
     const sections = [
       ['raftbase', member],

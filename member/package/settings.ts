@@ -1,18 +1,18 @@
-// Writes member/src/embed/settings.gen.ts: the settings of a member inside a program, each with its type and what the command
+// Writes member/src/sdk/embed/settings.gen.ts: the settings of a member inside a program, each with its type and what the command
 // line says about it. `make generate` runs it; a test holds the file to what it returns.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { camelCase, withoutFlags } from '../src/embed/setting-names.ts'
+import { camelCase, withoutFlags } from '../src/sdk/embed/setting-names.ts'
 import {
   acceptedOf,
   type EmbeddedSetting,
   SETTING_TYPES,
   type SettingType,
-} from '../src/embed/setting-types.ts'
+} from '../src/sdk/embed/setting-types.ts'
 import { MEMBER_SETTINGS } from '../src/config/settings.ts'
 
-export const SETTINGS_PATH = join(import.meta.dirname, '../src/embed/settings.gen.ts')
+export const SETTINGS_PATH = join(import.meta.dirname, '../src/sdk/embed/settings.gen.ts')
 
 const HEAD = `// Written by \`make generate\` from the settings of the command line and setting-types.ts: change those.
 

@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type EmbeddedMember, startMember } from '../../member/src/embed/index.ts'
+import { type EmbeddedMember, startMember } from '../../member/src/sdk/index.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { quantile, report } from './support.ts'
 

@@ -8,7 +8,7 @@ import { Caller, SYSTEM_WORLD } from '../../member/src/client/caller.ts'
 import { Http2Channel } from '../../member/src/client/http2-channel.ts'
 import { withLogin } from '../../member/src/client/login.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/client/methods.ts'
-import { connect, type ConnectedCluster } from '../../member/src/embed/index.ts'
+import { connect, type ConnectedCluster } from '../../member/src/sdk/index.ts'
 import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
 import { onLoneServer } from './support/lone-servers.ts'
 

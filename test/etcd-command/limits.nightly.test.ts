@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../member/src/client/connect.ts'
+import { connect } from '../../member/src/sdk/connect.ts'
 import { NAME_LENGTH_MAX, REQUEST_BYTES_MAX } from '../../member/src/config/limits.ts'
 import { eventually } from '../support/eventually.ts'
 import { serveSrv } from './dns-server.ts'

@@ -2,7 +2,7 @@
 
 import { registerHooks } from 'node:module'
 
-const ENTRY = new URL('../../member/src/embed/index.ts', import.meta.url).href
+const ENTRY = new URL('../../member/src/sdk/index.ts', import.meta.url).href
 
 registerHooks({
   resolve: (specifier, context, next) =>

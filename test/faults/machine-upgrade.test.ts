@@ -1,8 +1,8 @@
 // A state machine from the released 0.2.0 to this version, with the released member and library.
 
 import { expect, onTestFinished, test } from 'vitest'
-import * as library from '../../member/src/embed/index.ts'
-import { COUNTER, load, PADDING } from '../member/embed/support/machine-load.ts'
+import * as library from '../../member/src/sdk/index.ts'
+import { COUNTER, load, PADDING } from '../member/sdk/embed/support/machine-load.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 

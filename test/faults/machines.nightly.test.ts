@@ -2,7 +2,7 @@
 // their states often, so snapshots and comparisons overlap with trims of the machine's history.
 
 import { expect, test, vi } from 'vitest'
-import { connect, RaftbaseError } from '../../member/src/embed/index.ts'
+import { connect, RaftbaseError } from '../../member/src/sdk/index.ts'
 import { SEED } from '../support/nightly.ts'
 import { sleep } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { connect } from '../../member/src/embed/index.ts'
+import { connect } from '../../member/src/sdk/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 

@@ -15,8 +15,8 @@ import {
   type MemberConfig,
 } from '../../member/src/config/config.ts'
 import { MEMBER_SETTINGS } from '../../member/src/config/settings.ts'
-import { configOf } from '../../member/src/embed/member-settings.ts'
-import { camelCase } from '../../member/src/embed/setting-names.ts'
+import { configOf } from '../../member/src/sdk/embed/member-settings.ts'
+import { camelCase } from '../../member/src/sdk/embed/setting-names.ts'
 import { readCommandLine, withEnvironment } from '../../member/src/etcd-command/command-line.ts'
 import { readConfigFile } from '../../member/src/etcd-command/config-file.ts'
 import { configure } from '../../member/src/etcd-command/configure.ts'

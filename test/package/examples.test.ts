@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../member/src/embed/index.ts'
+import { connect } from '../../member/src/sdk/index.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'

@@ -4,8 +4,8 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { connect } from '../../member/src/embed/index.ts'
-import { sharedMember } from '../member/embed/support/embedded.ts'
+import { connect } from '../../member/src/sdk/index.ts'
+import { sharedMember } from '../member/sdk/embed/support/embedded.ts'
 import { DEADLINE_MS } from '../support/eventually.ts'
 import { MARK_EXTERNAL, portsFor, Project, SERVED, TYPED_PROGRAM } from './project.ts'
 

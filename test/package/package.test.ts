@@ -95,7 +95,7 @@ describe('the npm package', () => {
   })
 
   test.each([
-    ['raftbase', 'embed/index.ts'],
+    ['raftbase', 'sdk/index.ts'],
     ['raftbase/simulator', 'simulator/simulate-machine.ts'],
   ])('%s exports what its source does', async (name, path) => {
     const source = (await import(join(ROOT, 'member/src', path))) as object

@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
-import { Cluster } from '../../member/src/client/cluster.ts'
-import type { Held } from '../../member/src/client/tenure.ts'
+import { Cluster } from '../../member/src/sdk/cluster.ts'
+import type { Held } from '../../member/src/sdk/locks.ts'
 import { Programs } from '../../member/src/simulator/programs.ts'
 
 const PROGRAMS = 3

@@ -1,7 +1,7 @@
 // State machines of applications under simulated faults, and that a machine with a mistake is found out.
 
 import { expect, test } from 'vitest'
-import type { MachineDefinition } from '../../member/src/client/machine-definition.ts'
+import type { MachineDefinition } from '../../member/src/sdk/machine/definition.ts'
 import { simulateMachine } from '../../member/src/simulator/simulate-machine.ts'
 import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
 

@@ -2,7 +2,7 @@
 // through any way in is read through every other, also after kill -9 of the majority.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type EmbeddedMember, startMember } from '../../member/src/embed/index.ts'
+import { type EmbeddedMember, startMember } from '../../member/src/sdk/index.ts'
 import { EtcdClient, text } from '../etcd-api/support/etcd-client.ts'
 import { raftbase } from '../member/cli/support.ts'
 import { eventually } from '../support/eventually.ts'

@@ -43,7 +43,7 @@ export async function checkOutRelease(
   return {
     version,
     program: await bundle(directory),
-    library: join(directory, 'member/src/embed/index.ts'),
+    library: join(directory, 'member/src/sdk/index.ts'),
     remove: () => rm(directory, { recursive: true, force: true }),
   }
 }

@@ -1,6 +1,6 @@
 // What the services know of a call, whatever carries it: headers, messages, flow control and an end. It comes over HTTP/2
 // (node-http2.ts has that of Node.js, own-http2.ts our own), as JSON (client-url/json-call.ts), or from the program
-// that the member runs in (embed/port-calls.ts).
+// that the member runs in (sdk/embed/port-calls.ts).
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'

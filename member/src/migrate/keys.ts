@@ -13,7 +13,7 @@ export const PLACE_KEY = Buffer.from('raftbase-migrate/place')
 
 export const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } as const
 
-/** Where client/machine/layout.ts keeps state machines. */
+/** Where sdk/machine/layout.ts keeps state machines. */
 export const MACHINE_PREFIX = Buffer.from('machine/')
 
 export function isBookkeeping(key: Uint8Array): boolean {

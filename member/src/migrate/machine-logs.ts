@@ -2,7 +2,7 @@
 // versions, but revisions order a machine's entries and the version of its counter counts them. So
 // the entries are written again in their order, and the count moves into the counter's value.
 
-import { counterValue, countOf, kindOfKey } from '../client/machine/layout.ts'
+import { counterValue, countOf, kindOfKey } from '../sdk/machine/layout.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import type { Checkpoint } from './bookkeeping.ts'
 import { keyText } from './keys.ts'

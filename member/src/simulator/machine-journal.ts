@@ -3,14 +3,14 @@
 // goes through a snapshot. It knows nothing about how a machine is stored.
 
 import { inspect, isDeepStrictEqual } from 'node:util'
-import { jsonText } from '../client/json-value.ts'
-import { detach } from '../client/machine/isolation.ts'
+import { jsonText } from '../sdk/json-value.ts'
+import { detach } from '../sdk/machine/isolation.ts'
 import {
   isPromise,
   type MachineContext,
   type MachineDefinition,
-} from '../client/machine-definition.ts'
-import { copyValue } from '../client/state-codec/state-codec.ts'
+} from '../sdk/machine/definition.ts'
+import { copyValue } from '../sdk/machine/state-codec/state-codec.ts'
 
 /** Nothing is applied after `end`, so that states can be compared even if timers go on firing. */
 export type Envelope<Command> =

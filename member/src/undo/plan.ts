@@ -4,7 +4,7 @@
 import { quoteGiven } from '../../../lib/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
-import { kindOfKey, MACHINES_PREFIX } from '../client/machine/layout.ts'
+import { kindOfKey, MACHINES_PREFIX } from '../sdk/machine/layout.ts'
 import { TIME_TO_LIVE } from '../client/methods.ts'
 import { pairPages } from '../client/pages.ts'
 import { inParallel } from '../client/parallel.ts'

@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../lib/bytes.ts'
-import { MACHINES_PREFIX } from '../client/machine/layout.ts'
+import { MACHINES_PREFIX } from '../sdk/machine/layout.ts'
 
 export interface KeyRange {
   readonly key: Uint8Array

@@ -3,7 +3,7 @@
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
-import { MACHINES_PREFIX } from '../client/machine/layout.ts'
+import { MACHINES_PREFIX } from '../sdk/machine/layout.ts'
 import { type Change, isBackWithLease, isPending } from './change.ts'
 import { Cluster, type UndoAccess } from './cluster.ts'
 import { markDeletedSince } from './deletions.ts'

@@ -6,14 +6,14 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../../member/src/embed/index.ts'
+import { connect } from '../../../member/src/sdk/index.ts'
 import { ArchiverProcess, askGateway, endpointsOf, TestArchive } from '../../support/archive.ts'
 import type { CommandResult } from '../../support/command.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { freePorts } from '../../support/free-ports.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
-import { COUNTER } from '../embed/support/machine-load.ts'
+import { COUNTER } from '../sdk/embed/support/machine-load.ts'
 
 const AS_ROOT = ['--user=root', `--password=${ROOT_LOGIN.password}`, '--interval=50ms']
 const PATIENT = { timeoutMs: DEADLINE_MS }

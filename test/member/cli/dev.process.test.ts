@@ -225,7 +225,7 @@ test('once authentication is on it says how to look, and not that there is no le
 })
 
 describe('a program', () => {
-  const entry = new URL('../../../member/src/embed/index.ts', import.meta.url).href
+  const entry = new URL('../../../member/src/sdk/index.ts', import.meta.url).href
   const source = `
     const member = await (await import('${entry}')).startMember()
     await member.kv.put(process.env.PORT, '')

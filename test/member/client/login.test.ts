@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
 import type { Channel, Reply } from '../../../member/src/client/channel.ts'
-import { connect } from '../../../member/src/client/connect.ts'
+import { connect } from '../../../member/src/sdk/connect.ts'
 import { withLogin } from '../../../member/src/client/login.ts'
 import { LEASE_KEEP_ALIVE, PUT } from '../../../member/src/client/methods.ts'
 import { OK, status } from '../../../member/src/grpc/status.ts'

@@ -1,7 +1,7 @@
 // A state machine survives `raftbase migrate`, although its keys get new revisions and versions.
 
 import { expect, test } from 'vitest'
-import { connect } from '../../../member/src/embed/index.ts'
+import { connect } from '../../../member/src/sdk/index.ts'
 import { command } from '../cli/support.ts'
 import { startBoth, TEST_MS } from './support.ts'
 

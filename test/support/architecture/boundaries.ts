@@ -28,7 +28,7 @@ export interface ModuleBoundary {
 /** What lies in member/src, from the top. Nothing imports from a row above its own. */
 export const LAYERS: readonly (readonly string[])[] = [
   ['entry.ts', 'main.ts'],
-  ['cli', 'etcd-command', 'embed', 'simulator'],
+  ['cli', 'etcd-command', 'sdk', 'simulator'],
   ['backup', 'migrate', 'archive', 'undo'],
   ['boot'],
   ['client', 'rest-client'],
@@ -422,7 +422,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
 ]
 
 /** What users of the package import: the one file that passes on what others declare. */
-export const PACKAGE_ENTRY = 'member/src/embed/index.ts'
+export const PACKAGE_ENTRY = 'member/src/sdk/index.ts'
 
 /** A package and the only places that import it, so that replacing it touches one place. */
 export const PACKAGE_HOMES: readonly {

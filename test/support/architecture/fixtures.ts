@@ -278,7 +278,7 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'no file is a barrel',
     shows: 'what programs import',
-    files: { 'member/src/embed/index.ts': "export { A } from '../../../lib/a.ts'" },
+    files: { 'member/src/sdk/index.ts': "export { A } from '../../../lib/a.ts'" },
     violation: [],
   },
   {

@@ -1,0 +1,117 @@
+// A program outside of a cluster, with the same calls as one that has a member inside.
+
+import { hostname } from 'node:os'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { parseAsMeant, type Parsed, splitList, unwrap } from '../../../lib/typed-text.ts'
+import type { Caller } from '../client/caller.ts'
+import { Cluster } from './cluster.ts'
+import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
+import { type Access, dial } from '../client/dial.ts'
+import { accountOf, LOGIN_KINDS, type LoginOptions } from '../client/login.ts'
+import { checkOptions, type Kinds } from '../client/options.ts'
+
+const GIVEN_LENGTH_MAX = 200
+
+export interface ConnectOptions extends LoginOptions {
+  /** Client URLs of some or all members. */
+  readonly endpoints: string | readonly string[]
+  /** The TLS settings for https endpoints. */
+  readonly tls?: ClientTls | undefined
+}
+
+/** `user`, `password` and `tls` default to the member's own user and certificate files. */
+export interface JoinOptions extends ConnectOptions {
+  /** The whole join may take this long, including the copy of the data. The default is 60,000. */
+  readonly timeoutMs?: number | undefined
+}
+
+export class ConnectedCluster extends Cluster {
+  readonly #caller: Caller
+
+  /** @internal */
+  constructor(caller: Caller, access: Access) {
+    super(caller, `${hostname()}/${process.pid}`, () => access)
+    this.#caller = caller
+  }
+
+  /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
+  async close(): Promise<void> {
+    const released = this.tenures.close()
+    // A client that holds nothing is closed before this call returns.
+    if (this.tenures.hasLeases) await released
+    this.#caller.close()
+  }
+
+  [Symbol.dispose](): void {
+    void this.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+/** What the values are worth is judged where they are read. */
+export const CONNECT_KINDS: Kinds<ConnectOptions> = {
+  endpoints: { accepted: 'the client URLs of members', isIt: () => true },
+  tls: {
+    accepted: '{ ca, cert, key }',
+    isIt: (value) => typeof value === 'object' && value !== null,
+  },
+  ...LOGIN_KINDS,
+}
+
+/**
+ * Creates a client, which connects on its first request. Throws INVALID_ARGUMENT if an endpoint or
+ * `tls` is invalid.
+ */
+export function connect(options: ConnectOptions): ConnectedCluster {
+  checkOptions('connect', options, CONNECT_KINDS)
+  const { endpoints, tls = {} } = options
+  const account = accountOf('connect', options)
+  const credentials = readTls(tls)
+  const access = { credentials, account }
+  return new ConnectedCluster(dial(urlsOf(endpoints, credentials), access), access)
+}
+
+/** Also several in one text, as a variable of the environment has them. */
+export function urlsOf(
+  endpoints: ConnectOptions['endpoints'],
+  credentials: Credentials,
+): readonly string[] {
+  const isSecure = Object.keys(credentials).length > 0
+  const given: readonly unknown[] = [endpoints].flat()
+  const stray = given.find((endpoint) => typeof endpoint !== 'string')
+  if (stray !== undefined || given.includes(undefined)) throw invalid(String(stray))
+  const urls = (given as readonly string[])
+    .flatMap((text) => splitList(unwrap(text)))
+    .map((endpoint) => {
+      if (endpoint.includes('@')) throw credentialsInUrl()
+      const parsed = parseAsMeant(endpoint, (text) => urlOf(text, isSecure))
+      if (!parsed.ok) throw invalid(endpoint)
+      return parsed.value
+    })
+  if (urls.length === 0) throw invalid('nothing')
+  return [...new Set(urls)]
+}
+
+/** Without a scheme, what is given for TLS is meant to be used. */
+function urlOf(text: string, isSecure: boolean): Parsed<string> {
+  const url = URL.parse(text.includes('://') ? text : `${isSecure ? 'https' : 'http'}://${text}`)
+  if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is not a URL' }
+  return { ok: true, value: url.origin }
+}
+
+/** The URL is not shown: it may have a password in it. */
+function credentialsInUrl(): RaftbaseError {
+  const message = 'endpoints: a URL has @ in it: pass credentials in the user and password options'
+  return new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'endpoints' } })
+}
+
+function invalid(given: string): RaftbaseError {
+  const accepted = 'http://HOST:PORT or https://HOST:PORT'
+  const message = `endpoints: ${accepted} is needed, not ${given.slice(0, GIVEN_LENGTH_MAX)}`
+  return new RaftbaseError('INVALID_ARGUMENT', message, {
+    details: { field: 'endpoints', accepted },
+  })
+}

@@ -1,0 +1,206 @@
+// Joins a running cluster: registers the member's peer URLs, starts it, and waits for its vote.
+//
+// The program keeps no record of its progress, so it may crash at any step. The member list shows
+// whether it is registered, the data directory shows whether it has an identity, and the leader
+// promotes it unasked. The member's own start checks keep a blank disk from taking a used id.
+
+import { readFileSync } from 'node:fs'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { findStore } from '../../boot/etcd-data.ts'
+import type { Caller } from '../../client/caller.ts'
+import { CONNECT_KINDS, type JoinOptions, urlsOf } from '../connect.ts'
+import { type ClientTls, type Credentials, readTls } from '../../client/credentials.ts'
+import { type Access, dial } from '../../client/dial.ts'
+import { type ClusterMember, Deadline, idText, listMembers, removeById } from '../membership.ts'
+import { MEMBER_ADD } from '../../client/methods.ts'
+import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../../client/options.ts'
+import type { MemberConfig } from '../../config/config.ts'
+import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../wal/metadata.ts'
+import type { MemberState } from './port-messages.ts'
+import type { MemberSettings } from './settings.gen.ts'
+
+const JOIN_TIMEOUT_MS = 60_000
+const UNREGISTER_TIMEOUT_MS = 10_000
+/** A start fails if another member joins or leaves between the registration and the start. */
+const STARTS_MAX = 5
+const RESTART_MS = 300
+const POLL_MS = 20
+
+const JOIN_KINDS: Kinds<JoinOptions> = { ...CONNECT_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
+
+interface StartedMember {
+  readonly state: MemberState | undefined
+  readonly closed: Promise<void>
+  close(): Promise<void>
+}
+
+interface JoinRequest<Member> {
+  readonly options: JoinOptions
+  readonly config: MemberConfig
+  readonly access: Access
+  readonly signal: AbortSignal | undefined
+  /** Starts the member with these settings in addition to the program's. */
+  readonly start: (settings: MemberSettings) => Promise<Member>
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function readJoin(given: unknown, settings: MemberSettings): JoinOptions {
+  const options = typeof given === 'string' || Array.isArray(given) ? { endpoints: given } : given
+  checkOptions('join', options, JOIN_KINDS)
+  for (const field of ['initialCluster', 'initialClusterState'] as const) {
+    checkArgument('startMember', field, settings[field], {
+      accepted: 'nothing together with join, which asks the cluster for its members',
+      isIt: (value) => value === undefined,
+    })
+  }
+  return options as JoinOptions
+}
+
+/** Returns the TLS credentials for the client URLs of other members. Files are read each time. */
+export function credentialsOf({ tls }: MemberConfig, given: ClientTls | undefined): Credentials {
+  if (given !== undefined) return readTls(given)
+  if (tls.client === undefined || tls.client.isSelfSigned) return {}
+  const { authorities, certificate, key } = tls.client.files
+  return readTls({
+    ca: readSetting('trustedCaFile', authorities),
+    cert: readSetting('certFile', certificate),
+    key: readSetting('keyFile', key),
+  })
+}
+
+function readSetting(field: string, path: string | undefined): Uint8Array | undefined {
+  try {
+    return path === undefined ? undefined : readFileSync(path)
+  } catch (cause) {
+    const message = `${field} cannot be read: ${String(cause)}`
+    throw new RaftbaseError('CONFIG_INVALID', message, { details: { field }, cause })
+  }
+}
+
+export class Join<Member extends StartedMember> {
+  readonly #request: JoinRequest<Member>
+  readonly #caller: Caller
+  readonly #deadline: Deadline
+  /** It is set if this call has registered the member, and not an earlier process. */
+  #addedId: string | undefined
+
+  constructor(request: JoinRequest<Member>) {
+    const { options, access, signal } = request
+    const { endpoints, timeoutMs = JOIN_TIMEOUT_MS } = options
+    this.#request = request
+    this.#caller = dial(urlsOf(endpoints, access.credentials ?? {}), access)
+    this.#deadline = new Deadline(this.#caller, { timeoutMs, signal })
+  }
+
+  /** Resolves once the member is a voter. When it rejects, the member is not running. */
+  async run(): Promise<Member> {
+    let member: Member | undefined
+    try {
+      member = await this.#start()
+      await this.#waitForVote(member)
+      return member
+    } catch (error) {
+      await member?.close()
+      await this.#unregister()
+      throw error
+    } finally {
+      this.#caller.close()
+    }
+  }
+
+  async #start(): Promise<Member> {
+    const { config, start, signal } = this.#request
+    for (let count = 1; ; count++) {
+      // A member with data asks nobody: the others may need its vote to answer at all.
+      if (hasIdentity(config)) return start({ initialClusterState: 'existing' })
+      const others = await this.#deadline.retry(() => this.#register())
+      const initialCluster = {
+        ...Object.fromEntries(others.map(({ id, name, peerUrls }) => [name || id, peerUrls])),
+        [config.name]: config.advertisePeerUrls,
+      }
+      try {
+        return await start({ initialClusterState: 'existing', initialCluster })
+      } catch (error) {
+        const isUnreachable = hasCode(error, 'PEER_UNREACHABLE')
+        const isOutdated = error instanceof RaftbaseError && error.details['reason'] === 'peerUrls'
+        const mayRetry = count < STARTS_MAX && this.#deadline.leftMs > RESTART_MS
+        if (isUnreachable && !mayRetry) throw peersUnreachable(others, error)
+        if (!(mayRetry && (isUnreachable || isOutdated))) throw error
+      }
+      await this.#caller.pause(RESTART_MS, signal)
+    }
+  }
+
+  /** Adds the member unless its peer URLs are registered already. Returns the other members. */
+  async #register(): Promise<readonly ClusterMember[]> {
+    const { name, advertisePeerUrls: peerURLs, dataDir } = this.#request.config
+    const members = await listMembers(this.#caller, this.#deadline.call)
+    const own = members.filter(
+      (member) => member.name === name || member.peerUrls.some((url) => peerURLs.includes(url)),
+    )
+    for (const member of own) mustBeUnused(member, dataDir)
+    if (own.length === 0) {
+      // A member that is added as a voter is a learner until the leader sees that it has caught up.
+      const request = { peerURLs, isLearner: false }
+      const { member } = await this.#caller.call(MEMBER_ADD, request, this.#deadline.call)
+      this.#addedId = member && idText(member.ID)
+    }
+    return members.filter((member) => !own.includes(member))
+  }
+
+  /** A member that never started counts as a dead voter, and would keep others from joining. */
+  async #unregister(): Promise<void> {
+    if (this.#addedId === undefined || hasIdentity(this.#request.config)) return
+    const deadline = new Deadline(this.#caller, { timeoutMs: UNREGISTER_TIMEOUT_MS })
+    try {
+      // Another process with the same peer URL may have started under this id meanwhile.
+      const members = await listMembers(this.#caller, deadline.call)
+      const isUnused = members.some(({ id, name }) => id === this.#addedId && name === '')
+      if (isUnused) await removeById(this.#caller, this.#addedId, deadline)
+    } catch {
+      // The caller gets the error of the start, and the next start reuses the entry.
+    }
+  }
+
+  async #waitForVote(member: Member): Promise<void> {
+    const { config, signal } = this.#request
+    const failed = new AbortController()
+    member.closed.catch((error: unknown) => failed.abort(error))
+    while (!isVoter(member.state)) {
+      signal?.throwIfAborted()
+      failed.signal.throwIfAborted()
+      if (this.#deadline.leftMs <= 0) {
+        const message = `the member has not become a voter within join.timeoutMs: check that the others can reach ${config.advertisePeerUrls.join(', ')}, and start it again to continue`
+        throw new RaftbaseError('NOT_READY', message, { details: { reason: 'learner' } })
+      }
+      await this.#caller.pause(POLL_MS)
+    }
+  }
+}
+
+function hasIdentity({ dataDir }: MemberConfig): boolean {
+  return findStore(dataDir, [METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE]) !== undefined
+}
+
+function isVoter(state: MemberState | undefined): boolean {
+  if (state === undefined) return false
+  const { members, memberId } = state.status
+  return members.some(({ id, role }) => id === memberId && role === 'voter')
+}
+
+function mustBeUnused({ id, name, isLearner, peerUrls }: ClusterMember, directory: string): void {
+  const details = { member: id, directory }
+  if (name !== '') {
+    const message = `dataDir holds no data, but the cluster already has the member ${name} at ${peerUrls.join(', ')}. If its data is lost, call removeMember('${name}') on another member and join again. Otherwise correct dataDir, or choose another name and peerUrl`
+    throw new RaftbaseError('AWAITING_REPLACEMENT', message, { details })
+  }
+  if (!isLearner) return
+  const message = `peerUrl belongs to a learner that was added by hand: start it with initialCluster instead of join, or call removeMember('${id}') first`
+  throw new RaftbaseError('MEMBERSHIP_CONFLICT', message, { details })
+}
+
+function peersUnreachable(others: readonly ClusterMember[], cause: unknown): RaftbaseError {
+  const peerUrls = others.flatMap((member) => member.peerUrls)
+  const message = `no majority of the members answers at ${peerUrls.join(', ')}: check the network and the peer certificates`
+  return new RaftbaseError('PEER_UNREACHABLE', message, { details: { peerUrls }, cause })
+}

@@ -1,0 +1,91 @@
+// What the thread of a managed member knows about its program. The status and the probe are answered
+// from the last report, so they never wait for the program's event loop.
+
+import type { ApplicationReport } from '../../../../../lib/application.ts'
+import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
+import { defined } from '../../../../../lib/defined.ts'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import type { Application } from '../../../rest/application.ts'
+import type { ActivateMachineRequest } from '../../../rest/contract.ts'
+import type { FromMember, ProgramMessage } from '../port-messages.ts'
+import { toldError } from '../told-error.ts'
+
+const READY_PERIOD_MS = 1000
+const NOT_READY_PERIOD_MS = 200
+const ACTIVATIONS_MAX = 64
+const STARTING = 'the program is starting'
+
+interface LinkOptions {
+  readonly send: (message: FromMember) => void
+  /** Resolves with the reason why the program is not ready. */
+  readonly check: (() => Promise<string | undefined>) | undefined
+  readonly timers: Timers
+}
+
+export class ProgramLink implements Application {
+  readonly #options: LinkOptions
+  readonly #activations = new Map<number, PromiseWithResolvers<number>>()
+  #lastId = 0
+  #reported: ApplicationReport = { notReady: STARTING, machines: [] }
+  #checkProblem: string | undefined
+  #nextCheck: TimerHandle | undefined
+  #isStopped = false
+  #changed = (): void => undefined
+
+  constructor(options: LinkOptions) {
+    this.#options = options
+    if (options.check === undefined) return
+    this.#checkProblem = STARTING
+    void this.#check(options.check)
+  }
+
+  report(): ApplicationReport {
+    const { notReady = this.#checkProblem, machines } = this.#reported
+    return { ...defined({ notReady }), machines }
+  }
+
+  onChange(listener: () => void): void {
+    this.#changed = listener
+  }
+
+  async activate(request: ActivateMachineRequest, timeoutMs: number): Promise<number> {
+    if (this.#activations.size >= ACTIVATIONS_MAX) {
+      throw new RaftbaseError('OVERLOADED', 'too many activations wait for the program')
+    }
+    const [id, answer] = [++this.#lastId, Promise.withResolvers<number>()]
+    // The entry stays after a timeout, which bounds the messages to a blocked program.
+    this.#activations.set(id, answer)
+    this.#options.send({ type: 'activate', activation: id, ...request, timeoutMs })
+    const timer = this.#options.timers.after(timeoutMs, () => {
+      answer.reject(new RaftbaseError('OUTCOME_UNKNOWN', 'the program has not answered in time'))
+    })
+    return answer.promise.finally(() => timer.cancel())
+  }
+
+  receive(message: ProgramMessage): void {
+    if (message.type === 'report') {
+      this.#reported = message.report
+      this.#changed()
+      return
+    }
+    const { activation, outcome } = message
+    const answer = this.#activations.get(activation)
+    this.#activations.delete(activation)
+    if (typeof outcome === 'number') answer?.resolve(outcome)
+    else answer?.reject(toldError(outcome))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#nextCheck?.cancel()
+  }
+
+  async #check(check: () => Promise<string | undefined>): Promise<void> {
+    const before = this.#checkProblem
+    this.#checkProblem = await check()
+    if (this.#isStopped) return
+    if (this.#checkProblem !== before) this.#changed()
+    const periodMs = this.#checkProblem === undefined ? READY_PERIOD_MS : NOT_READY_PERIOD_MS
+    this.#nextCheck = this.#options.timers.after(periodMs, () => void this.#check(check))
+  }
+}

@@ -1,0 +1,72 @@
+// Starts a managed member: one that the operator or `raftbase dev` configures. Only the operator
+// gives it a membership file, and only then does the operator decide about users and new rules.
+
+import { systemTimers } from '../../../../../lib/clock.ts'
+import { createLogger } from '../../../../../lib/logger.ts'
+import { closedError } from '../../../client/caller.ts'
+import type { Account } from '../../../client/login.ts'
+import { credentialsOf } from '../join.ts'
+import { guarded, type MemberLogger } from '../logger.ts'
+import { EmbeddedMember } from '../member.ts'
+import { startMemberThread } from '../member-thread.ts'
+import type { MemberSettings } from '../settings.gen.ts'
+import { MachineRegistry } from './machine-registry.ts'
+import { readManagedSettings } from './settings.ts'
+import { mustBeOnlyMember, Supervisor } from './supervisor.ts'
+
+interface ManagedOptions {
+  readonly logger: MemberLogger | undefined
+  readonly account: Account | undefined
+  readonly signal: AbortSignal | undefined
+  readonly hasJoin: boolean
+}
+
+/** Resolves once the member is a ready voter, however long that takes. */
+export async function startManagedMember(
+  own: MemberSettings,
+  { logger, account, signal, hasJoin }: ManagedOptions,
+): Promise<EmbeddedMember> {
+  mustBeOnlyMember()
+  const standardLog = createLogger({ level: 'info' })
+  const log = guarded(logger ?? standardLog)
+  const settings = readManagedSettings(own, log)
+  const { config } = settings.loaded
+  const { name, logLevel, terminationLog } = config
+  standardLog.level = logLevel
+  const options = [...settings.ignored, ...(hasJoin ? ['join'] : [])]
+  if (options.length > 0) {
+    log.warn({ options }, 'options of startMember are ignored: the environment has the settings')
+  }
+  const hasOperator = config.membershipFile !== undefined
+  const isTrusted = hasOperator && account === undefined
+  const ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  const managed = { ...settings, hasLogger: logger !== undefined, isTrusted, ended }
+  const worker = startMemberThread({ config, logLevel, managed })
+  const machines = new MachineRegistry((message) => worker.postMessage([message], []), log)
+  const member = new EmbeddedMember(worker, {
+    name,
+    logger: log,
+    account,
+    joinAccount: account,
+    credentials: () => credentialsOf(config, undefined),
+    managed: { machines, hasOperator },
+  })
+  const supervisor = new Supervisor({ member, worker, machines, ended, terminationLog, log })
+  await member.waitForStart(untilReady(member), signal)
+  supervisor.started()
+  // The first report lists the machines that the program opens right after this call.
+  systemTimers.endOfTurn(() => machines.report())
+  return member
+}
+
+async function untilReady(member: EmbeddedMember): Promise<void> {
+  await member.started
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  const check = (): void => {
+    if (member.state?.isReady === true) resolve()
+  }
+  member.events.on('change', check)
+  member.closed.then(() => reject(closedError()), reject)
+  check()
+  await promise.finally(() => member.events.off('change', check))
+}

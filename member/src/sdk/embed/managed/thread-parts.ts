@@ -1,0 +1,68 @@
+// Builds what the thread of a managed member has beyond that of any embedded member: the live
+// configuration, the garbage collection of a member's process, and the link to its program.
+
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { systemTimers } from '../../../../../lib/clock.ts'
+import type { Logger, LogLevels } from '../../../../../lib/logger.ts'
+import type { LiveConfig } from '../../../boot/live-config.ts'
+import { collectUnderPressure, systemMemory } from '../../../boot/pressure-collection.ts'
+import { adoptConfig } from '../../../boot/process-duties.ts'
+import { collectWhenQuiet, systemHeap } from '../../../boot/quiet-collection.ts'
+import { systemMemoryLimitBytes } from '../../../config/memory-config.ts'
+import type { FromMember } from '../port-messages.ts'
+import { ProgramLink } from './program-link.ts'
+import { runReadinessCheck } from './readiness-check.ts'
+import type { ManagedSettings } from './settings.ts'
+
+export interface ManagedThreadData extends ManagedSettings {
+  readonly hasLogger: boolean
+  /** Whether the program's calls need no credentials. */
+  readonly isTrusted: boolean
+  /** The thread sets this shared cell to 1 when its member has ended. */
+  readonly ended: Int32Array
+}
+
+interface ThreadParts {
+  readonly live: LiveConfig
+  readonly application: ProgramLink
+  /** This is the last thing that the thread does. */
+  end(): void
+}
+
+export function openThreadParts(
+  { sources, loaded, readinessCheck, ended }: ManagedThreadData,
+  logging: { readonly log: Logger; readonly levels: LogLevels },
+  send: (message: FromMember) => void,
+): ThreadParts {
+  const timers = systemTimers
+  const host = reachableHost(loaded.config.listenMetrics[0]?.host)
+  const check = readinessCheck && (() => runReadinessCheck({ ...readinessCheck, host }, timers))
+  const application = new ProgramLink({ send, check, timers })
+  // The resident memory includes the program's, so it is compared with the whole limit.
+  const [gc, limitBytes] = [exposeGc(), systemMemoryLimitBytes()]
+  const collectors = [collectWhenQuiet(timers, systemHeap(gc))]
+  if (limitBytes < Infinity) {
+    collectors.push(collectUnderPressure(timers, systemMemory(gc), limitBytes))
+  }
+  return {
+    live: adoptConfig({ ...sources, ...logging, loaded }),
+    application,
+    end() {
+      application.stop()
+      for (const collector of collectors) collector.cancel()
+      Atomics.store(ended, 0, 1)
+      Atomics.notify(ended, 0)
+    },
+  }
+}
+
+function reachableHost(listenHost = '::'): string {
+  return listenHost === '::' || listenHost === '0.0.0.0' ? '127.0.0.1' : listenHost
+}
+
+/** The user's image starts Node.js without --expose-gc. The function collects only this thread. */
+function exposeGc(): NodeJS.GCFunction {
+  setFlagsFromString('--expose-gc')
+  return runInNewContext('gc') as NodeJS.GCFunction
+}

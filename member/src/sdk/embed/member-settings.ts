@@ -1,0 +1,110 @@
+// Settings as a program gives them: those of the command line, their names in camel case, each with a type of its own.
+
+import { readFileSync } from 'node:fs'
+import type { ConfigProblem } from '../../../../lib/config.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { SpelledNames } from '../../../../lib/setting-names.ts'
+import { nearest } from '../../client/options.ts'
+import { loadMemberConfig, type MemberConfig } from '../../config/config.ts'
+import { systemMemoryLimitBytes } from '../../config/memory-config.ts'
+import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../config/settings.ts'
+import { camelCase, fieldOf, withoutFlags } from './setting-names.ts'
+import { acceptedOf, type EmbeddedSetting, isOfType, SETTING_TYPES } from './setting-types.ts'
+import type { MemberSettings } from './settings.gen.ts'
+
+const LOCAL_API = '127.0.0.1:8080'
+const SETTINGS: ReadonlyMap<string, EmbeddedSetting> = new Map(
+  (Object.keys(SETTING_TYPES) as EmbeddedSetting[]).map((name) => [camelCase(name), name]),
+)
+
+/** Throws CONFIG_INVALID, with everything that is wrong. */
+export function configOf(settings: MemberSettings): MemberConfig {
+  const problems: ConfigProblem[] = []
+  // What listens on every address has been asked to.
+  const { apiAddr = LOCAL_API } = settings
+  const local = {
+    ...settings,
+    apiAddr: typeof apiAddr === 'number' ? `127.0.0.1:${apiAddr}` : apiAddr,
+  }
+  const loaded = loadMemberConfig({
+    argv: flagsOf(local, problems).map(([, flag]) => flag),
+    environment: {},
+    readFile: (path) => readFileSync(path, 'utf8'),
+    workingDirectory: process.cwd(),
+    memoryLimitBytes: memberMemoryBytes(),
+  })
+  if (loaded.kind === 'refused') problems.push(...loaded.problems.map(inProgram))
+  if (problems.length === 0 && loaded.kind === 'config') return loaded.config
+  throw refusal(problems)
+}
+
+/** The other half of the memory limit is left to the program. */
+export function memberMemoryBytes(): number {
+  return systemMemoryLimitBytes() / 2
+}
+
+type FieldAndFlag = readonly [field: string, flag: string]
+
+/** Throws CONFIG_INVALID for unknown names and wrong types. It does not check the values. */
+export function checkedFlagsOf(settings: MemberSettings): readonly FieldAndFlag[] {
+  const problems: ConfigProblem[] = []
+  const flags = flagsOf(settings, problems)
+  if (problems.length > 0) throw refusal(problems)
+  return flags
+}
+
+function flagsOf(settings: MemberSettings, problems: ConfigProblem[]): readonly FieldAndFlag[] {
+  return Object.entries(settings).flatMap(([field, value]: readonly [string, unknown]) => {
+    if (value === undefined) return []
+    const name = SETTINGS.get(field)
+    if (name === undefined) {
+      problems.push({ kind: 'refused', field, reason: whyUnknown(field) })
+      return []
+    }
+    if (isOfType(name, value)) return [[field, `-${name}=${textOf(value)}`] as const]
+    const accepted = acceptedOf(name)
+    problems.push({ kind: 'refused', field, reason: 'has a value of the wrong type', accepted })
+    return []
+  })
+}
+
+function refusal(problems: readonly ConfigProblem[]): RaftbaseError {
+  return new RaftbaseError('CONFIG_INVALID', problems.map(describe).join('; '), {
+    details: { problems },
+  })
+}
+
+function whyUnknown(field: string): string {
+  if (/^user_?name$/i.test(field)) return 'is not a known setting: did you mean user?'
+  const names = new SpelledNames(MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS)
+  const flag = field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+  if (names.isUnsupported(flag)) return 'is a setting of etcd that raftbase does not support yet'
+  const known = names.findAsMeant(field)?.name
+  const meant = known === undefined ? nearest(field, [...SETTINGS.keys()]) : camelCase(known)
+  if (meant === undefined) return 'is not a known setting'
+  return SETTINGS.has(meant)
+    ? `is not a known setting: did you mean ${meant}?`
+    : 'applies only to a standalone member'
+}
+
+function textOf(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return String(value)
+  if (Array.isArray(value)) return value.join()
+  return Object.entries(value as Record<string, string | readonly string[]>)
+    .flatMap(([name, urls]) => [urls].flat().map((url) => `${name}=${url}`))
+    .join()
+}
+
+/** A problem of the command line, in the words of a program. */
+function inProgram({ field: flag, reason, ...rest }: ConfigProblem): ConfigProblem {
+  const field = fieldOf(flag)
+  const name = SETTINGS.get(field)
+  const accepted = name === undefined ? {} : { accepted: acceptedOf(name) }
+  return { ...rest, ...accepted, field, reason: withoutFlags(reason) }
+}
+
+function describe({ field, reason, accepted }: ConfigProblem): string {
+  // What etcd says begins with the setting.
+  const whole = reason.startsWith(field) ? reason : `${field} ${reason}`
+  return `${whole}${accepted === undefined ? '' : ` (accepted: ${accepted})`}`
+}

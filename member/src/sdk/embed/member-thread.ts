@@ -1,0 +1,48 @@
+// The program's side of a member's thread: it starts the thread, passes its messages on, and turns
+// every unexpected end of it into an error with a cause.
+
+import cluster from 'node:cluster'
+import type { Worker } from 'node:worker_threads'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { startThread } from '../../start-thread.ts'
+import type { FromMember } from './port-messages.ts'
+import type { ThreadData } from './thread.ts'
+
+/** By default, PM2 stops the old process within 5 s of starting the new one. */
+const PREDECESSOR_WAIT_MS = 30_000
+
+export interface ThreadListener {
+  message(message: FromMember): void
+  /** This may follow an earlier failure, which is then the one to report. */
+  failed(error: Error): void
+  exited(): void
+}
+
+export function startMemberThread(data: Omit<ThreadData, 'predecessorWaitMs'>): Worker {
+  const predecessorWaitMs = cluster.isWorker ? PREDECESSOR_WAIT_MS : 0
+  const workerData: ThreadData = { ...data, predecessorWaitMs }
+  return startThread('raftbase-member', { workerData, name: `raftbase ${data.config.name}` })
+}
+
+export function followThread(worker: Worker, listener: ThreadListener): void {
+  let hasStopped = false
+  worker.on('message', (messages: unknown) => {
+    // Under `node --watch`, Node.js reports the files that the thread loads on the same port.
+    if (!Array.isArray(messages)) return
+    for (const message of messages as readonly FromMember[]) {
+      hasStopped ||= message.type === 'stopped'
+      listener.message(message)
+    }
+  })
+  worker.on('error', (cause: unknown) => {
+    const message = `the member's thread has exited: ${String(cause)}`
+    listener.failed(new RaftbaseError('INTERNAL', message, { cause }))
+  })
+  worker.on('exit', (exitCode) => {
+    if (!hasStopped) {
+      const message = `the member's thread exited with code ${exitCode}`
+      listener.failed(new RaftbaseError('INTERNAL', message, { details: { exitCode } }))
+    }
+    listener.exited()
+  })
+}

@@ -1,0 +1,282 @@
+// A member inside a program. It lives in a thread of its own. Unless it is managed (managed/), it
+// handles no signals, ends no process and is silent without a logger.
+
+import { EventEmitter } from 'node:events'
+import type { Worker } from 'node:worker_threads'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { Caller, SYSTEM_WORLD } from '../../client/caller.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import { Cluster } from '../cluster.ts'
+import type { Credentials } from '../../client/credentials.ts'
+import { type Account, withLogin } from '../../client/login.ts'
+import { Machine, type MachineHost } from '../machine/machine.ts'
+import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
+import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
+import { CALL_KINDS, checkOptions } from '../../client/options.ts'
+import { guarded, logLine, type MemberLogger } from './logger.ts'
+import type { MachineRegistry } from './managed/machine-registry.ts'
+import { followThread } from './member-thread.ts'
+import { MissingMachines } from './missing-machines.ts'
+import { PortChannel } from './port-channel.ts'
+import type { FromMember, MemberState } from './port-messages.ts'
+import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
+import { toldError } from './told-error.ts'
+
+/** The events of `member.events`, with their arguments. */
+export interface MemberEvents {
+  /** Role, leader, members or readiness may have changed. */
+  change: [MemberState]
+  /** The member has stopped with this error. `closed` rejects with it too. */
+  failed: [Error]
+  /** Emitted once for each machine that exists in the cluster but is not open in this program. */
+  machineMissing: [string]
+}
+
+/** @internal What a member needs of its program besides the settings. */
+export interface Host {
+  readonly logger: MemberLogger | undefined
+  readonly account: Account | undefined
+  /** The member joins and leaves its cluster as this user. */
+  readonly joinAccount: Account | undefined
+  readonly credentials: () => Credentials
+  readonly managed?: { readonly machines: MachineRegistry; readonly hasOperator: boolean }
+}
+
+/** A leaving member waits this long for a new leader, and again for its own end. */
+const LEAVE_STEP_MS = 2000
+
+const MACHINE_MISSING =
+  'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
+
+export class EmbeddedMember extends Cluster {
+  readonly name: string
+  readonly events = new EventEmitter<MemberEvents>()
+  /** Resolves after a requested shutdown, and rejects if the member fails. */
+  readonly closed: Promise<void>
+  /** @internal */
+  readonly started: Promise<void>
+  readonly #channel: PortChannel
+  readonly #caller: Caller
+  readonly #host: Host
+  readonly #log: MemberLogger
+  readonly #missingMachines: MissingMachines
+  readonly #starting = Promise.withResolvers<void>()
+  readonly #closing = Promise.withResolvers<void>()
+  #leaving: Promise<void> | undefined
+  #hasLeft = false
+  #state: MemberState | undefined
+  /** What of it `change` has told. */
+  #told = ''
+  #failure: Error | undefined
+
+  /** @internal */
+  constructor(worker: Worker, options: Host & { readonly name: string }) {
+    const channel = new PortChannel(worker)
+    const asUser = withLogin(channel, options.account, SYSTEM_WORLD)
+    const caller = new Caller(asUser, SYSTEM_WORLD)
+    super(caller, options.name, () => ({
+      credentials: options.credentials(),
+      account: options.account,
+    }))
+    this.#caller = caller
+    this.#host = options
+    this.name = options.name
+    this.#channel = channel
+    this.#log = guarded(options.logger)
+    this.#missingMachines = new MissingMachines(caller, {
+      isInterested: () =>
+        options.logger !== undefined || this.events.listenerCount('machineMissing') > 0,
+      missing: (machine) => {
+        this.#log.warn({ machine }, MACHINE_MISSING)
+        this.events.emit('machineMissing', machine)
+      },
+      lookFailed: (err) => this.#log.debug({ err }, 'machines could not be listed'),
+    })
+    this.started = this.#starting.promise
+    this.closed = this.#closing.promise
+    // A program that does not ask is not ended by it; `failed` and every request tell as well.
+    for (const promise of [this.started, this.closed]) promise.catch(() => undefined)
+    followThread(worker, {
+      message: (message) => this.#receive(message),
+      failed: (error) => this.#fail(error),
+      exited: () => this.#over(),
+    })
+  }
+
+  /** The state that the member last reported, or undefined before it has started. */
+  get state(): MemberState | undefined {
+    return this.#state
+  }
+
+  /** @internal */
+  override async machine<State, Command, Result>(
+    definition: MachineDefinition<State, Command, Result>,
+  ): Promise<Machine<State, Command, Result>> {
+    checkDefinition(definition)
+    const { name, version } = definition
+    this.#missingMachines.opened(name)
+    const opening = Machine.open(this.#caller, this.kv, definition, this.#machineHost(name))
+    void this.#host.managed?.machines.track(name, version, opening)
+    return opening
+  }
+
+  /** @internal Closes the member if `signal` aborts before `start` has settled. */
+  async waitForStart(start: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    const onAbort = (): void => void this.close()
+    signal?.addEventListener('abort', onAbort, { once: true })
+    try {
+      await start
+    } catch (error) {
+      signal?.throwIfAborted()
+      throw error
+    } finally {
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** Writes the whole store to a file, which gets its name only once it is verified and durable. */
+  saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
+    const warn = (fields: object, message: string): void => this.#log.warn(fields, message)
+    return saveSnapshot({ caller: this.#caller, warn }, path, options)
+  }
+
+  /**
+   * Releases this program's locks, removes the member from its cluster permanently, and closes it.
+   * If the cluster rejects the removal, the member keeps running.
+   */
+  async leave(options: CallOptions = {}): Promise<void> {
+    checkOptions('leave', options, CALL_KINDS)
+    this.#leaving ??= this.#leave(options).catch((error: unknown) => {
+      this.#leaving = undefined
+      this.tenures.resume()
+      throw error
+    })
+    await this.#leaving
+  }
+
+  /** @internal */
+  protected override remove(id: string, deadline: Deadline): Promise<void> {
+    const isOwn = id === this.#state?.status.memberId
+    return isOwn ? this.leave(deadline.call) : super.remove(id, deadline)
+  }
+
+  /**
+   * Releases this program's locks and leaderships, transfers Raft leadership, and stops the member,
+   * which stays part of its cluster. It never rejects, even after a failure.
+   */
+  async close(): Promise<void> {
+    this.#missingMachines.stop()
+    await this.tenures.close()
+    this.#channel.stop()
+    await this.closed.catch(() => undefined)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #machineHost(machine: string): MachineHost {
+    const { managed } = this.#host
+    const onSnapshotFailure = (err: unknown): void =>
+      this.#log.warn({ err, machine }, 'snapshot of a machine failed')
+    if (managed === undefined) return { onSnapshotFailure }
+    const voters = (): readonly string[] =>
+      (this.#state?.status.members ?? []).flatMap(({ name, role }) =>
+        role === 'voter' ? name : [],
+      )
+    const defer = (): void =>
+      this.#log.info({ machine }, 'new rules wait for the operator to activate them')
+    return {
+      onSnapshotFailure,
+      roster: { name: this.name, voters },
+      onChange: () => managed.machines.report(),
+      deferActivation: managed.hasOperator ? defer : undefined,
+    }
+  }
+
+  async #leave(options: CallOptions): Promise<void> {
+    const { joinAccount: account, credentials } = this.#host
+    const caller = new Caller(withLogin(this.#channel, account, SYSTEM_WORLD), SYSTEM_WORLD)
+    const deadline = new Deadline(caller, options)
+    try {
+      const members = await listMembers(caller, deadline.call)
+      const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
+      // Once it is removed, the member cannot pass the revocations on.
+      await this.tenures.suspend()
+      if (this.#state?.status.role === 'leader') {
+        const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }
+        const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
+        // The transfer only spares the others an election.
+        await moveLeader(caller, move, new Deadline(caller, { ...options, timeoutMs })).catch(
+          (err: unknown) => this.#log.warn({ err }, 'leadership transfer failed'),
+        )
+      }
+      await removeById(caller, id, deadline)
+    } catch (error) {
+      if (!this.#hasLeft) throw error
+    }
+    // The member marks its data directory as removed, and then stops by itself.
+    await caller.pause(LEAVE_STEP_MS, this.tenures.closed)
+    await this.close()
+  }
+
+  #receive(message: FromMember): void {
+    switch (message.type) {
+      case 'message':
+      case 'end':
+        this.#channel.receive(message)
+        break
+      case 'log':
+        logLine(this.#log, message.line)
+        break
+      case 'activate':
+        void this.#host.managed?.machines.activate(message)
+        break
+      case 'state':
+        this.#takeState(message.state)
+        break
+      case 'started':
+        this.#starting.resolve()
+        void this.#missingMachines.run()
+        break
+      case 'refused':
+      case 'failed':
+        this.#fail(toldError(message.error))
+        break
+      default:
+        this.#over()
+    }
+  }
+
+  #takeState(state: MemberState): void {
+    this.#state = state
+    const { status, members, isReady } = state
+    const { state: phase, role, term, leader } = status
+    const told = JSON.stringify([phase, role, term, leader, members, isReady])
+    if (told === this.#told) return
+    this.#told = told
+    this.events.emit('change', state)
+  }
+
+  #fail(error: Error): void {
+    if (this.#leaving !== undefined && hasCode(error, 'MEMBER_REMOVED')) {
+      this.#hasLeft = true
+      void this.close()
+      return
+    }
+    if (this.#failure !== undefined) return
+    this.#failure = error
+    this.#missingMachines.stop()
+    this.#channel.close(error)
+    this.#starting.reject(error)
+    this.events.emit('failed', error)
+  }
+
+  #over(): void {
+    this.#missingMachines.stop()
+    this.#channel.close()
+    this.#starting.reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
+    if (this.#failure === undefined) this.#closing.resolve()
+    else this.#closing.reject(this.#failure)
+  }
+}

@@ -1,0 +1,88 @@
+// Finds the state machines that the cluster has commands for and this program has not opened. The member keeps their commands
+// like any keys and applies none, so nothing diverges: but a program that was meant to have the machine must hear of it.
+
+import { Buffer } from 'node:buffer'
+import { prefixEnd } from '../../../../lib/bytes.ts'
+import type { Caller } from '../../client/caller.ts'
+import { MACHINES_PREFIX } from '../machine/layout.ts'
+import { RANGE } from '../../client/methods.ts'
+import { newRangeRequest } from '../../wire/kv.gen.ts'
+
+/** Also the time that a program has to open its machines after the start. */
+const LOOK_EVERY_MS = 5000
+/** A look asks once for each name below the prefix. */
+const NAMES_MAX = 100
+const MACHINE_KEY = new RegExp(`^${MACHINES_PREFIX}([^/]+)/(log/|snapshot)?`)
+
+export interface MissingMachineListener {
+  /** While nobody would hear of it, nothing is read. */
+  isInterested(): boolean
+  /** Once for each name. */
+  missing(name: string): void
+  /** The next look follows all the same. */
+  lookFailed(error: unknown): void
+}
+
+export class MissingMachines {
+  readonly #caller: Caller
+  readonly #listener: MissingMachineListener
+  readonly #stopping = new AbortController()
+  /** Opened by the program, or told as missing. */
+  readonly #settled = new Set<string>()
+
+  constructor(caller: Caller, listener: MissingMachineListener) {
+    this.#caller = caller
+    this.#listener = listener
+  }
+
+  opened(name: string): void {
+    this.#settled.add(name)
+  }
+
+  /** Resolves after `stop`. Rejects only with what the listener throws. */
+  async run(): Promise<void> {
+    const { signal } = this.#stopping
+    for (;;) {
+      await this.#caller.pause(LOOK_EVERY_MS, signal)
+      if (signal.aborted) return
+      if (!this.#listener.isInterested()) continue
+      for (const name of await this.#look(signal)) {
+        if (this.#settled.has(name)) continue
+        this.#settled.add(name)
+        this.#listener.missing(name)
+      }
+    }
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  async #look(signal: AbortSignal): Promise<readonly string[]> {
+    try {
+      return await machineNames(this.#caller, signal)
+    } catch (error) {
+      if (!signal.aborted) this.#listener.lookFailed(error)
+      return []
+    }
+  }
+}
+
+/** Reads the first key of each machine from this member's own state, and skips the others. */
+async function machineNames(caller: Caller, signal: AbortSignal): Promise<readonly string[]> {
+  const names: string[] = []
+  let key: Uint8Array = Buffer.from(MACHINES_PREFIX)
+  const rest = { rangeEnd: prefixEnd(key), limit: 1n, keysOnly: true, serializable: true }
+  for (let asked = 0; asked < NAMES_MAX; asked++) {
+    const { kvs } = await caller.call(RANGE, newRangeRequest({ key, ...rest }), { signal })
+    const first = kvs[0]?.key
+    if (first === undefined) break
+    const [, name, part] = MACHINE_KEY.exec(Buffer.from(first).toString()) ?? []
+    if (name !== undefined && part !== undefined) names.push(name)
+    key =
+      name === undefined
+        ? Buffer.concat([first, Buffer.of(0)])
+        : prefixEnd(Buffer.from(`${MACHINES_PREFIX}${name}/`))
+  }
+  return names
+}

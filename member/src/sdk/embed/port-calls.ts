@@ -1,0 +1,147 @@
+// Calls of the program that a member runs in: the services see what they see of the network. What the program has not read yet
+// is bounded, however long its event loop stands still.
+
+import type { Logger } from '../../../../lib/logger.ts'
+import type { Accept, Call, CallHandler } from '../../grpc/connection.ts'
+import { PREFIX_BYTES } from '../../grpc/message-reader.ts'
+import { FAILURE, type Status, status } from '../../grpc/status.ts'
+import type { Outbox } from './outbox.ts'
+import type { FromMember, ToMember } from './port-messages.ts'
+
+/** Messages of a call that the program has been sent and has not read. */
+const UNREAD_MAX = 16
+
+/**
+ * A write that was proposed just before authentication was turned on is refused when it is applied.
+ * A trusted program gets this status for it, and sends it again.
+ */
+const OVERTAKEN: Status = {
+  ...status('unavailable', 'authentication was turned on meanwhile'),
+  isUndone: true,
+}
+const NO_USER = 'user name is empty'
+
+interface PortOptions {
+  /** Whether the calls need no credentials. */
+  readonly isTrusted?: boolean | undefined
+  readonly accept: Accept
+  readonly outbox: Pick<Outbox<FromMember>, 'send'>
+  readonly log: Pick<Logger, 'error'>
+}
+
+/** Whatever goes wrong in a call ends it alone: the member lives on. */
+export class PortCalls {
+  readonly #options: PortOptions
+  readonly #calls = new Map<number, PortCall>()
+
+  constructor(options: PortOptions) {
+    this.#options = options
+  }
+
+  begin(request: Extract<ToMember, { type: 'call' }>): void {
+    const { accept } = this.#options
+    const call = new PortCall(request, this.#options, () => this.#calls.delete(request.id))
+    this.#calls.set(request.id, call)
+    this.#guard(call, () => call.serve(accept, request.request))
+  }
+
+  read(id: number, count: number): void {
+    const call = this.#calls.get(id)
+    if (call !== undefined) this.#guard(call, () => call.read(count))
+  }
+
+  cancel(id: number): void {
+    const call = this.#calls.get(id)
+    if (call !== undefined) this.#guard(call, () => call.close())
+  }
+
+  #guard(call: PortCall, act: () => void): void {
+    try {
+      act()
+    } catch (err) {
+      this.#options.log.error({ err, method: call.path }, 'call failed')
+      call.fail()
+    }
+  }
+}
+
+class PortCall implements Call {
+  readonly path: string
+  readonly isTrusted: boolean
+  readonly #id: number
+  readonly #timeoutMs: number | undefined
+  readonly #token: string | undefined
+  readonly #outbox: PortOptions['outbox']
+  readonly #onClose: () => void
+  #handler: CallHandler | undefined
+  #unread = 0
+  #isOver = false
+
+  constructor(
+    { id, path, timeoutMs, token }: Extract<ToMember, { type: 'call' }>,
+    { outbox, isTrusted = false }: PortOptions,
+    onClose: () => void,
+  ) {
+    this.#id = id
+    this.path = path
+    this.isTrusted = isTrusted
+    this.#timeoutMs = timeoutMs
+    this.#token = token
+    this.#outbox = outbox
+    this.#onClose = onClose
+  }
+
+  serve(accept: Accept, request: Uint8Array): void {
+    const handler = accept(this)
+    this.#handler = handler
+    if (this.#isOver) handler.closed()
+    else {
+      handler.message(request)
+      if (!this.#isOver) handler.halfClosed()
+    }
+  }
+
+  header(name: string): string | undefined {
+    if (name === 'token') return this.#token
+    if (name !== 'grpc-timeout' || this.#timeoutMs === undefined) return undefined
+    return `${Math.ceil(this.#timeoutMs)}m`
+  }
+
+  send(message: Uint8Array): boolean {
+    if (this.#isOver) return true
+    this.#outbox.send({ type: 'message', id: this.#id, message: copied(message) })
+    return ++this.#unread < UNREAD_MAX
+  }
+
+  end(ending: Status, message?: Uint8Array): void {
+    if (this.#isOver) return
+    const last = message === undefined ? undefined : copied(message)
+    const told = this.isTrusted && ending.message.endsWith(NO_USER) ? OVERTAKEN : ending
+    this.#outbox.send({ type: 'end', id: this.#id, status: told, message: last })
+    this.close()
+  }
+
+  read(count: number): void {
+    const wasFull = this.#unread >= UNREAD_MAX
+    this.#unread -= count
+    if (wasFull && this.#unread < UNREAD_MAX) this.#handler?.ready()
+  }
+
+  close(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#onClose()
+    this.#handler?.closed()
+  }
+
+  /** Without another word to what has failed. */
+  fail(): void {
+    this.#handler = undefined
+    this.end(FAILURE)
+  }
+}
+
+/** Alone in its memory: a view would take everything beside it along. */
+function copied(message: Uint8Array): Uint8Array {
+  return Uint8Array.from(message.subarray(PREFIX_BYTES))
+}

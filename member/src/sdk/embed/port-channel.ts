@@ -1,0 +1,132 @@
+// Calls of a program to the member in its other thread: no network, and nothing that the event loop of the program could delay
+// for anybody else.
+
+import type { Worker } from 'node:worker_threads'
+import type { Channel, LastingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
+import { status, type Status } from '../../grpc/status.ts'
+import { Outbox } from './outbox.ts'
+import type { FromMember, ToMember } from './port-messages.ts'
+
+const STOPPED = status('unavailable', 'etcdserver: server stopped')
+const CANCELLED = status('canceled', 'context canceled')
+
+interface Waiting {
+  readonly listener: Listener
+  readonly ended: (ending: Status, message: Uint8Array | undefined) => void
+  /** Read while no more is wanted: the member hears of it later. */
+  unreported: number
+  isFlowing: boolean
+}
+
+export class PortChannel implements Channel {
+  readonly #outbox: Outbox<ToMember>
+  readonly #calls = new Map<number, Waiting>()
+  #lastId = 0
+  isClosed = false
+  failure: Error | undefined
+
+  constructor(worker: Pick<Worker, 'postMessage'>) {
+    this.#outbox = new Outbox(worker)
+  }
+
+  call(
+    path: string,
+    request: Uint8Array,
+    { timeoutMs, signal, token }: SendOptions,
+  ): Promise<Reply> {
+    if (this.isClosed) return Promise.resolve({ status: STOPPED, cause: this.failure })
+    return new Promise((resolve) => {
+      let message: Uint8Array | undefined
+      const finish = (ending: Status, last: Uint8Array | undefined): void => {
+        signal?.removeEventListener('abort', onAbort)
+        const whole = last ?? message
+        if (this.isClosed) resolve({ status: ending, isUnanswered: true, cause: this.failure })
+        else resolve(whole === undefined ? { status: ending } : { status: ending, message: whole })
+      }
+      const listener: Listener = {
+        message: (bytes) => {
+          message ??= bytes
+        },
+        ended: () => undefined,
+      }
+      const id = this.#begin({ path, request, timeoutMs, token }, listener, finish)
+      const onAbort = (): void => {
+        this.#cancel(id)
+        finish(CANCELLED, undefined)
+      }
+      signal?.addEventListener('abort', onAbort, { once: true })
+    })
+  }
+
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall {
+    if (this.isClosed) {
+      queueMicrotask(() => listener.ended(STOPPED))
+      return { flow: () => undefined, cancel: () => undefined }
+    }
+    const finish = (ending: Status, last: Uint8Array | undefined): void => {
+      if (last !== undefined) listener.message(last)
+      listener.ended(ending)
+    }
+    const id = this.#begin({ path, request, timeoutMs: undefined, token }, listener, finish)
+    return { flow: (isWanted) => this.#flow(id, isWanted), cancel: () => this.#cancel(id) }
+  }
+
+  receive(message: Extract<FromMember, { id: number }>): void {
+    const waiting = this.#calls.get(message.id)
+    if (waiting === undefined) return
+    if (message.type === 'end') {
+      this.#calls.delete(message.id)
+      waiting.ended(message.status, message.message)
+      return
+    }
+    waiting.listener.message(message.message)
+    waiting.unreported++
+    if (waiting.isFlowing) this.#report(message.id, waiting)
+  }
+
+  /** The member has gone, or is about to. `failure` becomes the cause of every call's error. */
+  close(failure?: Error): void {
+    this.failure ??= failure
+    this.isClosed = true
+    const waiting = [...this.#calls.values()]
+    this.#calls.clear()
+    for (const { ended } of waiting) ended(STOPPED, undefined)
+  }
+
+  stop(): void {
+    this.#outbox.send({ type: 'stop' })
+  }
+
+  #begin(
+    call: {
+      readonly path: string
+      readonly request: Uint8Array
+      readonly timeoutMs: number | undefined
+      readonly token: string | undefined
+    },
+    listener: Listener,
+    ended: Waiting['ended'],
+  ): number {
+    const id = ++this.#lastId
+    this.#calls.set(id, { listener, ended, unreported: 0, isFlowing: true })
+    // Alone in its memory: a view would take everything beside it along.
+    this.#outbox.send({ type: 'call', id, ...call, request: Uint8Array.from(call.request) })
+    return id
+  }
+
+  #cancel(id: number): void {
+    if (this.#calls.delete(id)) this.#outbox.send({ type: 'cancel', id })
+  }
+
+  #flow(id: number, isWanted: boolean): void {
+    const waiting = this.#calls.get(id)
+    if (waiting === undefined) return
+    waiting.isFlowing = isWanted
+    if (isWanted && waiting.unreported > 0) this.#report(id, waiting)
+  }
+
+  #report(id: number, waiting: Waiting): void {
+    this.#outbox.send({ type: 'read', id, count: waiting.unreported })
+    waiting.unreported = 0
+  }
+}

@@ -1,0 +1,118 @@
+// Saves the state of a program's member as a file, the same one that `raftbase snapshot save`
+// writes. The member streams it with backpressure, so the program never holds all of it.
+
+import { statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { randomId } from '../../../../lib/prng.ts'
+import type { Caller } from '../../client/caller.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import { errorOf } from '../../client/failures.ts'
+import { listMembers } from '../membership.ts'
+import { SNAPSHOT_PATH } from '../../client/methods.ts'
+import {
+  CALL_KINDS,
+  checkArgument,
+  checkOptions,
+  FLAG,
+  type Kinds,
+  NAME,
+} from '../../client/options.ts'
+import { CODES, type Status } from '../../grpc/status.ts'
+import { DiskFileSystem } from '../../wal/disk.ts'
+import { savePortableSnapshot } from '../../wal/portable-snapshot.ts'
+import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
+
+/** `timeoutMs` limits the wait for a majority, and not the writing of the file. */
+export interface SnapshotOptions extends CallOptions {
+  /** An existing file is replaced only if this is true. */
+  readonly overwrite?: boolean | undefined
+  /** Saves what this member has without asking a majority, so recent writes may be missing. */
+  readonly isLocal?: boolean | undefined
+}
+
+export interface SavedSnapshot {
+  /** The path is absolute. */
+  readonly path: string
+  readonly bytes: number
+  /** This is the SHA-256 that `raftbase snapshot verify` prints. */
+  readonly digest: string
+}
+
+const SNAPSHOT_KINDS: Kinds<SnapshotOptions> = { overwrite: FLAG, isLocal: FLAG, ...CALL_KINDS }
+
+export async function saveSnapshot(
+  member: { readonly caller: Caller; readonly warn: (fields: object, message: string) => void },
+  givenPath: string,
+  options: SnapshotOptions,
+): Promise<SavedSnapshot> {
+  checkArgument('saveSnapshot', 'path', givenPath, NAME)
+  checkOptions('saveSnapshot', options, SNAPSHOT_KINDS)
+  const path = resolve(givenPath)
+  const replaces = options.overwrite === true
+  const problem = problemOf(path, replaces)
+  if (problem !== undefined) {
+    const details = { field: 'path', file: path }
+    throw new RaftbaseError('INVALID_ARGUMENT', `${path} ${problem}`, { details })
+  }
+  // After a linearizable read, the member has applied every acknowledged write.
+  if (options.isLocal !== true) await listMembers(member.caller, options)
+  const temporary = `${path}.${randomId()}.part`
+  const { bytes, digest } = await savePortableSnapshot({
+    fs: new DiskFileSystem(),
+    path,
+    temporary,
+    replaces,
+    chunks: chunksOf(member.caller, options.signal),
+    onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
+  })
+  return { path, bytes, digest }
+}
+
+function problemOf(path: string, replaces: boolean): string | undefined {
+  try {
+    statSync(dirname(path))
+    const found = statSync(path, { throwIfNoEntry: false })
+    if (found === undefined) return undefined
+    if (!found.isFile()) return 'is not a regular file: give the path of a file'
+    return replaces ? undefined : 'exists: choose another path, or pass overwrite: true'
+  } catch (error) {
+    return `cannot be written: create its directory or check the permissions (${String(error)})`
+  }
+}
+
+async function* chunksOf(caller: Caller, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+  const messages: Uint8Array[] = []
+  let ending: Status | undefined
+  let arrived = Promise.withResolvers<void>()
+  const wake = (): void => arrived.resolve()
+  const call = caller.listen(SNAPSHOT_PATH, new Uint8Array(0), {
+    message: (bytes) => {
+      messages.push(bytes)
+      call.flow(false)
+      wake()
+    },
+    ended: (status) => {
+      ending = status
+      wake()
+    },
+  })
+  signal?.addEventListener('abort', wake)
+  try {
+    for (;;) {
+      signal?.throwIfAborted()
+      const message = messages.shift()
+      if (message !== undefined) yield decodeSnapshotResponse(message).blob
+      else if (ending?.code === CODES.ok) return
+      else if (ending !== undefined) throw errorOf({ status: ending })
+      else {
+        arrived = Promise.withResolvers()
+        call.flow(true)
+        await arrived.promise
+      }
+    }
+  } finally {
+    signal?.removeEventListener('abort', wake)
+    call.cancel()
+  }
+}

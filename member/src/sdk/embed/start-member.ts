@@ -1,0 +1,82 @@
+// Starts a member inside a program: from its options, by joining a cluster, or from the environment.
+
+import type { JoinOptions } from '../connect.ts'
+import { accountOf, type LoginOptions } from '../../client/login.ts'
+import { CALL_KINDS, checkArgument } from '../../client/options.ts'
+import type { MemberConfig } from '../../config/config.ts'
+import { credentialsOf, Join, readJoin } from './join.ts'
+import { type MemberLogger, mustLog } from './logger.ts'
+import { isManaged } from './managed/settings.ts'
+import { startManagedMember } from './managed/start.ts'
+import { EmbeddedMember, type Host } from './member.ts'
+import { configOf } from './member-settings.ts'
+import { startMemberThread } from './member-thread.ts'
+import type { MemberSettings } from './settings.gen.ts'
+
+export interface MemberOptions extends MemberSettings, LoginOptions {
+  /**
+   * Joins the running cluster that has these client URLs, first as a learner and then as a voter.
+   * It replaces `initialCluster`, and can stay in the options for later starts.
+   */
+  readonly join?: string | readonly string[] | JoinOptions | undefined
+  /** Without one, nothing is logged, except in a pod of a RaftCluster and under `raftbase dev`. */
+  readonly logger?: MemberLogger | undefined
+  /** Cancels the startup. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/**
+ * Starts a member and resolves once it is listening. Requests then wait for a majority. Rejects
+ * with the startup error, such as CONFIG_INVALID or ADDRESS_IN_USE. With `join`, it resolves once
+ * the member is a voter. In a pod of a RaftCluster and under `raftbase dev`, the settings come from
+ * the environment, and it resolves once the member is ready.
+ */
+export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
+  mustBeObject(options)
+  const { logger, signal, user, password, join: givenJoin, ...settings } = options
+  const account = accountOf('startMember', { user, password })
+  if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
+  signal?.throwIfAborted()
+  if (logger !== undefined) mustLog(logger)
+  if (isManaged()) {
+    return startManagedMember(settings, {
+      logger,
+      account,
+      signal,
+      hasJoin: givenJoin !== undefined,
+    })
+  }
+  const join = givenJoin === undefined ? undefined : readJoin(givenJoin, settings)
+  const joinAccount = accountOf('join', join ?? {}) ?? account
+  const config = configOf(settings)
+  const host = { logger, account, joinAccount, credentials: () => credentialsOf(config, join?.tls) }
+  if (join === undefined) return launch(config, host, signal)
+  return new Join({
+    options: join,
+    config,
+    access: { credentials: host.credentials(), account: joinAccount },
+    signal,
+    start: (more) => launch(configOf({ ...settings, ...more }), host, signal),
+  }).run()
+}
+
+async function launch(
+  config: MemberConfig,
+  host: Host,
+  signal: AbortSignal | undefined,
+): Promise<EmbeddedMember> {
+  signal?.throwIfAborted()
+  const { logger } = host
+  const logLevel = logger === undefined ? 'silent' : config.logLevel
+  const worker = startMemberThread({ config, logLevel })
+  const member = new EmbeddedMember(worker, { name: config.name, ...host })
+  await member.waitForStart(member.started, signal)
+  return member
+}
+
+function mustBeObject(options: unknown): void {
+  checkArgument('startMember', 'options', options, {
+    accepted: "an object with settings: { name: 'n1', dataDir: './data/n1' }",
+    isIt: (value) => typeof value === 'object' && value !== null,
+  })
+}

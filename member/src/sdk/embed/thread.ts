@@ -1,0 +1,116 @@
+// The thread of a member that runs inside a program: its timers, disk and connections go on whatever the program does.
+
+import { parentPort, workerData } from 'node:worker_threads'
+import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { reachFarHosts } from '../../../../lib/far-hosts.ts'
+import { createLogger, LogLevels } from '../../../../lib/logger.ts'
+import type { LogLevel } from '../../../../lib/log-level.ts'
+import type { MemberConfig } from '../../config/config.ts'
+import { type RunningMember, startMember } from '../../boot/server.ts'
+import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'
+import { Outbox } from './outbox.ts'
+import { PortCalls } from './port-calls.ts'
+import type { FromMember, ToMember } from './port-messages.ts'
+import { startAfterPredecessor } from './predecessor.ts'
+import { tellError } from './told-error.ts'
+
+/** What the program gives the thread to begin with. */
+export interface ThreadData {
+  readonly config: MemberConfig
+  readonly logLevel: LogLevel | 'silent'
+  /** The start waits this long for ports or a data directory that another process holds. */
+  readonly predecessorWaitMs: number
+  readonly managed?: ManagedThreadData
+}
+
+const port = parentPort!
+const { config, logLevel, predecessorWaitMs, managed } = workerData as ThreadData
+const outbox = new Outbox<FromMember>(port)
+const stopping = new AbortController()
+const levels = new LogLevels()
+const destination = { write: (line: string) => outbox.send({ type: 'log', line }) }
+const log = createLogger({
+  level: logLevel,
+  levels,
+  ...(managed?.hasLogger === false ? {} : { destination }),
+})
+const parts = managed && openThreadParts(managed, { log, levels }, (one) => outbox.send(one))
+
+async function run(): Promise<void> {
+  reachFarHosts()
+  const begun: ToMember[] = []
+  let serve = (message: ToMember): void => {
+    if (message.type === 'stop') stopping.abort()
+    else begun.push(message)
+  }
+  port.on('message', (messages: readonly ToMember[]) => {
+    for (const message of messages) serve(message)
+  })
+  const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
+  const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }
+  const member = await startAfterPredecessor(() => startMember(config, deps), waiting)
+  const stop = Promise.withResolvers<void>()
+  serve = servingCalls(member, stop.resolve)
+  for (const message of begun) serve(message)
+  tellState(member)
+  outbox.send({ type: 'started' })
+  const failure = await Promise.race([stop.promise, member.failed])
+  if (failure !== undefined) outbox.send({ type: 'failed', error: tellError(failure) })
+  await member.stop()
+  outbox.send({ type: 'stopped' })
+}
+
+function servingCalls(member: RunningMember, stop: () => void): (message: ToMember) => void {
+  const calls = new PortCalls({ accept: member.accept, outbox, log, isTrusted: managed?.isTrusted })
+  return (message) => {
+    switch (message.type) {
+      case 'call':
+        calls.begin(message)
+        break
+      case 'read':
+        calls.read(message.id, message.count)
+        break
+      case 'cancel':
+        calls.cancel(message.id)
+        break
+      case 'report':
+      case 'activated':
+        parts?.application.receive(message)
+        break
+      default:
+        stop()
+    }
+  }
+}
+
+/** Changes of one turn are told once. */
+function tellState({ node }: RunningMember): void {
+  let isTold = false
+  const tell = (): void => {
+    if (isTold) return
+    isTold = true
+    queueMicrotask(() => {
+      isTold = false
+      const state = { status: node.status(), members: node.nodes(), isReady: node.isReady() }
+      outbox.send({ type: 'state', state })
+    })
+  }
+  node.onChange(tell)
+  tell()
+}
+
+/** Resolves when the member has ended, and the program has been told. */
+async function runThread(): Promise<void> {
+  try {
+    await run()
+  } catch (error) {
+    outbox.send({ type: 'refused', error: tellError(error) })
+  }
+  outbox.flush()
+  parts?.end()
+  // This lets the thread end. Deno's port has no `close`.
+  port.unref()
+}
+
+// A rejection reaches the program as the worker's error event.
+void runThread()

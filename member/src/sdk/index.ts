@@ -1,0 +1,41 @@
+// What `import … from 'raftbase'` gives.
+
+export { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
+export type { Change, WatchOptions } from './changes.ts'
+export type { CallOptions } from '../client/channel.ts'
+export { Cluster } from './cluster.ts'
+export {
+  connect,
+  type ConnectedCluster,
+  type ConnectOptions,
+  type JoinOptions,
+} from './connect.ts'
+export { Entry, type Json, type Key, type Missing, type Value } from './entry.ts'
+export {
+  type Deleted,
+  Keys,
+  type ListOptions,
+  type PutOptions,
+  type ReadOptions,
+  type WriteOptions,
+  type Written,
+} from './keys.ts'
+export type { ClientTls } from '../client/credentials.ts'
+export type { LoginOptions } from '../client/login.ts'
+export type { Machine } from './machine/machine.ts'
+export type { AppliedCommand, SubscribeOptions } from './machine/subscriptions.ts'
+export type { MachineContext, MachineDefinition } from './machine/definition.ts'
+export type { ClusterMember } from './membership.ts'
+export type { ScheduleOptions, Tick } from './schedule.ts'
+export type { Held, LockOptions, TenureOptions, Work } from './locks.ts'
+export type { Transaction } from './transaction.ts'
+export type { NodeInfo, NodeStatus } from '../node/types.ts'
+export {
+  EmbeddedMember,
+  type MemberEvents,
+} from './embed/member.ts'
+export type { MemberLogger } from './embed/logger.ts'
+export { type MemberOptions, startMember } from './embed/start-member.ts'
+export type { SavedSnapshot, SnapshotOptions } from './embed/save-snapshot.ts'
+export type { MemberSettings } from './embed/settings.gen.ts'
+export type { MemberState } from './embed/port-messages.ts'

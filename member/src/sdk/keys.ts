@@ -1,0 +1,290 @@
+// Reads and writes of keys. Writes may depend on what is there, and those of somebody who leads or holds a lock depend on that
+// too.
+
+import { prefixEnd } from '../../../lib/bytes.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import {
+  type Compare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newTxnRequest,
+  type RangeResponse,
+  type RequestOp,
+} from '../wire/kv.gen.ts'
+import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
+import type { Caller } from '../client/caller.ts'
+import type { CallOptions } from '../client/channel.ts'
+import { heldBy, type Tenure, unchanged } from '../client/compares.ts'
+import {
+  Entry,
+  type Key,
+  keyBytes,
+  MISSING,
+  type Missing,
+  type Value,
+  valueBytes,
+} from './entry.ts'
+import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from '../client/methods.ts'
+import {
+  CALL_KINDS,
+  checkArgument,
+  checkOptions,
+  FLAG,
+  FUNCTION,
+  isWhole,
+  KEY,
+  type Kind,
+  type Kinds,
+  REVISION,
+  seconds,
+} from '../client/options.ts'
+import { Transaction } from './transaction.ts'
+
+/** Keys of one answer to a list. */
+const PAGE_KEYS = 1000
+/** Of a transaction that loses against others each time. */
+const ATTEMPTS_MAX = 100
+const FIRST_KEY = new Uint8Array(1)
+
+export interface ReadOptions extends CallOptions {
+  /** Reads the store at this past revision instead of the current one. */
+  readonly revision?: number | undefined
+  /** Reads the member's local copy, which needs no leader but may be stale. */
+  readonly isLocal?: boolean | undefined
+}
+
+export interface ListOptions extends ReadOptions {
+  /** Lists only keys with this prefix. By default, all keys are listed. */
+  readonly prefix?: Key | undefined
+  readonly limit?: number | undefined
+}
+
+export interface WriteOptions extends CallOptions {
+  /**
+   * Makes the write a compare-and-swap: it rejects with CONDITION_FAILED unless the key was last
+   * changed at this revision. 0 requires that the key does not exist.
+   */
+  readonly ifRevision?: number | undefined
+}
+
+export interface PutOptions extends WriteOptions {
+  /** The key expires after this time, unless it is overwritten first. */
+  readonly ttlSeconds?: number | undefined
+}
+
+const READ_KINDS: Kinds<ReadOptions> = { revision: REVISION, isLocal: FLAG, ...CALL_KINDS }
+const LIST_KINDS: Kinds<ListOptions> = {
+  prefix: KEY,
+  limit: {
+    accepted: 'a whole number of keys, or Infinity',
+    isIt: (value) => value === Infinity || isWhole(0)(value),
+  },
+  ...READ_KINDS,
+}
+const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
+const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: seconds(1), ...WRITE_KINDS }
+const DELETED: Kind = {
+  accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
+  isIt: (value) => KEY.isIt(value) || (typeof value === 'object' && value !== null),
+}
+
+export interface Written {
+  /** The revision of the store after the write. */
+  readonly revision: number
+}
+
+export interface Deleted extends Written {
+  /** The number of keys that were deleted. */
+  readonly count: number
+}
+
+export class Keys {
+  readonly #caller: Caller
+  readonly #tenure: Tenure | undefined
+
+  /** @internal With a tenure, every write fails with LOCK_LOST once that is over. */
+  constructor(caller: Caller, tenure?: Tenure) {
+    this.#caller = caller
+    this.#tenure = tenure
+  }
+
+  /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
+  async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
+    checkOptions('kv.get', options, READ_KINDS)
+    const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
+    const { kvs } = await this.#caller.call(RANGE, request, options)
+    return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
+  }
+
+  /** Yields entries in key order, all from the same revision. */
+  list(options: ListOptions = {}): AsyncGenerator<Entry, void, void> {
+    checkOptions('kv.list', options, LIST_KINDS)
+    return this.#list(options)
+  }
+
+  async *#list(options: ListOptions): AsyncGenerator<Entry, void, void> {
+    for await (const { kvs } of this.pages(options)) for (const kv of kvs) yield new Entry(kv)
+  }
+
+  /** @internal As they come, with the revision that all of them are of. */
+  async *pages({
+    prefix = '',
+    limit = Infinity,
+    ...options
+  }: ListOptions): AsyncGenerator<RangeResponse> {
+    const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
+    const rangeEnd = prefixEnd(bytes)
+    let key = bytes.length === 0 ? FIRST_KEY : bytes
+    // To a member 0 means now, which is another moment at each page.
+    let revision = options.revision === 0 ? undefined : options.revision
+    for (let left = limit; left > 0; ) {
+      const fields = {
+        ...readFields({ ...options, revision }),
+        limit: BigInt(Math.min(left, PAGE_KEYS)),
+      }
+      const page = await this.#caller.call(
+        RANGE,
+        newRangeRequest({ key, rangeEnd, ...fields }),
+        options,
+      )
+      yield page
+      const last = page.kvs.at(-1)
+      if (!page.more || last === undefined) return
+      left -= page.kvs.length
+      revision ??= page.header?.revision
+      key = new Uint8Array(last.key.length + 1)
+      key.set(last.key)
+    }
+  }
+
+  /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
+  async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
+    checkOptions('kv.put', options, PUT_KINDS)
+    const { ttlSeconds, ifRevision } = options
+    const kept = { key: keyBytes(key), value: valueBytes(value) }
+    const lease = ttlSeconds === undefined ? 0n : await this.#grant(ttlSeconds, options)
+    const put = newPutRequest({ ...kept, lease })
+    if (ifRevision === undefined && this.#tenure === undefined) {
+      return writtenAt(await this.#caller.call(PUT, put, options))
+    }
+    const op = { request: { type: 'requestPut', value: put } } as const
+    return this.#writeIf(conditionsOf(put.key, ifRevision), [op], options)
+  }
+
+  /** Deletes one key, or all keys with a prefix. */
+  async delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
+    checkOptions('kv.delete', options, WRITE_KINDS)
+    checkArgument('kv.delete', 'key', key, DELETED)
+    const isOne = isKey(key)
+    if (!isOne) checkOptions('kv.delete', key, { prefix: KEY })
+    const bytes = isOne ? keyBytes(key) : keyBytes(key.prefix, 'prefix')
+    const request = newDeleteRangeRequest({
+      key: bytes,
+      ...(isOne ? {} : { rangeEnd: prefixEnd(bytes) }),
+    })
+    const { ifRevision } = options
+    if (ifRevision === undefined && this.#tenure === undefined) {
+      const answer = await this.#caller.call(DELETE_RANGE, request, options)
+      return { ...writtenAt(answer), count: answer.deleted }
+    }
+    const op = { request: { type: 'requestDeleteRange', value: request } } as const
+    const done = await this.#writeIf(conditionsOf(bytes, ifRevision), [op], options)
+    return { revision: done.revision, count: done.deleted }
+  }
+
+  /**
+   * Commits the reads and writes of `work` atomically, and resolves with its result. If a key that
+   * it read changes before the commit, `work` runs again, so it must have no side effects.
+   */
+  async transaction<T>(
+    work: (transaction: Transaction) => Promise<T> | T,
+    options: CallOptions = {},
+  ): Promise<T> {
+    checkArgument('kv.transaction', 'work', work, FUNCTION)
+    checkOptions('kv.transaction', options, CALL_KINDS)
+    for (let attempt = 1; ; attempt++) {
+      const transaction = new Transaction((key, revision) => this.#read(key, revision, options))
+      const result = await work(transaction)
+      const { compares, writes } = transaction.finish()
+      if (writes.length === 0) return result
+      try {
+        await this.#writeIf(compares, writes, options)
+        return result
+      } catch (error) {
+        const isOutdated = error instanceof RaftbaseError && error.code === 'CONDITION_FAILED'
+        if (!isOutdated || attempt === ATTEMPTS_MAX) throw error
+      }
+    }
+  }
+
+  async #read(key: Uint8Array, revision: number | undefined, options: CallOptions) {
+    const request = newRangeRequest({ key, ...readFields({ revision }) })
+    const { kvs, header } = await this.#caller.call(RANGE, request, options)
+    return {
+      entry: kvs[0] === undefined ? MISSING : new Entry(kvs[0]),
+      revision: header?.revision ?? 0,
+    }
+  }
+
+  async #grant(ttlSeconds: number, options: CallOptions): Promise<bigint> {
+    const request = newLeaseGrantRequest({ TTL: BigInt(ttlSeconds) })
+    return (await this.#caller.call(LEASE_GRANT, request, options)).ID
+  }
+
+  async #writeIf(
+    conditions: readonly Compare[],
+    success: readonly RequestOp[],
+    options: CallOptions,
+  ): Promise<Written & { readonly deleted: number }> {
+    const tenure = this.#tenure
+    const compare = tenure === undefined ? conditions : [heldBy(tenure), ...conditions]
+    const failure = tenure === undefined ? [] : [readOf(tenure.key)]
+    const answer = await this.#caller.call(
+      TXN,
+      newTxnRequest({ compare, success, failure }),
+      options,
+    )
+    const first = answer.responses[0]?.response
+    if (answer.succeeded) {
+      const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
+      return { ...writtenAt(answer), deleted }
+    }
+    const holder = first?.type === 'responseRange' ? first.value.kvs[0] : undefined
+    if (tenure !== undefined && holder?.createRevision !== tenure.token) throw lockLost()
+    throw new RaftbaseError('CONDITION_FAILED', "the key does not meet the write's condition", {
+      details: { revision: answer.header?.revision },
+    })
+  }
+}
+
+function isKey(value: Key | { readonly prefix: Key }): value is Key {
+  return KEY.isIt(value)
+}
+
+export function lockLost(): RaftbaseError {
+  return new RaftbaseError('LOCK_LOST', 'somebody else may hold it by now')
+}
+
+function readFields({ revision, isLocal }: ReadOptions) {
+  return {
+    serializable: isLocal === true,
+    ...(revision === undefined ? {} : { revision: BigInt(revision) }),
+  }
+}
+
+function writtenAt({
+  header,
+}: {
+  readonly header: { readonly revision: number } | undefined
+}): Written {
+  return { revision: header?.revision ?? 0 }
+}
+
+function conditionsOf(key: Uint8Array, ifRevision: number | undefined): readonly Compare[] {
+  return ifRevision === undefined ? [] : [unchanged(key, ifRevision)]
+}
+
+function readOf(key: Uint8Array): RequestOp {
+  return { request: { type: 'requestRange', value: newRangeRequest({ key }) } }
+}

@@ -1,0 +1,92 @@
+// What an application says about its state machine, judged before anything is applied.
+
+import { types } from 'node:util'
+import type { Json } from '../entry.ts'
+import {
+  checkArgument,
+  checkOptions,
+  FUNCTION,
+  isWhole,
+  type Kind,
+  type Kinds,
+} from '../../client/options.ts'
+
+/** Deterministic replacements for `Date.now`, `Math.random` and `setTimeout` inside `apply`. */
+export interface MachineContext<Command> {
+  /** Milliseconds since the Unix epoch. It is the same in every program, and never decreases. */
+  readonly now: number
+  /** Returns a number in [0, 1) that is the same in every program. It is not fit for secrets. */
+  readonly random: () => number
+  /** Applies `command` once, at `now + delayMs` or later. It replaces a timer of the same name. */
+  readonly setTimer: (name: string, delayMs: number, command: Command) => void
+  readonly clearTimer: (name: string) => void
+}
+
+export interface MachineDefinition<State, Command, Result> {
+  /** Programs that use the same name share one machine. */
+  readonly name: string
+  /**
+   * The newest version of the rules that this program implements, starting at 1. A new version
+   * takes effect with `activate`, which stops the machine in programs that lack it.
+   */
+  readonly version: number
+  readonly initial: () => State
+  /**
+   * Mutates the state. `propose` resolves with its result or rejects with its error. It must be
+   * deterministic, so take time and randomness from `context`. `version` is the active version.
+   */
+  readonly apply: (
+    state: State,
+    command: Command,
+    version: number,
+    context: MachineContext<Command>,
+  ) => Result
+  /** These two convert a state that holds instances of your own classes to JSON and back. */
+  readonly snapshot?: (state: State) => Json | object
+  readonly restore?: (snapshot: Json) => State
+}
+
+const CALL = 'machine'
+
+const SYNCHRONOUS: Kind = {
+  accepted: 'a synchronous function: commands are applied in a fixed order',
+  isIt: (value) =>
+    typeof value === 'function' &&
+    !types.isAsyncFunction(value) &&
+    !types.isGeneratorFunction(value),
+}
+
+const NEEDED = {
+  name: {
+    accepted: 'text that is not empty, without a slash',
+    isIt: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
+  },
+  version: { accepted: 'a whole number, 1 at first', isIt: isWhole(1) },
+  initial: FUNCTION,
+  apply: SYNCHRONOUS,
+} as const satisfies Record<string, Kind>
+
+const KINDS: Kinds<MachineDefinition<never, never, never>> = {
+  ...NEEDED,
+  snapshot: SYNCHRONOUS,
+  restore: SYNCHRONOUS,
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function checkDefinition<State, Command, Result>(
+  definition: MachineDefinition<State, Command, Result>,
+): void {
+  checkOptions(CALL, definition, KINDS)
+  for (const name of ['name', 'version', 'initial', 'apply'] as const) {
+    checkArgument(CALL, name, definition[name], NEEDED[name])
+  }
+}
+
+export function isPromise(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    'then' in value &&
+    typeof value.then === 'function'
+  )
+}

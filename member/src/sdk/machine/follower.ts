@@ -1,0 +1,185 @@
+// Brings the entries of a machine to its program, each once and in order: it reads all keys, watches
+// them from there, and reads again if the history that it needs is gone.
+
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { KeyValue } from '../../wire/mvcc.gen.ts'
+import type { Caller } from '../../client/caller.ts'
+import { type Change, changesOf } from '../changes.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import { isWorthRepeating } from '../../client/failures.ts'
+import type { Keys } from '../keys.ts'
+import {
+  type Head,
+  type KeyKind,
+  kindOfKey,
+  type LogEntry,
+  type OldHead,
+  textOf,
+} from './layout.ts'
+import { Ledger } from './ledger.ts'
+import { Waiters } from './pacing.ts'
+import type { Storage } from './storage.ts'
+
+/** What has been committed gets at least so long to arrive here. */
+const ARRIVAL_MS = 10_000
+/** A read of all keys begins again so often if a compaction overtakes it. */
+const LOADS_MAX = 10
+
+/** What all parts of one machine share. */
+export interface MachineParts {
+  readonly caller: Caller
+  readonly keys: Keys
+  readonly storage: Storage
+  /** It aborts when the machine ends, with the error that calls reject with from then on. */
+  readonly signal: AbortSignal
+  readonly fail: (error: unknown) => void
+}
+
+interface FollowerListener {
+  restore(head: Head | OldHead, pieces: readonly Uint8Array[]): Promise<void>
+  /** `isLive` is false for an entry that was read and not watched. */
+  apply(entry: LogEntry, isLive: boolean): Promise<void>
+  pieceWritten(piece: KeyValue): void
+  headWritten(head: Head): Promise<void>
+}
+
+export class Follower {
+  readonly #parts: MachineParts
+  readonly #listener: FollowerListener
+  /** The state includes every change of the store up to this revision. */
+  #seenRevision = 0
+  /** The revision of the last entry in the state. */
+  #appliedRevision = 0
+  readonly waiters: Waiters
+  ledger: Ledger
+  /** How often a snapshot has taken the place of entries. */
+  restoreCount = 0
+
+  constructor(parts: MachineParts, listener: FollowerListener) {
+    this.#parts = parts
+    this.#listener = listener
+    this.waiters = new Waiters(parts.caller, parts.signal)
+    this.ledger = new Ledger(parts.storage.layout)
+  }
+
+  /** Resolves once everything that was committed before has been applied. */
+  async start(): Promise<void> {
+    await this.#load()
+    this.#follow().catch(this.#parts.fail)
+  }
+
+  /** Resolves once the state has every command whose result anybody was told. */
+  async catchUp(options: CallOptions): Promise<void> {
+    const { storage, signal, fail } = this.#parts
+    signal.throwIfAborted()
+    const known = this.ledger.counter
+    const { revision, counter } = await storage.newest(this.ledger.format, options)
+    if (!continues(known, counter)) fail(this.#replaced())
+    await this.arrival(revision, options.timeoutMs)
+  }
+
+  /** `revision` must be that of a put to a key of the machine. */
+  async arrival(revision: number, timeoutMs = 0): Promise<void> {
+    const hasArrived = (): boolean => this.#seenRevision >= revision
+    if (await this.waiters.until(hasArrived, Math.max(ARRIVAL_MS, timeoutMs))) return
+    throw new RaftbaseError(
+      'OUTCOME_UNKNOWN',
+      'timed out waiting for committed commands to reach this program',
+    )
+  }
+
+  async #follow(): Promise<never> {
+    const { caller, keys, storage, signal } = this.#parts
+    for (let isBehind = false; ; isBehind = true) {
+      try {
+        if (isBehind) await this.#load()
+        const options = { prefix: storage.layout.prefix, since: this.#seenRevision, signal }
+        for await (const change of changesOf(caller, keys, options)) await this.#take(change)
+      } catch (error) {
+        // A machine outlasts an outage during a read, as its watch does.
+        const mayPass = hasCode(error, 'REVISION_COMPACTED') || isPassing(error)
+        if (!mayPass || signal.aborted || caller.isClosed) throw error
+      }
+    }
+  }
+
+  async #take(change: Change): Promise<void> {
+    const { ledger } = this
+    const kind = kindOfKey(change.key)
+    if (kind === undefined) return
+    if (change.type === 'delete') {
+      ledger.deleted(kind, change.key, change.revision)
+      return
+    }
+    const entry = ledger.put(kind, change.entry.raw)
+    if (entry !== undefined) await this.#apply(entry, true)
+    if (kind === 'piece') this.#listener.pieceWritten(change.entry.raw)
+    if (kind === 'head') await this.#listener.headWritten(ledger.head!)
+    // The counter follows these two in the same revision.
+    if (kind !== 'entry' && kind !== 'marker') this.#saw(change.revision)
+  }
+
+  async #load(): Promise<void> {
+    const ledger = new Ledger(this.#parts.storage.layout)
+    const { byKind, revision } = await this.#read()
+    const { pieces, log } = ledger.load(byKind)
+    const lastRevision = log.at(-1)?.modRevision ?? ledger.coveredRevision
+    if (!continues(this.ledger.counter, ledger.counter) || lastRevision < this.#appliedRevision) {
+      throw this.#replaced()
+    }
+    this.ledger = ledger
+    if (ledger.coveredRevision > this.#appliedRevision) {
+      this.restoreCount++
+      await this.#listener.restore((ledger.head ?? ledger.oldHead)!, pieces)
+      this.#appliedRevision = ledger.coveredRevision
+    }
+    for (const piece of byKind.get('piece') ?? []) this.#listener.pieceWritten(piece)
+    if (ledger.head !== undefined) await this.#listener.headWritten(ledger.head)
+    for (const kv of log) if (kv.modRevision > this.#appliedRevision) await this.#apply(kv, false)
+    this.#saw(revision)
+  }
+
+  async #read(): Promise<{ byKind: Map<KeyKind, KeyValue[]>; revision: number }> {
+    for (let attempt = 1; ; attempt++) {
+      const byKind = new Map<KeyKind, KeyValue[]>()
+      const take = (kv: KeyValue): void => {
+        const kind = kindOfKey(textOf(kv.key))
+        if (kind === undefined) return
+        this.ledger.mustHaveNoLease(kv)
+        if (!byKind.has(kind)) byKind.set(kind, [])
+        byKind.get(kind)!.push(kv)
+      }
+      try {
+        return { byKind, revision: await this.#parts.storage.readAll(take) }
+      } catch (error) {
+        if (!hasCode(error, 'REVISION_COMPACTED') || attempt === LOADS_MAX) throw error
+      }
+    }
+  }
+
+  async #apply(kv: KeyValue, isLive: boolean): Promise<void> {
+    await this.#listener.apply(this.ledger.entryOf(kv), isLive)
+    this.#appliedRevision = kv.modRevision
+  }
+
+  #saw(revision: number): void {
+    this.#seenRevision = revision
+    this.waiters.changed()
+  }
+
+  #replaced(): RaftbaseError {
+    return this.#parts.storage.layout.damaged(
+      'it was deleted or replaced while this program had it open',
+    )
+  }
+}
+
+/** Whether an idempotent request may succeed if it is sent again. */
+export function isPassing(error: unknown): boolean {
+  return error instanceof RaftbaseError && isWorthRepeating(error, true)
+}
+
+function continues(known: KeyValue | undefined, found: KeyValue | undefined): boolean {
+  if (known === undefined) return true
+  return found?.createRevision === known.createRevision && found.version >= known.version
+}

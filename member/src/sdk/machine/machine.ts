@@ -1,0 +1,340 @@
+// A state machine of the application's own: commands that every program applies in one order, each
+// once. This class is what the program sees. It connects the parts in machine/: the proposer writes
+// entries, the follower reads them, the replica applies them, and checkpoints bound the log.
+
+import { setMaxListeners } from 'node:events'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { type Caller, closedError } from '../../client/caller.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import type { Keys } from '../keys.ts'
+import { Checkpoints } from './checkpoints.ts'
+import { Follower } from './follower.ts'
+import { detach, lookAt } from './isolation.ts'
+import { type Head, type Item, Layout, type LogEntry, type OldHead } from './layout.ts'
+import { Alarm, Pacer } from './pacing.ts'
+import { Proposer } from './proposer.ts'
+import { commandLine, type Outcome, Replica } from './replica.ts'
+import { type Roster, Seniority } from './seniority.ts'
+import { Storage } from './storage.ts'
+import { type AppliedCommand, type SubscribeOptions, Subscription } from './subscriptions.ts'
+import { checkDefinition, type MachineDefinition } from './definition.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from '../../client/options.ts'
+
+/** A program that could not fire a timer tries again after so long. */
+const TICK_RETRY_MS = 1000
+const UPGRADE_MS = 60_000
+
+/** @internal What a machine is told by the member or the test that opens it. */
+export interface MachineHost {
+  /** Tests and simulations ask for a checkpoint after so many entries. */
+  readonly snapshotEvery?: number | undefined
+  readonly onSnapshotFailure?: (error: unknown) => void
+  /** If it is given, the program that has had the machine open longest writes the snapshots. */
+  readonly roster?: Roster
+  /** It is called when `version` or `isVerified` may have changed. */
+  readonly onChange?: () => void
+  /** If it is given, `activate` calls it and leaves the rules as they are. */
+  readonly deferActivation?: (() => void) | undefined
+}
+
+export class Machine<State, Command, Result> {
+  readonly #host: MachineHost
+  readonly #seniority: Seniority | undefined
+  readonly #knownVersion: number
+  readonly #caller: Caller
+  readonly #storage: Storage
+  readonly #replica: Replica<State, Command, Result>
+  readonly #pacer: Pacer
+  readonly #follower: Follower
+  readonly #checkpoints: Checkpoints
+  readonly #proposer: Proposer
+  readonly #subscriptions = new Set<Subscription<AppliedCommand<Command, Result>>>()
+  readonly #aborter = new AbortController()
+  readonly #ended = Promise.withResolvers<void>()
+  readonly #timerAlarm: Alarm
+  readonly #quietAlarm: Alarm
+  /** The machine's time minus the monotonic clock. Time goes on if a wall clock has run ahead. */
+  #timeOffsetMs = -Infinity
+  #mayTick = false
+
+  /** @internal Resolves once everything that had been committed before has been applied. */
+  static async open<State, Command, Result>(
+    caller: Caller,
+    keys: Keys,
+    definition: MachineDefinition<State, Command, Result>,
+    host: MachineHost = {},
+  ): Promise<Machine<State, Command, Result>> {
+    checkDefinition(definition)
+    const machine = new Machine(caller, keys, definition, host)
+    await machine.#follower.start()
+    // The program gets its turn to subscribe before an overdue timer fires.
+    machine.#mayTick = true
+    machine.#scheduleTick()
+    void machine.#seniority?.run(machine.#proposer)
+    return machine
+  }
+
+  private constructor(
+    caller: Caller,
+    keys: Keys,
+    definition: MachineDefinition<State, Command, Result>,
+    host: MachineHost,
+  ) {
+    const { snapshotEvery: entriesMax, onSnapshotFailure: onFailure, roster } = host
+    const changed = (): void => host.onChange?.()
+    const { signal } = this.#aborter
+    // Every request under way listens to it, and the proposer bounds their number.
+    setMaxListeners(0, signal)
+    const storage = new Storage(caller, new Layout(definition.name), signal)
+    const parts = { caller, keys, storage, signal, fail: (error: unknown) => this.#end({ error }) }
+    const [replica, pacer] = [new Replica(definition), new Pacer(caller, signal)]
+    const follower = new Follower(parts, {
+      restore: (head, pieces) => this.#restore(head, pieces),
+      apply: (entry, isLive) => this.#apply(entry, isLive),
+      pieceWritten: (piece) => this.#checkpoints.pieceWritten(piece),
+      headWritten: (head) => this.#checkpoints.compare(head).then(changed),
+    })
+    const checkpoints = new Checkpoints({
+      ...parts,
+      follower,
+      replica,
+      pacer,
+      entriesMax,
+      onFailure,
+    })
+    const seniority = roster && new Seniority({ ...parts, roster, follower, checkpoints, changed })
+    this.#host = host
+    this.#seniority = seniority
+    this.#knownVersion = definition.version
+    this.#caller = caller
+    this.#storage = storage
+    this.#replica = replica
+    this.#pacer = pacer
+    this.#follower = follower
+    this.#checkpoints = checkpoints
+    this.#proposer = new Proposer({
+      ...parts,
+      follower,
+      checkpoints,
+      seniority,
+      now: () => this.#now(),
+    })
+    this.#timerAlarm = new Alarm(caller, () => void this.#tick())
+    // If it fails, the next command sets the alarm again.
+    this.#quietAlarm = new Alarm(
+      caller,
+      () => void this.#proposer.checkpoint().catch((error: unknown) => checkpoints.failed(error)),
+    )
+    // `propose` and `read` tell as well.
+    this.closed.catch(() => undefined)
+  }
+
+  /** Resolves after `close`, and rejects if the machine stops with an error. */
+  get closed(): Promise<void> {
+    return this.#ended.promise
+  }
+
+  /** The active version of the rules. */
+  get version(): number {
+    return this.#replica.version
+  }
+
+  /** How the machine is stored: 1 is the format of raftbase 0.2.0. An empty machine has none. */
+  get format(): 1 | 2 | undefined {
+    return this.#follower.ledger.format
+  }
+
+  /** The error from storing or cleaning up after a snapshot. The next snapshot clears it. */
+  get snapshotError(): unknown {
+    return this.#checkpoints.failure
+  }
+
+  /** @internal */
+  get isVerified(): boolean {
+    return this.#seniority?.isVerified ?? true
+  }
+
+  /** Every program applies the command once. Resolves with a copy of what `apply` returns here. */
+  async propose(command: Command, options: CallOptions = {}): Promise<Result> {
+    checkOptions('propose', options, CALL_KINDS)
+    return (await this.#proposer.propose(commandLine(command), options)) as Result
+  }
+
+  /**
+   * Calls `look` with a read-only view of the state, which includes every acknowledged command.
+   * Resolves with a copy of its result.
+   */
+  async read<T>(look: (state: State) => T, options: CallOptions = {}): Promise<T> {
+    checkArgument('read', 'look', look, FUNCTION)
+    checkOptions('read', options, CALL_KINDS)
+    await this.#follower.catchUp(options)
+    return lookAt(this.#replica.state, look)
+  }
+
+  /**
+   * Yields the commands that this program applies from this call on, in order, until `close`. It
+   * throws OVERLOADED or REVISION_COMPACTED rather than skip one.
+   */
+  subscribe(
+    options: SubscribeOptions = {},
+  ): AsyncIterableIterator<AppliedCommand<Command, Result>> {
+    checkOptions('subscribe', options, { signal: CALL_KINDS.signal })
+    this.#aborter.signal.throwIfAborted()
+    const { signal } = options
+    const onAbort = (): void => subscription.cancel({ error: signal?.reason })
+    const subscription = new Subscription<AppliedCommand<Command, Result>>(() => {
+      this.#subscriptions.delete(subscription)
+      signal?.removeEventListener('abort', onAbort)
+    })
+    this.#subscriptions.add(subscription)
+    signal?.addEventListener('abort', onAbort)
+    if (signal?.aborted === true) onAbort()
+    return subscription
+  }
+
+  /**
+   * Activates the newest rules that this program knows. In a pod of a RaftCluster it does nothing,
+   * because the operator activates them after the rollout.
+   */
+  async activate(options: CallOptions = {}): Promise<void> {
+    checkOptions('activate', options, CALL_KINDS)
+    const { deferActivation } = this.#host
+    if (deferActivation === undefined) await this.activateVersion(this.#knownVersion, options)
+    else if (this.#knownVersion > this.version) deferActivation()
+  }
+
+  /** @internal */
+  async activateVersion(version: number, options: CallOptions): Promise<void> {
+    if (version > this.#knownVersion) {
+      const message = `this program knows the rules only up to version ${this.#knownVersion}: upgrade every program first`
+      throw new RaftbaseError('LEVEL_UNSUPPORTED', message, { details: { field: 'version' } })
+    }
+    if (version > this.version) await this.#proposer.propose(JSON.stringify({ version }), options)
+  }
+
+  /**
+   * Converts the machine to format 2 permanently. Programs that use raftbase 0.2.0 stop with
+   * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at startup.
+   */
+  async upgrade(options: CallOptions = {}): Promise<void> {
+    checkOptions('upgrade', options, CALL_KINDS)
+    this.#aborter.signal.throwIfAborted()
+    const { clock } = this.#caller
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
+    if (this.format !== 2) await this.#checkpoints.withRoom(() => this.#beginFormat2(options))
+    await this.#follower.catchUp(options)
+    while (this.#follower.ledger.needsOldKeys) {
+      options.signal?.throwIfAborted()
+      if (clock.monotonicMs() >= deadlineMs) {
+        throw new RaftbaseError('OUTCOME_UNKNOWN', 'no snapshot of format 2 was stored in time')
+      }
+      await this.#proposer.checkpoint()
+    }
+  }
+
+  close(): void {
+    this.#end(undefined)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  async #beginFormat2(options: CallOptions): Promise<void> {
+    try {
+      await this.#storage.beginFormat2('always', options)
+    } catch (error) {
+      // Covered commands were kept only for 0.2.0 programs, and the caller says that none is left.
+      const { coveredRevision } = this.#follower.ledger
+      if (hasCode(error, 'NO_SPACE')) await this.#storage.dropEntries('oldEntry', coveredRevision)
+      throw error
+    }
+  }
+
+  async #restore(head: Head | OldHead, pieces: readonly Uint8Array[]): Promise<void> {
+    if ('index' in head) await this.#pacer.run(this.#replica.restore(head, pieces))
+    else this.#replica.restoreOld(head, pieces)
+    this.#checkpoints.restored()
+    this.#host.onChange?.()
+    this.#scheduleTick()
+    const message =
+      'this program fell behind and resumed from a snapshot: subscribe again, then read the state'
+    for (const subscription of this.#subscriptions) {
+      subscription.end({ error: new RaftbaseError('REVISION_COMPACTED', message) })
+    }
+  }
+
+  async #apply(entry: LogEntry, isLive: boolean): Promise<void> {
+    const [replica, checkpoints] = [this.#replica, this.#checkpoints]
+    const batch = this.#proposer.claim(entry.key)
+    const { commandCount, version } = replica
+    let position = 0
+    const tell = (outcome: Outcome): void => {
+      const proposal = outcome.timer === undefined ? batch?.[position++] : undefined
+      if (outcome.hasThrown) proposal?.reject(detach(outcome.value))
+      else proposal?.resolve(detach(outcome.value))
+      this.#publish(outcome)
+    }
+    await this.#pacer.run(replica.apply(entry, tell))
+    if (replica.version !== version) this.#host.onChange?.()
+    const isOwn = batch !== undefined
+    await checkpoints.applied(entry, { isOwn, isLive })
+    this.#aborter.signal.throwIfAborted()
+    this.#scheduleTick()
+    const hasCommands = replica.commandCount > commandCount
+    if (this.#seniority !== undefined) {
+      this.#seniority.applied(entry, { index: replica.index, isOwn, hasCommands })
+    } else if (checkpoints.lastIndex === replica.index) this.#quietAlarm.clear()
+    else if (isOwn && hasCommands && this.#quietAlarm.atMs === Infinity) {
+      this.#quietAlarm.set(this.#caller.clock.monotonicMs() + checkpoints.quietMs)
+    }
+  }
+
+  #publish({ line, timer, hasThrown, value }: Outcome): void {
+    if (line === undefined) return
+    const { now, version, commandCount: number } = this.#replica
+    for (const subscription of this.#subscriptions) {
+      // The command that `apply` was given may have become part of the state.
+      const command = (JSON.parse(line) as Item).command as Command
+      const result = hasThrown ? undefined : (detach(value) as Result)
+      const error = hasThrown ? detach(value) : undefined
+      subscription.push({ command, result, error, now, number, version, timer }, line.length)
+    }
+  }
+
+  #now(): number {
+    const { clock } = this.#caller
+    return Math.floor(Math.max(clock.wallMs(), clock.monotonicMs() + this.#timeOffsetMs))
+  }
+
+  #scheduleTick(): void {
+    const { now, nextTimerMs } = this.#replica
+    const monotonicMs = this.#caller.clock.monotonicMs()
+    this.#timeOffsetMs = Math.max(this.#timeOffsetMs, now - monotonicMs)
+    if (!this.#mayTick || this.#aborter.signal.aborted) return
+    this.#timerAlarm.set(monotonicMs + nextTimerMs - this.#now())
+  }
+
+  /** Any entry fires the timers that are due by its time, so an empty one is enough. */
+  async #tick(): Promise<void> {
+    this.#mayTick = false
+    try {
+      if (this.#replica.nextTimerMs <= this.#now()) await this.#proposer.propose('', {})
+    } catch {
+      // The timer stays in the state until an entry of this program or of another gets through.
+      await this.#caller.pause(TICK_RETRY_MS, this.#aborter.signal)
+    }
+    this.#mayTick = true
+    this.#scheduleTick()
+  }
+
+  #end(failure: { readonly error: unknown } | undefined): void {
+    if (this.#aborter.signal.aborted) return
+    this.#aborter.abort(failure?.error ?? closedError())
+    this.#timerAlarm.clear()
+    this.#quietAlarm.clear()
+    for (const subscription of this.#subscriptions) subscription.end(failure)
+    if (failure === undefined) this.#ended.resolve()
+    else this.#ended.reject(failure.error)
+  }
+}

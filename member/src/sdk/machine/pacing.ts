@@ -1,0 +1,106 @@
+// How a state machine waits, and how it shares the event loop with its program. All time comes from
+// the caller, so that a simulation owns it.
+
+import type { Caller } from '../../client/caller.ts'
+
+/** The machine lets its program run after so much work. */
+const SLICE_MS = 8
+/** `setTimeout` takes no longer delay. */
+const DELAY_MS_MAX = 2 ** 31 - 1
+
+/** A timer that can be moved. For a very distant time it rings early. */
+export class Alarm {
+  readonly #caller: Caller
+  readonly #ring: () => void
+  #aborter: AbortController | undefined
+  /** The monotonic time at which it rings, or Infinity. */
+  atMs = Infinity
+
+  constructor(caller: Caller, ring: () => void) {
+    this.#caller = caller
+    this.#ring = ring
+  }
+
+  set(atMs: number): void {
+    if (atMs === this.atMs) return
+    // Without a reason, every abort would build an exception with a stack.
+    this.#aborter?.abort(null)
+    this.atMs = atMs
+    this.#aborter = atMs === Infinity ? undefined : new AbortController()
+    if (this.#aborter !== undefined) void this.#wait(this.#aborter.signal)
+  }
+
+  clear(): void {
+    this.set(Infinity)
+  }
+
+  async #wait(signal: AbortSignal): Promise<void> {
+    const delayMs = Math.ceil(this.atMs - this.#caller.clock.monotonicMs())
+    await this.#caller.pause(Math.max(0, Math.min(delayMs, DELAY_MS_MAX)), signal)
+    if (signal.aborted) return
+    this.atMs = Infinity
+    this.#ring()
+  }
+}
+
+/** Runs work in slices. It adds up short runs, because a backlog of them never yields either. */
+export class Pacer {
+  readonly #caller: Caller
+  readonly #signal: AbortSignal
+  #spentMs = 0
+
+  constructor(caller: Caller, signal: AbortSignal) {
+    this.#caller = caller
+    this.#signal = signal
+  }
+
+  async run<T>(steps: Generator<void, T>): Promise<T> {
+    const { clock } = this.#caller
+    for (;;) {
+      if (this.#spentMs >= SLICE_MS) {
+        this.#spentMs = 0
+        await this.#caller.pause(0)
+      }
+      this.#signal.throwIfAborted()
+      const startMs = clock.monotonicMs()
+      const step = steps.next()
+      this.#spentMs += clock.monotonicMs() - startMs
+      if (step.done === true) return step.value
+    }
+  }
+}
+
+/** Lets callers wait until something holds, at most until the machine ends. */
+export class Waiters {
+  readonly #caller: Caller
+  readonly #signal: AbortSignal
+  readonly #waiting = new Set<() => void>()
+
+  constructor(caller: Caller, signal: AbortSignal) {
+    this.#caller = caller
+    this.#signal = signal
+    signal.addEventListener('abort', () => this.changed())
+  }
+
+  /** Resolves with whether it has come to hold in time. */
+  async until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
+    this.#signal.throwIfAborted()
+    if (holds()) return true
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const check = (): void => {
+      if (this.#signal.aborted || holds()) resolve()
+    }
+    const alarm = new Alarm(this.#caller, resolve)
+    alarm.set(this.#caller.clock.monotonicMs() + timeoutMs)
+    this.#waiting.add(check)
+    await promise
+    this.#waiting.delete(check)
+    alarm.clear()
+    this.#signal.throwIfAborted()
+    return holds()
+  }
+
+  changed(): void {
+    for (const check of this.#waiting) check()
+  }
+}

@@ -1,0 +1,302 @@
+// Writes the commands of one program to its machine's log, each at most once, and settles their
+// promises. In format 2 one entry is under way at a time, and what is proposed meanwhile forms the
+// next. A command that may have been written rejects with OUTCOME_UNKNOWN, or see OPEN_ENDINGS.
+
+import { Buffer } from 'node:buffer'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import type { Checkpoints } from './checkpoints.ts'
+import { type Follower, isPassing, type MachineParts } from './follower.ts'
+import { type EntryHeader, seal } from './layout.ts'
+import { Alarm } from './pacing.ts'
+import type { Append } from './storage.ts'
+
+/** So many proposals of one program may wait for their results. */
+const PROPOSALS_MAX = 10_000
+const BATCH_LINES_MAX = 1000
+const BATCH_LENGTH_MAX = 256 * 1024
+/** An entry of format 1 holds one command, so many are under way at a time. */
+const OLD_SENDERS_MAX = 256
+const TIMEOUT_MS = 10_000
+const PAUSE_MS = 20
+/** When a machine ends with one of these, a command that was sent rejects with it too. */
+const OPEN_ENDINGS = ['SHUTTING_DOWN', 'INTERNAL', 'MACHINE_DAMAGED', 'MACHINE_DIVERGED'] as const
+
+export interface Proposal {
+  readonly line: string
+  readonly deadlineMs: number
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+interface ProposerOptions extends MachineParts {
+  readonly follower: Follower
+  readonly checkpoints: Checkpoints
+  /** Without it, this program asks for a checkpoint whenever one is due. */
+  readonly seniority: { readonly isWriter: boolean; waitForTurn(): Promise<boolean> } | undefined
+  /** Returns the time for a new entry. */
+  readonly now: () => number
+}
+
+export class Proposer {
+  readonly #options: ProposerOptions
+  readonly #unsettled = new Set<Proposal>()
+  /** These are certainly not in the log. The oldest is first. */
+  #queue = new Set<Proposal>()
+  /** These may be in the log, under the key of their entry. */
+  readonly #sent = new Map<string, readonly Proposal[]>()
+  readonly #expiry: Alarm
+  #senderCount = 0
+  #batchLengthMax = BATCH_LENGTH_MAX
+  /** Why the last attempt failed. It explains the timeout of a command that was never sent. */
+  #obstacle: unknown
+
+  constructor(options: ProposerOptions) {
+    this.#options = options
+    this.#expiry = new Alarm(options.caller, () => this.#expire())
+    options.signal.addEventListener('abort', () => {
+      const reason: unknown = options.signal.reason
+      for (const { reject } of this.#queue) reject(reason)
+      const error = OPEN_ENDINGS.some((code) => hasCode(reason, code)) ? reason : inDoubt(reason)
+      for (const { reject } of this.#unsettled) reject(error)
+    })
+  }
+
+  /** An empty line only moves the machine's time. */
+  propose(line: string, options: CallOptions): Promise<unknown> {
+    if (line !== '' && this.#unsettled.size >= PROPOSALS_MAX) {
+      throw new RaftbaseError('OVERLOADED', 'too many commands wait for their results')
+    }
+    const { proposal, promise } = this.#newProposal(line, options)
+    this.#queue.add(proposal)
+    if (proposal.deadlineMs < this.#expiry.atMs) this.#expiry.set(proposal.deadlineMs)
+    if (this.#senderCount < this.#sendersMax) void this.#drain()
+    return promise
+  }
+
+  /** Returns the proposals of an entry that has arrived, one per line, if it is this program's. */
+  claim(key: string): readonly Proposal[] | undefined {
+    const batch = this.#sent.get(key)
+    this.#sent.delete(key)
+    return batch
+  }
+
+  /** Waits a while for the snapshot that is being written, or else makes one. Needs format 2. */
+  async checkpoint(): Promise<void> {
+    const { checkpoints, follower, seniority } = this.#options
+    const { storedIndex, saving, awaitedMs } = checkpoints
+    const isStored = (): boolean => checkpoints.storedIndex > storedIndex
+    if (awaitedMs > 0) {
+      await follower.waiters.until(isStored, Math.min(awaitedMs, TIMEOUT_MS))
+      return
+    }
+    if (seniority !== undefined && !(await seniority.waitForTurn())) return
+    const { proposal, promise } = this.#newProposal('', {})
+    const send = async (): Promise<void> => {
+      // A proposal that comes back unsent leaves the checkpoint to the next call.
+      for (const { resolve } of await this.#send([proposal], true)) resolve(undefined)
+    }
+    await Promise.all([promise, send()])
+    await follower.catchUp({})
+    if (checkpoints.saving !== saving) await checkpoints.saving
+  }
+
+  /** Lets an empty machine begin in format 2, unless its cluster waits to be finalized. */
+  async chooseFormat(): Promise<void> {
+    const { follower, storage, checkpoints } = this.#options
+    if (follower.ledger.format === undefined && (await storage.maybeTrimHistory())) {
+      await checkpoints.withRoom(() => storage.beginFormat2('ifEmpty'))
+      await follower.catchUp({})
+    }
+  }
+
+  get #sendersMax(): number {
+    return this.#options.follower.ledger.format === 1 ? OLD_SENDERS_MAX : 1
+  }
+
+  #newProposal(line: string, { signal, timeoutMs = TIMEOUT_MS }: CallOptions) {
+    this.#options.signal.throwIfAborted()
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+    const onAbort = (): void => proposal.reject(signal?.reason)
+    const settling = (settle: (value: unknown) => void) => (value: unknown) => {
+      signal?.removeEventListener('abort', onAbort)
+      this.#queue.delete(proposal)
+      this.#unsettled.delete(proposal)
+      if (this.#unsettled.size === 0) this.#expiry.clear()
+      settle(value)
+    }
+    const deadlineMs = this.#options.caller.clock.monotonicMs() + timeoutMs
+    const proposal: Proposal = {
+      line,
+      deadlineMs,
+      resolve: settling(resolve),
+      reject: settling(reject),
+    }
+    signal?.throwIfAborted()
+    signal?.addEventListener('abort', onAbort)
+    this.#unsettled.add(proposal)
+    return { proposal, promise }
+  }
+
+  async #drain(): Promise<void> {
+    const { caller, signal } = this.#options
+    this.#senderCount++
+    while (this.#queue.size > 0 && this.#senderCount <= this.#sendersMax) {
+      try {
+        await this.#prepare()
+        const unsent = await this.#send(this.#takeBatch(), false)
+        if (unsent.length === 0) continue
+        this.#queue = new Set([...this.#waitingOf(unsent), ...this.#queue])
+        this.#expire()
+      } catch (error) {
+        if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#obstacle = error
+        if (this.#mayPass(error)) await caller.pause(PAUSE_MS, signal)
+        else for (const { reject } of this.#queue) reject(error)
+      }
+    }
+    this.#senderCount--
+  }
+
+  /** Chooses the format of a new machine, and waits for a snapshot that is overdue. */
+  async #prepare(): Promise<void> {
+    const { follower, checkpoints } = this.#options
+    if (follower.ledger.format === undefined) await this.chooseFormat()
+    while (checkpoints.isOverdue && this.#queue.size > 0) await this.checkpoint()
+  }
+
+  #takeBatch(): Proposal[] {
+    const linesMax = this.#options.follower.ledger.counter === undefined ? 1 : BATCH_LINES_MAX
+    const batch: Proposal[] = []
+    let length = 0
+    for (const proposal of this.#queue) {
+      length += proposal.line.length + 1
+      if (batch.length === linesMax || (batch.length > 0 && length > this.#batchLengthMax)) break
+      batch.push(proposal)
+      this.#queue.delete(proposal)
+    }
+    return batch
+  }
+
+  /** Returns the proposals that were certainly not written and are worth another entry. */
+  async #send(batch: readonly Proposal[], isCheckpoint: boolean): Promise<readonly Proposal[]> {
+    if (batch.length === 0) return []
+    const append = this.#encode(batch, isCheckpoint)
+    this.#sent.set(append.key, batch)
+    try {
+      const revision = await this.#write(append, batch)
+      if (revision !== undefined) {
+        this.#obstacle = undefined
+        void this.#awaitResults(append.key, revision)
+        return []
+      }
+    } catch (error) {
+      if (hasCode(error, 'REQUEST_TOO_LARGE') && batch.length > 1) {
+        this.#batchLengthMax = Math.min(this.#batchLengthMax, append.value.length) >> 1
+      } else for (const { reject } of this.#sent.get(append.key) ?? []) reject(error)
+    }
+    return this.claim(append.key) ?? []
+  }
+
+  #encode(batch: readonly Proposal[], isCheckpoint: boolean): Append {
+    const { follower, storage, caller, checkpoints, seniority, now } = this.#options
+    const { counter, headRevision } = follower.ledger
+    const key = storage.layout.keyOf(counter === undefined ? 'oldEntry' : 'entry') + caller.newId()
+    const lines = batch.map(({ line }) => line).join('\n')
+    if (counter === undefined) return { key, value: Buffer.from(lines), counter, headRevision }
+    const isDue = checkpoints.isDue && (seniority?.isWriter ?? true)
+    const checkpointAfter = isCheckpoint || isDue ? checkpoints.lastIndex : undefined
+    const header: EntryHeader = { now: now(), checkpointAfter }
+    return { key, value: seal(key, `${JSON.stringify(header)}\n${lines}`), counter, headRevision }
+  }
+
+  /**
+   * Returns the revision of the entry. Without one, the entry has arrived here already, or it will
+   * never be written, or nobody waits for it.
+   */
+  async #write(append: Append, batch: readonly Proposal[]): Promise<number | undefined> {
+    const { storage, follower, checkpoints, caller, signal } = this.#options
+    const { restoreCount } = follower
+    let { headRevision } = append
+    let isInDoubt = false
+    for (let waiting = batch; waiting.length > 0; waiting = this.#waitingOf(batch)) {
+      const startMs = caller.clock.monotonicMs()
+      const untilMs = Math.min(startMs + TIMEOUT_MS, ...waiting.map((one) => one.deadlineMs))
+      // A refusal would reorder the concurrent entries of format 1, so only retries are guarded.
+      const isGuarded = isInDoubt || append.counter !== undefined
+      const attempt: Append = { ...append, headRevision: isGuarded ? headRevision : undefined }
+      try {
+        const answer = await checkpoints.withRoom(() =>
+          storage.append(attempt, untilMs - caller.clock.monotonicMs()),
+        )
+        if (answer.type === 'written') return answer.revision
+        if (answer.type === 'newHead' && !isInDoubt) {
+          headRevision = answer.revision
+          continue
+        }
+        // No earlier attempt can succeed any more, and the watch tells whether one has.
+        await follower.catchUp({})
+        if (!isInDoubt || follower.restoreCount === restoreCount) return undefined
+        for (const { reject } of batch) reject(skipped('may have been'))
+      } catch (cause) {
+        isInDoubt ||= hasCode(cause, 'OUTCOME_UNKNOWN')
+        const error = isInDoubt ? inDoubt(cause) : cause
+        if (!this.#mayPass(cause)) throw error
+        if (!isInDoubt) {
+          this.#obstacle = cause
+          // The caller has tried until the first deadline. A new entry leaves out those commands.
+          for (const one of waiting) if (one.deadlineMs <= untilMs + PAUSE_MS) one.reject(error)
+          return undefined
+        }
+        await caller.pause(PAUSE_MS, signal)
+        const nowMs = caller.clock.monotonicMs()
+        for (const one of waiting) if (one.deadlineMs <= nowMs) one.reject(error)
+      }
+    }
+    return undefined
+  }
+
+  async #awaitResults(key: string, revision: number): Promise<void> {
+    const { follower, caller } = this.#options
+    const batch = this.#sent.get(key)
+    if (batch === undefined) return
+    try {
+      const deadlineMs = Math.max(...batch.map((one) => one.deadlineMs))
+      await follower.arrival(revision, deadlineMs - caller.clock.monotonicMs())
+      if (this.#sent.has(key)) throw skipped('has been')
+    } catch (error) {
+      for (const { reject } of this.claim(key) ?? []) reject(error)
+    }
+  }
+
+  #expire(): void {
+    const nowMs = this.#options.caller.clock.monotonicMs()
+    let nextMs = Infinity
+    for (const { deadlineMs, reject } of this.#queue) {
+      if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs)
+      else
+        reject(
+          this.#obstacle ?? new RaftbaseError('TIMEOUT', 'the command could not be sent in time'),
+        )
+    }
+    this.#expiry.set(nextMs)
+  }
+
+  #waitingOf(batch: readonly Proposal[]): readonly Proposal[] {
+    return batch.filter((proposal) => this.#unsettled.has(proposal))
+  }
+
+  #mayPass(error: unknown): boolean {
+    return isPassing(error) && !this.#options.caller.isClosed && !this.#options.signal.aborted
+  }
+}
+
+function inDoubt(cause: unknown): unknown {
+  if (hasCode(cause, 'OUTCOME_UNKNOWN') || !(cause instanceof Error)) return cause
+  return new RaftbaseError('OUTCOME_UNKNOWN', cause.message, { cause })
+}
+
+/** This program was so far behind that it went on from another program's snapshot. */
+function skipped(certainty: 'has been' | 'may have been'): RaftbaseError {
+  const message = `the command ${certainty} applied, and its result is known to other programs only`
+  return new RaftbaseError('OUTCOME_UNKNOWN', message)
+}

@@ -1,0 +1,173 @@
+// Lists and changes the members of a cluster through etcd's Cluster and Maintenance services. The
+// members decide what is safe. This file resolves names, and retries in such a way that a lost
+// answer never makes a change twice or to another member.
+
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
+import type { CallOptions } from '../client/channel.ts'
+import { type Access, dial } from '../client/dial.ts'
+import { isWorthRepeating, mayHaveHappened } from '../client/failures.ts'
+import { MEMBER_LIST, MEMBER_REMOVE, MOVE_LEADER, STATUS } from '../client/methods.ts'
+
+const RETRY_MS = 200
+/** An attempt with less time would only replace the cluster's refusal by a timeout. */
+const ATTEMPT_MS_MIN = 500
+const MEMBER_ID = /^[0-9a-f]{16}$/
+
+export interface ClusterMember {
+  /** The id has 16 hex digits and is never used for another member. */
+  readonly id: string
+  /** The name is empty until the member has started for the first time. */
+  readonly name: string
+  /** It is true if the member was added as a learner and waits to be promoted by hand. */
+  readonly isLearner: boolean
+  readonly peerUrls: readonly string[]
+  readonly clientUrls: readonly string[]
+}
+
+/** One time limit and one signal for an operation that takes several requests. */
+export class Deadline {
+  readonly #caller: Caller
+  readonly #endMs: number
+  readonly #signal: AbortSignal | undefined
+
+  constructor(caller: Caller, { timeoutMs = TIMEOUT_MS, signal }: CallOptions) {
+    this.#caller = caller
+    this.#endMs = caller.clock.monotonicMs() + timeoutMs
+    this.#signal = signal
+  }
+
+  get leftMs(): number {
+    return this.#endMs - this.#caller.clock.monotonicMs()
+  }
+
+  /** These are the options for the next request. */
+  get call(): CallOptions {
+    return { timeoutMs: Math.max(1, this.leftMs), signal: this.#signal }
+  }
+
+  /**
+   * Repeats an idempotent attempt after transient failures. MEMBERSHIP_UNSAFE is one of them,
+   * because members count as healthy only after they have been connected for five seconds.
+   */
+  async retry<T>(attempt: () => Promise<T>): Promise<T> {
+    let isInDoubt = false
+    for (;;) {
+      try {
+        return await attempt()
+      } catch (error) {
+        this.#signal?.throwIfAborted()
+        if (!(error instanceof RaftbaseError)) throw error
+        const isTransient = isWorthRepeating(error, true) || error.code === 'MEMBERSHIP_UNSAFE'
+        if (!isTransient || this.#caller.isClosed || this.leftMs < RETRY_MS + ATTEMPT_MS_MIN) {
+          if (!isInDoubt) throw error
+          throw new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
+        }
+        isInDoubt ||= mayHaveHappened(error)
+      }
+      await this.#caller.pause(RETRY_MS, this.#signal)
+    }
+  }
+}
+
+/** This is a linearizable read. */
+export async function listMembers(caller: Caller, call: CallOptions): Promise<ClusterMember[]> {
+  const { members } = await caller.call(MEMBER_LIST, { linearizable: true }, call)
+  return members.map(({ ID, name, isLearner, peerURLs, clientURLs }) => ({
+    id: idText(ID),
+    name,
+    isLearner,
+    peerUrls: peerURLs,
+    clientUrls: clientURLs,
+  }))
+}
+
+/** Returns the id to remove. An unknown id is accepted, so that a removal by id is idempotent. */
+export function idToRemove(members: readonly ClusterMember[], nameOrId: string): string {
+  if (MEMBER_ID.test(nameOrId) && matching(members, nameOrId).length === 0) return nameOrId
+  const { id } = findMember(members, nameOrId)
+  if (members.some((other) => other.id !== id && !other.isLearner)) return id
+  const message = 'the last voter cannot be removed: let another member join first'
+  throw new RaftbaseError('MEMBERSHIP_UNSAFE', message, { details: { member: id } })
+}
+
+export function removeById(caller: Caller, id: string, deadline: Deadline): Promise<void> {
+  return deadline.retry(async () => {
+    try {
+      await caller.call(MEMBER_REMOVE, { ID: BigInt(`0x${id}`) }, deadline.call)
+    } catch (error) {
+      // An earlier attempt or another program has removed it.
+      if (!hasCode(error, 'NOT_FOUND')) throw error
+    }
+  })
+}
+
+/** Returns the new leader. Only the leader takes the request, so it may have to be dialled. */
+export async function moveLeader(
+  caller: Caller,
+  { to, access }: { readonly to: string | undefined; readonly access: () => Access },
+  deadline: Deadline,
+): Promise<ClusterMember> {
+  let firstLeaderId: string | undefined
+  return deadline.retry(async () => {
+    const members = await listMembers(caller, deadline.call)
+    const status = await caller.call(STATUS, {}, deadline.call)
+    const leader = members.find(({ id }) => id === idText(status.leader))
+    const isLocal = status.header?.memberId === status.leader
+    if (leader === undefined || (!isLocal && leader.clientUrls.length === 0)) {
+      throw new RaftbaseError('NO_LEADER', 'no leader with a client URL is known')
+    }
+    firstLeaderId ??= leader.id
+    const targets =
+      to === undefined
+        ? members.filter(({ id, isLearner }) => id !== firstLeaderId && !isLearner)
+        : [findMember(members, to)]
+    if (targets.includes(leader)) return leader
+    const atLeader = isLocal ? caller : dial(leader.clientUrls, access())
+    try {
+      return await moveToFirst(atLeader, targets, deadline)
+    } finally {
+      if (!isLocal) atLeader.close()
+    }
+  })
+}
+
+async function moveToFirst(
+  atLeader: Caller,
+  targets: readonly ClusterMember[],
+  deadline: Deadline,
+): Promise<ClusterMember> {
+  for (const target of targets) {
+    try {
+      await atLeader.call(MOVE_LEADER, { targetID: BigInt(`0x${target.id}`) }, deadline.call)
+      return target
+    } catch (error) {
+      const isOfTarget = hasCode(error, 'NOT_READY') || hasCode(error, 'INVALID_ARGUMENT')
+      if (!isOfTarget || target === targets.at(-1)) throw error
+    }
+  }
+  const message = 'no other voter can take over: let another member join first'
+  throw new RaftbaseError('INVALID_ARGUMENT', message)
+}
+
+function findMember(members: readonly ClusterMember[], nameOrId: string): ClusterMember {
+  const found = matching(members, nameOrId)
+  if (found.length === 1) return found[0]!
+  const details = { field: 'member', given: nameOrId }
+  if (found.length === 0) {
+    const names = members.map(({ id, name }) => name || `${id} (never started)`).join(', ')
+    const message = `there is no member ${nameOrId}: the members are ${names}`
+    throw new RaftbaseError('NOT_FOUND', message, { details })
+  }
+  const ids = found.map(({ id }) => id).join(', ')
+  const message = `several members are called ${nameOrId}: give one of the ids ${ids}`
+  throw new RaftbaseError('INVALID_ARGUMENT', message, { details })
+}
+
+function matching(members: readonly ClusterMember[], nameOrId: string): ClusterMember[] {
+  return members.filter(({ id, name }) => id === nameOrId || name === nameOrId)
+}
+
+export function idText(id: bigint): string {
+  return id.toString(16).padStart(16, '0')
+}

@@ -1,0 +1,262 @@
+// Runs work at the times of a cron expression, on one of all programs that share the schedule.
+//
+// The programs elect a leader, whose clock decides when a tick is due. Before it starts a tick, the
+// leader records the tick's time in one key, with a fenced compare-and-swap. The recorded time never
+// decreases, so no clock, pause or crash can make a tick start twice unless a retry was asked for.
+
+import { parseCron, type Timetable } from '../../../lib/cron.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { type Caller, closedError } from '../client/caller.ts'
+import { isWorthRepeating } from '../client/failures.ts'
+import {
+  CALL_KINDS,
+  checkArgument,
+  checkOptions,
+  FUNCTION,
+  type Kind,
+  type Kinds,
+  NAME,
+} from '../client/options.ts'
+import {
+  type Held,
+  isLoss,
+  isOfLoss,
+  TENURE_KINDS,
+  type TenureOptions,
+  type Tenures,
+} from './locks.ts'
+
+/** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
+const SLEEP_MS_MAX = 10_000
+const RETRY_MS = 300
+const NO_SPACE_RETRY_MS = 5000
+/** A recorded tick that is further in the future than this is reported. */
+const SKEW_MS_MAX = 60_000
+
+export interface ScheduleOptions extends TenureOptions {
+  /** The expression is read in this IANA time zone, such as Europe/Berlin. The default is UTC. */
+  readonly timeZone?: string | undefined
+  /** When several ticks are overdue, only the latest runs (the default), or all run in order. */
+  readonly missed?: 'latest' | 'all' | undefined
+  /** A tick that is overdue by more than this is skipped. There is no limit by default. */
+  readonly maxDelayMs?: number | undefined
+  /** An interrupted tick is not started again (the default), or is retried by the next leader. */
+  readonly interrupted?: 'skip' | 'retry' | undefined
+  /**
+   * Receives the errors of the work, which otherwise end the schedule in this program. It is also
+   * called without a tick when a full store or a wrong clock holds the schedule up.
+   */
+  readonly onError?: ((error: unknown, tick: Tick | undefined) => void) | undefined
+}
+
+/** The work of a schedule receives this. Its `token` increases with every start of a tick. */
+export interface Tick extends Held {
+  /** This is when the tick was due. It is the same in every attempt. */
+  readonly scheduledAt: Date
+  /** It is 1 unless the tick is retried after an interruption. */
+  readonly attempt: number
+}
+
+interface ScheduleDefinition {
+  readonly name: string
+  readonly cron: string
+  readonly work: (tick: Tick) => unknown
+  readonly options: ScheduleOptions
+}
+
+/** The key `schedule/NAME/tick` holds this as JSON. */
+interface TickRecord {
+  /** Every tick up to this time has been started or skipped. */
+  readonly atMs: number
+  /** It is 0 in the first record, which only marks when the schedule began. */
+  readonly attempt: number
+  /** It is true while the tick would have to be retried after an interruption. */
+  readonly isPending: boolean
+}
+
+const SCHEDULE_KINDS: Kinds<ScheduleOptions> = {
+  timeZone: { ...NAME, accepted: 'the name of a time zone, such as Europe/Berlin' },
+  missed: oneOf('latest', 'all'),
+  maxDelayMs: CALL_KINDS.timeoutMs,
+  interrupted: oneOf('skip', 'retry'),
+  onError: FUNCTION,
+  ...TENURE_KINDS,
+}
+/** With a slash, the keys of one schedule could lie in the election of another. */
+const SCHEDULE_NAME: Kind = {
+  accepted: 'text that is not empty and has no slash',
+  isIt: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
+}
+const CRON: Kind = { ...NAME, accepted: "a cron expression, such as '30 2 * * *' or '@hourly'" }
+
+export class Schedule {
+  readonly #caller: Caller
+  readonly #definition: ScheduleDefinition
+  readonly #timetable: Timetable
+  readonly #key: string
+  #reportedSkewAtMs: number | undefined
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(caller: Caller, definition: ScheduleDefinition) {
+    const { name, cron, work, options } = definition
+    checkArgument('schedule', 'name', name, SCHEDULE_NAME)
+    checkArgument('schedule', 'cron', cron, CRON)
+    checkArgument('schedule', 'work', work, FUNCTION)
+    checkOptions('schedule', options, SCHEDULE_KINDS)
+    this.#caller = caller
+    this.#definition = definition
+    this.#timetable = timetableOf(cron, options.timeZone ?? 'UTC', caller.clock.wallMs())
+    this.#key = `schedule/${name}/tick`
+  }
+
+  /** Resolves once the signal has aborted or the client has been closed, and the work has ended. */
+  async run(tenures: Tenures): Promise<void> {
+    if (tenures.closed.aborted) throw closedError()
+    const { name, options } = this.#definition
+    const stopped = AbortSignal.any([tenures.closed, options.signal ?? tenures.closed])
+    while (!stopped.aborted) {
+      const { wasLost, result } = await tenures
+        .hold(`schedule/${name}/leader`, (held) => this.#lead(held), options)
+        .catch((error: unknown) => ({ wasLost: false, result: { error } }))
+      if ('value' in result) throw result.value.error
+      if (stopped.aborted || isOfLoss(result.error, wasLost)) continue
+      if (!hasCode(result.error, 'NO_SPACE')) throw result.error
+      options.onError?.(result.error, undefined)
+      await this.#caller.pause(NO_SPACE_RETRY_MS, stopped)
+    }
+  }
+
+  /** Returns an error of the work that nobody handles. Errors of its own requests are thrown. */
+  async #lead(held: Held): Promise<{ readonly error: unknown }> {
+    const { kv, signal } = held
+    for (;;) {
+      const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, { signal }))
+      const nowMs = this.#caller.clock.wallMs()
+      if (value === undefined) {
+        await this.#write(held, { atMs: Math.floor(nowMs), attempt: 0, isPending: false }, 0)
+        continue
+      }
+      const last = parseRecord(this.#key, value)
+      this.#maybeReportSkew(last, nowMs)
+      const next = this.#next(last, nowMs)
+      if (next.attempt === 1 && next.atMs > nowMs) {
+        await this.#caller.pause(Math.min(next.atMs - nowMs, SLEEP_MS_MAX), signal)
+        continue
+      }
+      const token = await this.#write(held, next, revision)
+      if (token === undefined || isLoss(signal.reason)) continue
+      const failure = await this.#runTick(held, next, token)
+      if (failure !== undefined) return failure
+    }
+  }
+
+  #next(last: TickRecord, nowMs: number): TickRecord {
+    const { missed, maxDelayMs = Infinity, interrupted } = this.#definition.options
+    const isPending = interrupted === 'retry'
+    const oldestMs = nowMs - maxDelayMs
+    if (last.isPending && isPending && last.atMs >= oldestMs) {
+      return { atMs: last.atMs, attempt: last.attempt + 1, isPending }
+    }
+    const firstMs = this.#timetable.after(Math.max(last.atMs, oldestMs - 1)) ?? Infinity
+    const latestMs = missed === 'all' || firstMs > nowMs ? firstMs : this.#timetable.upTo(nowMs)
+    return { atMs: Math.max(firstMs, latestMs ?? firstMs), attempt: 1, isPending }
+  }
+
+  async #runTick(
+    held: Held,
+    record: TickRecord,
+    token: number,
+  ): Promise<{ readonly error: unknown } | undefined> {
+    const { work, options } = this.#definition
+    const { kv, signal } = held
+    const tick = { kv, signal, token, scheduledAt: new Date(record.atMs), attempt: record.attempt }
+    const finish = () => this.#write(held, { ...record, isPending: false }, token)
+    try {
+      await work(tick)
+    } catch (error) {
+      if (signal.aborted && (error === signal.reason || isOfLoss(error, true))) return undefined
+      // LOCK_LOST may come from another lock. This write fails if it means the schedule's own.
+      if (isLoss(error)) await finish()
+      // If the write fails, the tick counts as interrupted. The work's error matters more.
+      else if (record.isPending) await finish().catch(() => undefined)
+      if (options.onError === undefined) return { error }
+      options.onError(error, tick)
+      return undefined
+    }
+    if (record.isPending) await finish()
+    return undefined
+  }
+
+  /** Returns the revision of the write, or undefined if somebody has changed the key by hand. */
+  #write(held: Held, record: TickRecord, ifRevision: number): Promise<number | undefined> {
+    const { kv, signal } = held
+    // The leader's token lets it recognize its own write after the answer was lost.
+    const text = JSON.stringify({ ...record, leader: held.token })
+    return this.#retry(signal, async () => {
+      try {
+        return (await kv.put(this.#key, text, { ifRevision })).revision
+      } catch (error) {
+        if (!hasCode(error, 'CONDITION_FAILED')) throw error
+        const { value, revision } = await kv.get(this.#key)
+        return value === text ? revision : undefined
+      }
+    })
+  }
+
+  /** The retries end at the latest when the leader's lease runs out, which aborts `signal`. */
+  async #retry<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
+    for (;;) {
+      signal.throwIfAborted()
+      try {
+        return await request()
+      } catch (error) {
+        if (!(error instanceof RaftbaseError && isWorthRepeating(error, true))) throw error
+      }
+      await this.#caller.pause(RETRY_MS, signal)
+    }
+  }
+
+  #maybeReportSkew({ atMs }: TickRecord, nowMs: number): void {
+    if (atMs - nowMs <= SKEW_MS_MAX || this.#reportedSkewAtMs === atMs) return
+    this.#reportedSkewAtMs = atMs
+    const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct this clock, or delete the key ${this.#key} if another clock was ahead`
+    const details = { reason: 'clockSkew', aheadMs: atMs - nowMs }
+    this.#definition.options.onError?.(
+      new RaftbaseError('NOT_READY', message, { details }),
+      undefined,
+    )
+  }
+}
+
+function timetableOf(cron: string, timeZone: string, nowMs: number): Timetable {
+  const parsed = parseCron(cron, { timeZone, allowsSeconds: true })
+  if ('problem' in parsed) {
+    throw invalid(parsed.field === 'timeZone' ? 'timeZone' : 'cron', parsed.problem)
+  }
+  if (parsed.after(nowMs) !== undefined) return parsed
+  throw invalid('cron', `"${cron}" names a day that never comes: choose another`)
+}
+
+function parseRecord(key: string, text: string): TickRecord {
+  try {
+    const { atMs, attempt, isPending } = JSON.parse(text) as TickRecord
+    if (new Date(atMs).getTime() === atMs && Number.isSafeInteger(attempt)) {
+      return { atMs, attempt, isPending }
+    }
+  } catch {
+    // The error below also covers a value that is no JSON object.
+  }
+  throw invalid('name', `the key ${key} holds other data: delete it, or choose another name`)
+}
+
+function invalid(field: string, problem: string): RaftbaseError {
+  const details = { field }
+  return new RaftbaseError('INVALID_ARGUMENT', `${field} of schedule: ${problem}`, { details })
+}
+
+function oneOf(...words: readonly string[]): Kind {
+  return {
+    accepted: words.map((word) => `'${word}'`).join(' or '),
+    isIt: (value) => words.some((word) => word === value),
+  }
+}

@@ -1,0 +1,84 @@
+// One attempt of a transaction: what it read, and what it would write. Every read is of the same moment.
+// Keys and values are copied, because the program may reuse a buffer before they are sent.
+
+import { RaftbaseError } from '../../../lib/errors.ts'
+import {
+  type Compare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  type RequestOp,
+} from '../wire/kv.gen.ts'
+import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
+import { unchanged } from '../client/compares.ts'
+
+type Read = (
+  key: Uint8Array,
+  revision: number | undefined,
+) => Promise<{ readonly entry: Entry | Missing; readonly revision: number }>
+
+export class Transaction {
+  readonly #read: Read
+  readonly #compares = new Map<string, Compare>()
+  readonly #writes = new Map<string, RequestOp>()
+  #revision: Promise<number> | undefined
+  #hasEnded = false
+
+  /** @internal */
+  constructor(read: Read) {
+    this.#read = read
+  }
+
+  /** Reads a key. The result does not include this transaction's own writes. */
+  async get(key: Key): Promise<Entry | Missing> {
+    this.#mustGoOn()
+    const bytes = Buffer.from(keyBytes(key))
+    const { entry } = await this.#readWithOthers(bytes)
+    this.#compares.set(nameOf(bytes), unchanged(bytes, entry.revision))
+    return entry
+  }
+
+  put(key: Key, value: Value): void {
+    this.#mustGoOn()
+    const put = newPutRequest({
+      key: Buffer.from(keyBytes(key)),
+      value: Buffer.from(valueBytes(value)),
+    })
+    this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
+  }
+
+  delete(key: Key): void {
+    this.#mustGoOn()
+    const value = newDeleteRangeRequest({ key: Buffer.from(keyBytes(key)) })
+    this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
+  }
+
+  /** What comes after the function of the transaction has returned would be in no transaction. */
+  #mustGoOn(): void {
+    if (!this.#hasEnded) return
+    const message =
+      'the transaction has ended: await all of its operations before its function returns'
+    throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'transaction' } })
+  }
+
+  /** The first read decides which moment all of them are of. */
+  #readWithOthers(key: Uint8Array): ReturnType<Read> {
+    if (this.#revision !== undefined) {
+      return this.#revision.then((revision) => this.#read(key, revision))
+    }
+    const first = this.#read(key, undefined)
+    this.#revision = first.then(({ revision }) => revision)
+    // Whoever made the first read hears of its failure.
+    this.#revision.catch(() => undefined)
+    return first
+  }
+
+  /** @internal */
+  finish(): { readonly compares: readonly Compare[]; readonly writes: readonly RequestOp[] } {
+    this.#hasEnded = true
+    return { compares: [...this.#compares.values()], writes: [...this.#writes.values()] }
+  }
+}
+
+function nameOf(key: Uint8Array): string {
+  return Buffer.from(key).toString('latin1')
+}

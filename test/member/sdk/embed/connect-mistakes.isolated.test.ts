@@ -1,0 +1,178 @@
+// What a program gives to `connect` that is not as it should be: read as it was meant, or refused with what to give instead.
+
+import { Buffer } from 'node:buffer'
+import { createServer as createHttpServer } from 'node:http'
+import { createSecureServer, createServer as createPlainServer } from 'node:http2'
+import { createServer as createHttpsServer } from 'node:https'
+import { type AddressInfo, createServer, type Server } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { systemTimers } from '../../../../lib/clock.ts'
+import { NOT_LET_IN } from '../../../../lib/http2-farewell.ts'
+import { readTls } from '../../../../member/src/client/credentials.ts'
+import { connect, type ClientTls, type ConnectOptions } from '../../../../member/src/sdk/index.ts'
+import { authority, leaf } from '../../../support/certificates.ts'
+import { ManualTimers } from '../../../support/manual-timers.ts'
+
+const [ca, other] = [authority(), authority('other')]
+const own = leaf(ca)
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
+
+test.each<[string, ClientTls]>([
+  ['with the line ends of Windows', { ca: ca.certificate.replaceAll('\n', '\r\n') }],
+  ['in UTF-16', { ca: utf16(ca.certificate) }],
+  ['in base64 once more', { ca: Buffer.from(ca.certificate).toString('base64') }],
+  ['with a byte-order mark', { ca: `\ufeff${ca.certificate}` }],
+])('an authority %s is the same', (_, tls) => {
+  expect(readTls(tls)).toEqual(readTls({ ca: ca.certificate }))
+})
+
+test('two authorities joined without a line end are two', () => {
+  const joined = readTls({ ca: ca.certificate.trimEnd() + other.certificate }).ca!
+  expect(joined.match(/BEGIN/g)).toHaveLength(2)
+})
+
+test.each<[string, unknown, RegExp]>([
+  ['a path', { ca: './tls/ca.pem' }, /^tls\.ca looks like the path .* readFileSync\("/],
+  ['no certificate', { ca: own.key }, /^tls\.ca has a private key, but no certificate/],
+  ['a certificate alone', { cert: own.certificate }, /^tls\.cert needs tls\.key as well/],
+  [
+    'both exchanged',
+    { cert: own.key, key: own.certificate },
+    /^tls\.cert has the key, and the other file has the certificate/,
+  ],
+  [
+    'the key of another',
+    { cert: own.certificate, key: leaf(ca).key },
+    /^tls\.key is not the key of tls\.cert/,
+  ],
+  ['what there is not', { caFile: 'ca.pem' }, /^tls\.caFile is unknown: there are ca, cert, key/],
+  [
+    'a file that was not awaited',
+    { ca: Promise.resolve('') },
+    /^tls\.ca is neither text nor bytes/,
+  ],
+])('%s is refused by its field', (_, tls, said) => {
+  const options = { endpoints: 'https://127.0.0.1:2379', tls } as ConnectOptions
+  expect(() => connect(options)).toThrow(said)
+})
+
+test.each([undefined, '', ' , ', 'ftp://x', [undefined]])(
+  'endpoints that are none are refused: %j',
+  (endpoints) => {
+    expect(() => connect({ endpoints } as ConnectOptions)).toThrow(
+      /^endpoints: http:\/\/HOST:PORT or https:\/\/HOST:PORT is needed, not /,
+    )
+  },
+)
+
+async function listening(server: Server): Promise<string> {
+  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void server.close())
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+/** The timeout leaves room for one attempt, and cuts that short only when `timers` are moved. */
+async function troubleWith(options: ConnectOptions, timers = new ManualTimers()): Promise<string> {
+  const after = vi.spyOn(systemTimers, 'after').mockImplementation(timers.after.bind(timers))
+  onTestFinished(() => after.mockRestore())
+  const cluster = connect(options)
+  onTestFinished(() => cluster.close())
+  const asked = cluster.kv.put('a', '1', { timeoutMs: 1 })
+  return asked.then(
+    () => 'it was written',
+    ({ code, message }: { readonly code: string; readonly message: string }) => {
+      expect(code).toBe('PEER_UNREACHABLE')
+      return message
+    },
+  )
+}
+
+const secure = (pair = own): Server => createSecureServer({ cert: pair.certificate, key: pair.key })
+
+test('several endpoints may stand in one text, in the quotes of an env file too', async () => {
+  const at = await listening(createHttpServer())
+  expect(await troubleWith({ endpoints: `"${at}, http://${at}/"` })).toContain(`http://${at} `)
+})
+
+test('a port that is not the client URL is told from it', async () => {
+  const at = await listening(createHttpServer((_, response) => response.end()))
+  expect(await troubleWith({ endpoints: at })).toBe(
+    `http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
+  )
+})
+
+test('nobody there, and https where there is none, are said without the words of a library', async () => {
+  const gone = createServer()
+  const left = await listening(gone)
+  await new Promise((resolve) => void gone.close(resolve))
+  expect(await troubleWith({ endpoints: left })).toBe(
+    `http://${left} cannot be used: connection refused`,
+  )
+  const at = await listening(createHttpServer())
+  expect(await troubleWith({ endpoints: `https://${at}` })).toBe(
+    `https://${at} cannot be used: it does not speak TLS (try http://${at})`,
+  )
+})
+
+test('a member that says nothing is no stranger', async () => {
+  const timers = new ManualTimers()
+  const at = await listening(
+    createServer((socket) => socket.once('data', () => timers.advance(1000))),
+  )
+  expect(await troubleWith({ endpoints: at }, timers)).toBe(
+    `http://${at} cannot be used: nobody answers; if the member has certificates, try https://${at}`,
+  )
+})
+
+test('what would wait for ever for an address that leads elsewhere is told of it', async () => {
+  const at = await listening(createHttpServer((_, response) => response.end()))
+  const cluster = connect({ endpoints: [at, `https://${at}`] })
+  onTestFinished(() => cluster.close())
+  const watching = cluster.watch({ prefix: 'a' })[Symbol.asyncIterator]().next()
+  const refusal = { code: 'PEER_UNREACHABLE', message: expect.stringContaining('cannot be used') }
+  await expect(watching).rejects.toMatchObject(refusal)
+  await expect(cluster.lead('a', () => undefined)).rejects.toMatchObject(refusal)
+})
+
+test('a certificate that members refuse from some moment on ends what waits', async () => {
+  let sessions = 0
+  const server = createPlainServer()
+  server.on('session', (session) => {
+    if (++sessions > 1) session.goaway(NOT_LET_IN, 0, Buffer.from('the certificate was revoked'))
+  })
+  server.on('stream', (stream) => {
+    stream.on('error', () => undefined)
+    stream.respond({ ':status': 200 }, { waitForTrailers: true })
+    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
+    stream.end(Buffer.alloc(5), () => stream.session?.close())
+  })
+  const at = await listening(server)
+  const cluster = connect({ endpoints: at })
+  onTestFinished(() => cluster.close())
+  expect(await cluster.kv.get('a')).toMatchObject({ revision: 0 })
+  const watching = cluster.watch({ prefix: 'a' })[Symbol.asyncIterator]().next()
+  await expect(watching).rejects.toThrow(/cannot be used: the certificate was revoked$/)
+})
+
+test('the REST API with certificates is told from the client URL', async () => {
+  const server = createHttpsServer({ cert: own.certificate, key: own.key })
+  const at = await listening(server)
+  const tls = { ca: ca.certificate }
+  expect(await troubleWith({ endpoints: `https://${at}`, tls })).toMatch(
+    /cannot be used: one side speaks only HTTP\/2.*: use the client URL \(-client-url/,
+  )
+})
+
+test.each<[string, Server, ClientTls, RegExp]>([
+  ['that nobody named', secure(), {}, /by a CA that Node\.js trusts: pass .* as tls\.ca$/],
+  ['that is another', secure(), { ca: other.certificate }, /by a CA in tls\.ca: add the/],
+  [
+    'of another host',
+    secure(leaf(ca, { hosts: ['db.example'] })),
+    { ca: ca.certificate },
+    /is for DNS:db\.example, not for 127\.0\.0\.1: use an address/,
+  ],
+])('a certificate of the member %s is explained', async (_, server, tls, said) => {
+  const at = await listening(server)
+  expect(await troubleWith({ endpoints: `https://${at}`, tls })).toMatch(said)
+})

@@ -1,0 +1,36 @@
+// What does not fit is refused with the limit, whether a program has its member inside or asks over the network.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { type Cluster, connect, startMember } from '../../../../member/src/sdk/index.ts'
+import { settingsOf } from './support/embedded.ts'
+
+const REQUEST_BYTES = 10_000
+const KEYS_MAX = 128
+
+test('errors have the details that tell what would do, from inside and from outside', async () => {
+  const [settings] = await settingsOf(1)
+  await using member = await startMember({ ...settings, maxRequestBytes: REQUEST_BYTES })
+  const outside = connect({ endpoints: String(settings!.clientUrl) })
+  onTestFinished(() => outside.close())
+  const { revision } = await member.kv.put('a', '1')
+  for (const { kv } of [member, outside] satisfies readonly Cluster[]) {
+    await expect(kv.put('a', 'x'.repeat(2 * REQUEST_BYTES))).rejects.toMatchObject({
+      code: 'REQUEST_TOO_LARGE',
+      message: 'the request is larger than -max-request-bytes',
+      details: { limitBytes: REQUEST_BYTES },
+    })
+    await expect(kv.get('a', { revision: revision + 5 })).rejects.toMatchObject({
+      code: 'REVISION_FUTURE',
+      details: { revision },
+    })
+    const writeMany = (count: number): Promise<void> =>
+      kv.transaction((transaction) => {
+        for (let i = 0; i < count; i++) transaction.delete(`k/${i}`)
+      })
+    await writeMany(KEYS_MAX)
+    await expect(writeMany(KEYS_MAX + 1)).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      details: { limitOps: KEYS_MAX },
+    })
+  }
+})

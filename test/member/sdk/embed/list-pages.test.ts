@@ -1,0 +1,36 @@
+// Lists of more keys than one answer holds.
+
+import { expect, test } from 'vitest'
+import type { Keys } from '../../../../member/src/sdk/keys.ts'
+import { sharedMember } from './support/embedded.ts'
+
+const emptied = sharedMember()
+
+/** Two pages and a part of a third. */
+const NAMES = Array.from({ length: 2100 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
+const BATCH_KEYS = 100
+
+async function filled(): Promise<Keys> {
+  const { kv } = (await emptied()).member
+  for (let from = 0; from < NAMES.length; from += BATCH_KEYS) {
+    await Promise.all(NAMES.slice(from, from + BATCH_KEYS).map((name) => kv.put(name, 'x')))
+  }
+  return kv
+}
+
+test('a limit gives that many keys, on whichever page it ends', async () => {
+  const kv = await filled()
+  for (const limit of [0, 1000, 1001, 2050, 2101]) {
+    const listed = await Array.fromAsync(kv.list({ limit }), ({ key }) => key)
+    expect(listed, `limit ${limit}`).toEqual(NAMES.slice(0, limit))
+  }
+})
+
+test('revision 0 is now, and the same moment for every page', async () => {
+  const kv = await filled()
+  const listed: string[] = []
+  for await (const { key } of kv.list({ revision: 0 })) {
+    if (listed.push(key) === 1) await kv.delete(NAMES.at(-1)!)
+  }
+  expect(listed).toEqual(NAMES)
+})

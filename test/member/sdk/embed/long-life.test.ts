@@ -1,0 +1,73 @@
+// Bounds of the client that a program meets only after a long time or under much load, each passed several times.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { systemTimers } from '../../../../lib/clock.ts'
+import { Caller, SYSTEM_WORLD } from '../../../../member/src/client/caller.ts'
+import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
+import { Keys } from '../../../../member/src/sdk/keys.ts'
+import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
+import { sharedMember } from './support/embedded.ts'
+
+const SUM = {
+  name: 'sum',
+  version: 1,
+  initial: () => ({ sum: 0 }),
+  apply: (state: { sum: number }, add: number) => (state.sum += add),
+}
+
+const emptied = sharedMember()
+
+/** A client of a member without keys. */
+async function connected() {
+  const endpoints = [(await emptied()).clientUrl]
+  const channel = new Http2Channel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
+  onTestFinished(() => channel.close())
+  const caller = new Caller(channel, SYSTEM_WORLD)
+  return { caller, keys: new Keys(caller) }
+}
+
+test('only so many commands wait, and those that fail make room', async () => {
+  const { caller, keys } = await connected()
+  using machine = await Machine.open(caller, keys, SUM, { snapshotEvery: 1000 })
+  for (let round = 1; round <= 3; round++) {
+    // They are given up before they are sent, and cost the member nothing.
+    const aborters = Array.from({ length: 10_001 }, () => new AbortController())
+    const proposed = aborters.map(({ signal }) => machine.propose(1, { signal }))
+    for (const aborter of aborters) aborter.abort('given up')
+    expect((await Promise.allSettled(proposed)).slice(-2)).toMatchObject([
+      { reason: 'given up' },
+      { reason: { code: 'OVERLOADED' } },
+    ])
+    expect(await machine.propose(1)).toBe(round)
+  }
+})
+
+test('a transaction that is always overtaken is given up after a hundred attempts', async () => {
+  const { keys } = await connected()
+  let attempts = 0
+  const overtaken = keys.transaction(async (transaction) => {
+    await transaction.get('a')
+    await keys.put('a', String(++attempts))
+    transaction.put('a', 'mine')
+  })
+  await expect(overtaken).rejects.toMatchObject({ code: 'CONDITION_FAILED' })
+  expect((await keys.get('a')).value).toBe('100')
+})
+
+test('a snapshot that throws ends its machine, and not the program', async () => {
+  const { caller, keys } = await connected()
+  const cause = new Error('no snapshot today')
+  const definition = {
+    name: 'sum',
+    version: 1,
+    initial: () => 0,
+    apply: () => 0,
+    snapshot: (): number => {
+      throw cause
+    },
+    restore: Number,
+  }
+  const machine = await Machine.open(caller, keys, definition, { snapshotEvery: 1 })
+  await Promise.allSettled([machine.propose(undefined)])
+  await expect(machine.closed).rejects.toMatchObject({ details: { field: 'snapshot' }, cause })
+})

@@ -1,0 +1,75 @@
+// What a program hears of the thread of its member. The test plays the thread.
+
+import { EventEmitter } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import type { Worker } from 'node:worker_threads'
+import { expect, test } from 'vitest'
+import type { MemberLogger } from '../../../../member/src/sdk/embed/logger.ts'
+import { EmbeddedMember } from '../../../../member/src/sdk/embed/member.ts'
+import type { FromMember, MemberState } from '../../../../member/src/sdk/embed/port-messages.ts'
+import { MEMBER_IDS, MemoryMemberNode } from '../../../support/memory-member-node.ts'
+
+function scene(logger?: MemberLogger) {
+  const thread = Object.assign(new EventEmitter(), { postMessage() {} })
+  const options = {
+    name: 'n1',
+    logger,
+    account: undefined,
+    joinAccount: undefined,
+    credentials: () => ({}),
+  }
+  const member = new EmbeddedMember(thread as unknown as Worker, options)
+  return { member, thread, tell: (message: FromMember) => thread.emit('message', [message]) }
+}
+
+test('each change of role, term, leader, members or readiness is told, and its way back, and nothing else', () => {
+  const { member, tell } = scene()
+  const node = new MemoryMemberNode()
+  const usual: MemberState = { status: node.status(), members: node.nodes(), isReady: true }
+  const having = (fields: Partial<MemberState['status']>): MemberState => ({
+    ...usual,
+    status: { ...usual.status, ...fields },
+  })
+  const states = [
+    having({ role: 'follower' }),
+    having({ term: 9 }),
+    having({ leader: MEMBER_IDS[1] }),
+    having({ state: 'stopping' }),
+    { ...usual, members: [] },
+    { ...usual, isReady: false },
+  ].flatMap((state) => [state, usual])
+  const told: MemberState[] = []
+  member.events.on('change', (state) => told.push(state))
+  const later = having({ revision: 99 })
+  for (const state of [...states, later]) tell({ type: 'state', state })
+  expect([told, member.state]).toEqual([states, later])
+})
+
+test('a thread that breaks is told once, by its first failure, and nothing waits on for it', async () => {
+  const { member, thread, tell } = scene()
+  const failures: Error[] = []
+  member.events.on('failed', (error) => failures.push(error))
+  const ends = Promise.allSettled([member.kv.put('a', ''), member.watch().next(), member.closed])
+  await setImmediate()
+  const error = { code: 'DISK_FAILED', message: 'i/o', details: {}, stack: undefined }
+  tell({ type: 'failed', error })
+  thread.emit('error', new Error('later'))
+  thread.emit('exit')
+  const codes = ['OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'DISK_FAILED']
+  expect(await ends).toMatchObject(codes.map((code) => ({ reason: { code } })))
+  expect(failures).toMatchObject([{ code: 'DISK_FAILED' }])
+  await member.close()
+})
+
+test('lines that a logger drops are counted anew for each time that it fails', () => {
+  const lines: unknown[] = []
+  const write = (fields: object, message: string): void => {
+    if (message === 'dropped') throw new Error('full')
+    lines.push('droppedCount' in fields ? fields.droppedCount : message)
+  }
+  const { tell } = scene({ debug: write, info: write, warn: write, error: write })
+  for (const msg of ['dropped', 'dropped', 'a', 'b', 'dropped', 'c']) {
+    tell({ type: 'log', line: JSON.stringify({ level: 'info', msg }) })
+  }
+  expect(lines).toEqual(['a', 2, 'b', 'c', 1])
+})

@@ -1,0 +1,142 @@
+// A cluster that is run from inside its programs: joins, restarts, transfers, snapshots and leaving.
+
+import { once } from 'node:events'
+import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, test } from 'vitest'
+import { dial } from '../../../../member/src/client/dial.ts'
+import { MEMBER_ADD } from '../../../../member/src/client/methods.ts'
+import {
+  type EmbeddedMember,
+  type MemberOptions,
+  startMember,
+} from '../../../../member/src/sdk/index.ts'
+import { loadSnapshot } from '../../../../member/src/node/snapshots/restore.ts'
+import { DiskFileSystem } from '../../../../member/src/wal/disk.ts'
+import { authority, leaf } from '../../../support/certificates.ts'
+import { freePorts } from '../../../support/free-ports.ts'
+import { ROOT_LOGIN, UserAdmin } from '../../../support/user-admin.ts'
+import { settingsOf } from './support/embedded.ts'
+
+const SLOW = { timeoutMs: 60_000 }
+
+/** Without the strict check, a change does not wait until connections are five seconds old. */
+async function alone(name: string): Promise<MemberOptions> {
+  const [settings] = await settingsOf(1)
+  return { ...settings, name, initialCluster: undefined, strictReconfigCheck: false, bcryptCost: 4 }
+}
+
+async function namesAt(member: EmbeddedMember): Promise<string[]> {
+  return (await member.members(SLOW)).map(({ name }) => name).toSorted()
+}
+
+async function codeOf(call: Promise<unknown>): Promise<unknown> {
+  return call.then(
+    () => 'resolved',
+    (error: { readonly code: string }) => error.code,
+  )
+}
+
+/** Takes a lock that would outlast the test unless it is released. */
+async function holdLock(member: EmbeddedMember): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    const work = ({ signal }: { readonly signal: AbortSignal }) => {
+      resolve()
+      return once(signal, 'abort')
+    }
+    member.lock('a', work, { ttlSeconds: 600 }).catch(reject)
+  })
+}
+
+test('a join continues after a crash, and a wiped voter returns only under a new id', async () => {
+  const founder = await alone('n1')
+  const endpoints = [String(founder.clientUrl)]
+  const second = { ...(await alone('n2')), join: endpoints }
+  await using n1 = await startMember(founder)
+  await n1.kv.put('a', '1', SLOW)
+  expect(await codeOf(n1.leave(SLOW))).toBe('MEMBERSHIP_UNSAFE')
+  expect(await codeOf(startMember({ ...second, apiAddr: founder.apiAddr }))).toBe('ADDRESS_IN_USE')
+
+  // A program that crashed right after registering leaves this behind.
+  const caller = dial(endpoints, {})
+  await caller.call(MEMBER_ADD, { peerURLs: [String(second.peerUrl)], isLearner: false }, SLOW)
+  caller.close()
+  await using n2 = await startMember(second)
+  expect([(await n2.kv.get('a', SLOW)).value, await namesAt(n1)]).toEqual(['1', ['n1', 'n2']])
+
+  const third = { ...(await alone('n3')), join: endpoints }
+  await using n3 = await startMember(third)
+  const lostId = n3.state!.status.memberId!
+  await holdLock(n3)
+  await n3.close()
+  await n1.lock('a', () => undefined, SLOW)
+  const wiped = { ...third, dataDir: `${third.dataDir}-blank` }
+  expect(await codeOf(startMember(wiped))).toBe('AWAITING_REPLACEMENT')
+  for (const member of ['n3', lostId]) await n2.removeMember(member, SLOW)
+  expect(await codeOf(n2.removeMember('n3', SLOW))).toBe('NOT_FOUND')
+  await using replacement = await startMember(wiped)
+  expect(replacement.state!.status.memberId).not.toBe(lostId)
+
+  // A restart needs none of the endpoints.
+  await Promise.all([n1.close(), n2.close(), replacement.close()])
+  // That also holds where only the folder `member` of a nested directory was brought along.
+  const dataDir = `${second.dataDir}-nested`
+  mkdirSync(join(dataDir, 'member'), { recursive: true })
+  writeFileSync(join(dataDir, 'member/snap'), '')
+  renameSync(second.dataDir!, join(dataDir, 'member/raftbase'))
+  await using restarted = await startMember({ ...second, dataDir })
+  expect(restarted.state!.status.memberId).toBe(n2.state!.status.memberId)
+}, 180_000)
+
+test('with TLS and users, a program joins, moves the leader, saves a snapshot and leaves', async () => {
+  const [first, second] = [await alone('n1'), await alone('n2')]
+  const directory = dirname(first.dataDir!)
+  const ca = authority()
+  const { certificate, key } = leaf(ca)
+  const [trustedCaFile, certFile, keyFile] = [ca.certificate, certificate, key].map((text, i) => {
+    writeFileSync(join(directory, `${i}.pem`), text)
+    return join(directory, `${i}.pem`)
+  })
+  const secured = (settings: MemberOptions) => ({
+    ...settings,
+    clientUrl: String(settings.clientUrl).replace('http', 'https'),
+    peerUrl: String(settings.peerUrl).replace('http', 'https'),
+    trustedCaFile,
+    certFile,
+    keyFile,
+    peerTrustedCaFile: trustedCaFile,
+    peerCertFile: certFile,
+    peerKeyFile: keyFile,
+  })
+  const endpoints = secured(first).clientUrl
+  const adminUrl = `http://127.0.0.1:${(await freePorts(1))[0]}`
+  const urls = { clientUrl: [endpoints, adminUrl], advertiseClientUrl: endpoints }
+  await using n1 = await startMember({ ...secured(first), ...urls, ...ROOT_LOGIN })
+  const admin = new UserAdmin(adminUrl)
+  await admin.addRoot()
+  const shop = await admin.addUser('shop', [{ may: 'READWRITE', prefix: 'lock/' }])
+  await admin.turn('on')
+
+  const joiner = { ...secured(second), ...shop, join: { endpoints, ...ROOT_LOGIN } }
+  expect(await codeOf(startMember({ ...joiner, join: endpoints }))).toBe('PERMISSION_DENIED')
+  await using n2 = await startMember(joiner)
+  for (const name of ['n2', 'n1', 'n1']) {
+    expect(await n1.transferLeadership(name, SLOW)).toMatchObject({ name })
+  }
+  await n1.transferLeadership(undefined, SLOW)
+
+  const path = join(directory, 'saved.snap')
+  await n1.kv.put('large', new Uint8Array(1_000_000), SLOW)
+  expect(await codeOf(n2.saveSnapshot(path, SLOW))).toBe('PERMISSION_DENIED')
+  const { bytes, digest } = await n1.saveSnapshot(path, SLOW)
+  const { description } = await loadSnapshot(new DiskFileSystem(), path)
+  expect(description).toMatchObject({ bytes, digest, keyCount: 1 })
+  await expect(n1.saveSnapshot(path)).rejects.toThrow('overwrite: true')
+  await n1.saveSnapshot(path, { overwrite: true, isLocal: true })
+  expect(readdirSync(directory).filter((name) => name.includes('.snap'))).toEqual(['saved.snap'])
+
+  await holdLock(n2)
+  await Promise.all([n2.leave(SLOW), n2.leave(SLOW), n2.closed])
+  expect(await n1.lock('a', () => namesAt(n1), SLOW)).toEqual(['n1'])
+  expect(await codeOf(startMember(joiner))).toBe('MEMBER_REMOVED')
+}, 180_000)

@@ -1,0 +1,37 @@
+// Calls of a program to the member inside it.
+
+import { expect, test } from 'vitest'
+import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
+import type { FromMember } from '../../../../member/src/sdk/embed/port-messages.ts'
+import type { Call, CallHandler } from '../../../../member/src/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
+
+test.each(['message', 'halfClosed', 'ready', 'closed'] as const)(
+  'an error in a handler (%s) ends its call alone, with a line in the log',
+  (name) => {
+    const bug = new Error('a bug')
+    const sent: FromMember[] = []
+    const errors: unknown[] = []
+    const accept = (one: Call): CallHandler => ({
+      needsMessage: false,
+      // More than the program may have unread.
+      message() {
+        while (one.send(new Uint8Array(PREFIX_BYTES)));
+      },
+      halfClosed() {},
+      ready() {},
+      closed() {},
+      [name]() {
+        throw bug
+      },
+    })
+    const log = { error: ({ err }: { err?: unknown }) => void errors.push(err) } as never
+    const calls = new PortCalls({ accept, outbox: { send: (one) => void sent.push(one) }, log })
+    const call = { type: 'call', path: '/test/Call', request: new Uint8Array(0) } as const
+    calls.begin({ ...call, id: 1, timeoutMs: undefined })
+    calls.read(1, 1)
+    calls.cancel(1)
+    calls.cancel(1)
+    expect(errors).toEqual([bug])
+  },
+)

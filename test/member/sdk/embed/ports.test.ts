@@ -1,0 +1,238 @@
+// Calls between a program and the thread of its member, both ends in this thread: each call ends once, neither end keeps what is
+// over, and a program that reads slowly bounds what waits for it.
+
+import { getEventListeners } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { Caller, SYSTEM_WORLD } from '../../../../member/src/client/caller.ts'
+import { Outbox } from '../../../../member/src/sdk/embed/outbox.ts'
+import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
+import { PortChannel } from '../../../../member/src/sdk/embed/port-channel.ts'
+import type { FromMember, ToMember } from '../../../../member/src/sdk/embed/port-messages.ts'
+import { tellError, toldError } from '../../../../member/src/sdk/embed/told-error.ts'
+import type { Call, CallHandler } from '../../../../member/src/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
+import { CODES, OK, status as statusOf } from '../../../../member/src/grpc/status.ts'
+import { countHeld } from '../../../support/garbage.ts'
+
+const REFUSED = statusOf('invalidArgument', 'no')
+
+/** A call as the services of the member see it, and what they hear of it. */
+interface Served {
+  readonly call: Call
+  readonly heard: string[]
+}
+
+/** `serve` is told of each call, and of everything that its handler hears. */
+function setUp(serve: (call: Call, event: string) => void = () => undefined) {
+  const served: Served[] = []
+  const posted: ToMember[] = []
+  const accept = (call: Call): CallHandler => {
+    const heard: string[] = []
+    served.push({ call, heard })
+    const hear = (event: string): void => {
+      heard.push(event)
+      serve(call, event)
+    }
+    serve(call, 'begun')
+    return {
+      needsMessage: false,
+      message: (bytes) => hear(Buffer.from(bytes).toString()),
+      halfClosed: () => hear('halfClosed'),
+      ready: () => hear('ready'),
+      closed: () => hear('closed'),
+    }
+  }
+  const outbox = new Outbox<FromMember>({
+    postMessage: (messages: readonly FromMember[]) => {
+      for (const message of structuredClone(messages)) if ('id' in message) channel.receive(message)
+    },
+  })
+  const calls = new PortCalls({ accept, outbox, log: { error() {} } })
+  const channel = new PortChannel({
+    postMessage: (messages: readonly ToMember[]) => {
+      for (const message of structuredClone(messages)) {
+        posted.push(message)
+        if (message.type === 'call') calls.begin(message)
+        else if (message.type === 'read') calls.read(message.id, message.count)
+        else if (message.type === 'cancel') calls.cancel(message.id)
+      }
+    },
+  })
+  return { channel, served, posted }
+}
+
+/** As the services make it: room for the prefix in front, in memory that holds more. */
+function reply(text: string): Uint8Array {
+  const memory = Buffer.alloc(1000)
+  memory.write(text, 100 + PREFIX_BYTES)
+  return memory.subarray(100, 100 + PREFIX_BYTES + text.length)
+}
+
+test('a call is served and answered once, and takes nothing along of the memory that its bytes lay in', async () => {
+  const { channel, served, posted } = setUp((call, event) => {
+    if (event === 'halfClosed') call.end(OK, reply('answer'))
+  })
+  const request = Buffer.from('-question-').subarray(1, 9)
+  const { status, message } = await channel.call('/a/B', request, { timeoutMs: 20.2 })
+  expect([status, Buffer.from(message!).toString()]).toEqual([OK, 'answer'])
+  const [{ call, heard }] = served as [Served]
+  expect(heard).toEqual(['question', 'halfClosed', 'closed'])
+  // Rounded up: no request ends before its time.
+  expect([call.path, call.header('grpc-timeout'), call.header('other')]).toEqual([
+    '/a/B',
+    '21m',
+    undefined,
+  ])
+  expect(posted[0]).toMatchObject({ type: 'call', request: { buffer: { byteLength: 8 } } })
+  expect(message!.buffer.byteLength).toBe('answer'.length)
+  // What the services still say is for nobody.
+  call.send(reply('late'))
+  call.end(OK)
+  await setImmediate()
+  expect(heard).toHaveLength(3)
+})
+
+test('a call that is given up ends at both ends, and later words of the member about it reach nobody', async () => {
+  const { channel, served } = setUp()
+  const aborter = new AbortController()
+  const given = channel.call('/a/B', Buffer.from('x'), { signal: aborter.signal })
+  const told: string[] = []
+  const listener = { message: () => told.push('message'), ended: () => told.push('ended') }
+  const lasting = channel.listen('/a/C', Buffer.from('y'), listener)
+  await setImmediate()
+  aborter.abort()
+  lasting.cancel()
+  lasting.cancel()
+  expect((await given).status.code).toBe(CODES.canceled)
+  await setImmediate()
+  expect(served.map(({ heard }) => heard)).toEqual([
+    ['x', 'halfClosed', 'closed'],
+    ['y', 'halfClosed', 'closed'],
+  ])
+  for (const { call } of served) call.end(OK, reply('late'))
+  await setImmediate()
+  expect(told).toEqual([])
+})
+
+test.each([
+  ['begun', ['closed']],
+  ['x', ['x', 'closed']],
+])('a call that is refused at "%s" hears nothing more', async (moment, expected) => {
+  const { channel, served } = setUp((call, event) => {
+    if (event === moment) call.end(REFUSED)
+  })
+  const { status } = await channel.call('/a/B', Buffer.from('x'), {})
+  expect([status, served[0]!.heard]).toEqual([REFUSED, expected])
+})
+
+test('neither end, nor a signal that lives on, holds on to a call that is over', async () => {
+  const { channel, served } = setUp((call, event) => {
+    if (event === 'halfClosed' && call.path !== '/never') call.end(OK)
+  })
+  const { signal } = new AbortController()
+  const held: WeakRef<object>[] = []
+  const hold = <Kept extends object>(object: Kept): Kept => {
+    held.push(new WeakRef(object))
+    return object
+  }
+  // In a function of its own: what has variables there is not garbage.
+  const call = async (path: string): Promise<void> => {
+    const listener = hold({ message: () => undefined, ended: () => undefined })
+    const lasting = channel.listen(path, Buffer.from('x'), listener)
+    await channel.call('/once', Buffer.from('x'), { signal })
+    lasting.cancel()
+    await setImmediate()
+    for (const one of served.splice(0)) hold(one.call)
+  }
+  await call('/ends')
+  await call('/never')
+  expect(await countHeld(held)).toBe(0)
+  expect(getEventListeners(signal, 'abort')).toEqual([])
+  expect(channel.isClosed).toBe(false)
+})
+
+test('a program that reads slowly has the member wait, and is told the rest when it goes on', async () => {
+  const { channel, served } = setUp()
+  const read: string[] = []
+  const lasting = channel.listen('/a/B', Buffer.from('x'), {
+    message: (bytes) => read.push(Buffer.from(bytes).toString()),
+    ended: () => read.push('ended'),
+  })
+  await setImmediate()
+  const [{ call, heard }] = served as [Served]
+  lasting.flow(false)
+  let sent = 0
+  while (call.send(reply(`${++sent}`)) && sent < 1000);
+  await setImmediate()
+  lasting.flow(false)
+  await setImmediate()
+  expect([sent, heard.includes('ready')]).toEqual([16, false])
+  lasting.flow(true)
+  await setImmediate()
+  // All of its room is there again, and no more than that.
+  for (let i = 0; i < 50; i++) {
+    expect(call.send(reply(`${++sent}`))).toBe(true)
+    await setImmediate()
+  }
+  expect(heard.filter((event) => event === 'ready')).toEqual(['ready'])
+  lasting.flow(false)
+  while (call.send(reply(`${++sent}`)) && sent < 1000);
+  expect(sent).toBe(16 + 50 + 16)
+  call.end(OK)
+  await setImmediate()
+  expect(read).toEqual([...Array.from({ length: sent }, (_, i) => `${i + 1}`), 'ended'])
+})
+
+test('when the member has gone, every call ends and no other begins', async () => {
+  const { channel, posted } = setUp((call, event) => {
+    if (call.path === '/over' && event === 'halfClosed') call.end(OK)
+  })
+  const ended: number[] = []
+  const listener = {
+    message: () => undefined,
+    ended: ({ code }: { code: number }) => ended.push(code),
+  }
+  const waiting = channel.call('/a/B', Buffer.from('x'), {})
+  channel.listen('/a/C', Buffer.from('y'), listener)
+  channel.listen('/over', Buffer.from('y'), { ...listener, ended: () => ended.push(CODES.ok) })
+  await setImmediate()
+  channel.close()
+  channel.close()
+  const late = channel.call('/a/B', Buffer.from('x'), {})
+  channel.listen('/a/C', Buffer.from('y'), listener)
+  for (const { status } of await Promise.all([waiting, late])) {
+    expect(status.code).toBe(CODES.unavailable)
+  }
+  await setImmediate()
+  expect(ended).toEqual([CODES.ok, CODES.unavailable, CODES.unavailable])
+  expect(posted).toHaveLength(3)
+})
+
+test('a write that the member had when it failed may have happened, a later one has not', async () => {
+  const { channel } = setUp(() => undefined)
+  const caller = new Caller(channel, SYSTEM_WORLD)
+  const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isRepeatable: false }
+  const calls = [caller.call(write, {}), caller.call({ ...write, isRead: true }, {})]
+  await setImmediate()
+  channel.close()
+  expect(await Promise.allSettled([...calls, caller.call(write, {})])).toMatchObject(
+    ['OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'SHUTTING_DOWN'].map((code) => ({ reason: { code } })),
+  )
+})
+
+test('an error of the member is the same error to the program, less what cannot be copied', () => {
+  const details = { field: 'name', file: undefined, retry: () => 1 }
+  const error = new RaftbaseError('DATA_DIR_LOCKED', 'in use', { details })
+  const told = toldError(structuredClone(tellError(error)))
+  expect(told).toBeInstanceOf(RaftbaseError)
+  expect(told).toMatchObject({ code: 'DATA_DIR_LOCKED', message: 'in use' })
+  expect((told as RaftbaseError).details).toEqual({ field: 'name' })
+  const bug = new TypeError('x is not a function')
+  const { message, stack } = bug
+  // Where it happened is in the other thread.
+  const failure = toldError(structuredClone(tellError(bug)))
+  expect(failure).toMatchObject({ code: 'INTERNAL', cause: { message, stack } })
+  expect(toldError(tellError('thrown text'))).toMatchObject({ cause: { message: 'thrown text' } })
+})

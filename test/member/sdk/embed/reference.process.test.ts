@@ -1,0 +1,9 @@
+// The reference of the package says what its types do.
+
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { makeReference, REFERENCE_PATH } from '../../../../member/package/reference.ts'
+
+test('docs/embedding-reference.md is what `make generate` writes', () => {
+  expect(readFileSync(REFERENCE_PATH, 'utf8')).toBe(makeReference())
+})

@@ -1,0 +1,64 @@
+// Somebody who holds a lock, and whose member is cut off from then on.
+
+import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { Caller, SYSTEM_WORLD } from '../../../../member/src/client/caller.ts'
+import type { Channel } from '../../../../member/src/client/channel.ts'
+import { Cluster } from '../../../../member/src/sdk/cluster.ts'
+import { CAMPAIGN, LEASE_GRANT } from '../../../../member/src/client/methods.ts'
+import type { Held } from '../../../../member/src/sdk/locks.ts'
+import { OK } from '../../../../member/src/grpc/status.ts'
+import { encodeCampaignResponse, newLeaderKey } from '../../../../member/src/wire/election.gen.ts'
+import {
+  encodeLeaseGrantResponse,
+  newLeaseGrantResponse,
+} from '../../../../member/src/wire/lease.gen.ts'
+import { ManualTimers } from '../../../support/manual-timers.ts'
+
+const TTL_SECONDS = 2
+
+/** Gives the lock, and says nothing more. */
+const SILENT: Channel = {
+  isClosed: false,
+  call(path) {
+    const answers = new Map([
+      [
+        LEASE_GRANT.path,
+        encodeLeaseGrantResponse(newLeaseGrantResponse({ ID: 1n, TTL: BigInt(TTL_SECONDS) })),
+      ],
+      [
+        CAMPAIGN.path,
+        encodeCampaignResponse({
+          header: undefined,
+          leader: newLeaderKey({ key: Buffer.from('lock/one/1'), rev: 5n }),
+        }),
+      ],
+    ])
+    const message = answers.get(path)
+    return message === undefined
+      ? new Promise(() => undefined)
+      : Promise.resolve({ status: OK, message })
+  },
+  listen: () => ({ flow() {}, cancel() {} }),
+  close() {},
+}
+
+test('it learns by its own clock that others may have the lock, however long its member says nothing', async () => {
+  const timers = new ManualTimers()
+  const world = { ...SYSTEM_WORLD, clock: timers, timers }
+  const cluster = new Cluster(new Caller(SILENT, world), 'test')
+  const { signal } = await new Promise<Held>((resolve, reject) => {
+    const work = async (held: Held): Promise<void> => {
+      resolve(held)
+      await once(held.signal, 'abort')
+    }
+    cluster.lock('one', work, { ttlSeconds: TTL_SECONDS }).catch(reject)
+  })
+  while (!signal.aborted && timers.monotonicMs() < 2000 * TTL_SECONDS) {
+    timers.advance(10)
+    await setImmediate()
+  }
+  expect(timers.monotonicMs()).toBeGreaterThan(500 * TTL_SECONDS)
+  expect(timers.monotonicMs()).toBeLessThanOrEqual(1000 * TTL_SECONDS)
+})

@@ -1,0 +1,127 @@
+// The client of a program over the services of a member in memory. Time stands still until the test moves it, and the test may
+// lose or refuse any call.
+
+import { setImmediate } from 'node:timers/promises'
+import { Caller } from '../../../member/src/client/caller.ts'
+import type { Channel, Listener, Reply } from '../../../member/src/client/channel.ts'
+import { ConnectedCluster } from '../../../member/src/sdk/connect.ts'
+import { Outbox } from '../../../member/src/sdk/embed/outbox.ts'
+import { PortCalls } from '../../../member/src/sdk/embed/port-calls.ts'
+import { PortChannel } from '../../../member/src/sdk/embed/port-channel.ts'
+import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
+import { status } from '../../../member/src/grpc/status.ts'
+import type { ManualTimers } from '../../support/manual-timers.ts'
+import { ApplyingMember } from '../grpc/applying-member.ts'
+
+export const LOST: Reply = { status: status('unavailable', 'the connection was lost') }
+
+/** Stands between a call and the member; `send` passes it on. */
+type Meddler = (method: string, send: () => Promise<Reply>) => Promise<Reply>
+
+export class Program {
+  readonly member: ApplyingMember
+  readonly caller: Caller
+  readonly cluster: ConnectedCluster
+  /** The program's wall clock is this far ahead of the test's time. */
+  skewMs = 0
+  meddle: Meddler = (_method, send) => send()
+  /** Watches hear so many more messages, and then nothing until `disconnect`. */
+  messagesLeft = Infinity
+  readonly #watches = new Map<Listener, () => void>()
+
+  constructor(member = new ApplyingMember()) {
+    this.member = member
+    const port = channelTo(member)
+    const channel: Channel = {
+      get isClosed() {
+        return port.isClosed
+      },
+      call: (path, request, options) =>
+        this.meddle(path.split('/').at(-1)!, () => port.call(path, request, options)),
+      listen: (path, request, listener) => {
+        const call = port.listen(path, request, {
+          message: (bytes) => void (this.messagesLeft-- > 0 && listener.message(bytes)),
+          ended: (ending) => listener.ended(ending),
+        })
+        this.#watches.set(listener, () => call.cancel())
+        return call
+      },
+      close: () => port.close(),
+    }
+    const { timers } = member
+    // Later ids sort first: no order may be taken from them.
+    const newId = (): string => `${1e6 - member.store.revision}-${crypto.randomUUID()}`
+    const clock = {
+      monotonicMs: () => timers.monotonicMs(),
+      wallMs: () => timers.wallMs() + this.skewMs,
+    }
+    this.caller = new Caller(channel, { clock, timers, newId })
+    this.cluster = new ConnectedCluster(this.caller, {})
+  }
+
+  /** Its watches end as with their connection. */
+  disconnect(): void {
+    this.messagesLeft = Infinity
+    for (const [listener, cancel] of this.#watches) {
+      cancel()
+      listener.ended(LOST.status)
+    }
+    this.#watches.clear()
+  }
+
+  /** Does `act` in place of the next call of this method. */
+  once(name: string, act: (send: () => Promise<Reply>) => Promise<Reply>): void {
+    const before = this.meddle
+    this.meddle = (method, send) => {
+      if (method !== name) return before(method, send)
+      this.meddle = before
+      return act(send)
+    }
+  }
+
+  pass(ms: number): Promise<void> {
+    return pass(this.member.timers, ms)
+  }
+}
+
+/** In steps, so that what a timer begins is done before the next one is due. */
+export async function pass(timers: ManualTimers, ms: number, stepMs = 100): Promise<void> {
+  await setImmediate()
+  for (let left = ms; left > 0; left -= stepMs) {
+    timers.advance(Math.min(left, stepMs))
+    await setImmediate()
+  }
+}
+
+/** Shows how a promise has ended so far: its value, or the code of its error. */
+export function outcomeOf(promise: Promise<unknown>): { value?: unknown; error?: unknown } {
+  const outcome: { value?: unknown; error?: unknown } = {}
+  promise.then(
+    (value) => (outcome.value = value),
+    (error: { readonly code?: string }) => (outcome.error = error.code ?? error),
+  )
+  return outcome
+}
+
+function channelTo(member: ApplyingMember): PortChannel {
+  const outbox = new Outbox<FromMember>({
+    postMessage: (messages: readonly FromMember[]) => {
+      for (const message of messages) if ('id' in message) channel.receive(message)
+    },
+  })
+  const calls = new PortCalls({
+    accept: (call) => member.server.accept(call),
+    outbox,
+    log: console,
+  })
+  const channel = new PortChannel({
+    postMessage: (messages: readonly ToMember[]) => {
+      for (const message of messages) {
+        if (message.type === 'call') calls.begin(message)
+        else if (message.type === 'read') calls.read(message.id, message.count)
+        else if (message.type === 'cancel') calls.cancel(message.id)
+      }
+    },
+  })
+  return channel
+}
