@@ -1,6 +1,6 @@
 // A point of a cluster's past as users type it: a revision, a time, or so long ago.
 
-import { type Parsed, parseDuration, parseDurationIn } from './typed-text.ts'
+import { type Parsed, parseDuration, parseDurationIn } from './config/typed-text.ts'
 
 export type PointInTime =
   | { readonly kind: 'revision'; readonly revision: number }

@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { decodeText } from '../text-file.ts'
+import { decodeText } from '../config/text-file.ts'
 import { type DerKind, kindOfDer, withinPkcs7 } from './der-kind.ts'
 
 export interface CredentialFile {

@@ -5,8 +5,8 @@ import type { X509Certificate } from 'node:crypto'
 import { type CredentialFile, type Part, readCredentials } from '../pki/credential-file.ts'
 import { pemOf, readPair, whyWithout } from '../pki/pair.ts'
 import { RevocationList } from '../pki/revocation.ts'
-import { whyUnreadable } from '../text-file.ts'
-import { type FileContent, NOT_A_FILE } from '../watched-files.ts'
+import { whyUnreadable } from '../config/text-file.ts'
+import { type FileContent, NOT_A_FILE } from '../config/watched-files.ts'
 import { troubleOfContext } from './context-trouble.ts'
 
 /** Absolute paths. Certificate and key come in pairs. */

@@ -1,11 +1,11 @@
 // The command line: a member when there is no command, else the command. Loads only what is needed; returns the exit code.
 
-import { EXIT_FAILED } from '../../lib/exit-codes.ts'
-import { reachFarHosts } from '../../lib/far-hosts.ts'
-import { endsWithTerminal } from '../../lib/hang-up.ts'
-import { plainArguments } from '../../lib/typed-text.ts'
-import { collectBeforeExit } from '../../lib/exit-collection.ts'
-import { printError } from '../../lib/terminal.ts'
+import { EXIT_FAILED } from '../../lib/process/exit-codes.ts'
+import { reachFarHosts } from '../../lib/net/far-hosts.ts'
+import { endsWithTerminal } from '../../lib/process/hang-up.ts'
+import { plainArguments } from '../../lib/config/typed-text.ts'
+import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
+import { printError } from '../../lib/process/terminal.ts'
 
 /** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
 export async function main(argv: readonly string[]): Promise<number> {

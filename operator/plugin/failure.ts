@@ -1,6 +1,6 @@
 // What ends a command with one line for its user, and the exit codes of the plugin.
 
-import { EXIT_FAILED, EXIT_USAGE } from '../../lib/exit-codes.ts'
+import { EXIT_FAILED, EXIT_USAGE } from '../../lib/process/exit-codes.ts'
 
 /** Of `status`: the command has worked, and the cluster needs attention. */
 export const EXIT_NOT_WELL = 3

@@ -1,7 +1,7 @@
 // A command line as kubectl reads one: `--flag value`, `--flag=value`, `-f value`, `-fvalue` and `--switch=false`, before or
 // after the name. Pure.
 
-import { suggest } from '../../lib/suggest.ts'
+import { suggest } from '../../lib/config/suggest.ts'
 import { Failure } from './failure.ts'
 
 export interface Flag {

@@ -1,10 +1,10 @@
 // `kubectl raftbase`: finds the command, runs it, and turns what went wrong into one error and an exit code. build.ts makes
 // one file of this, and gives it the manual's advice.
 
-import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/exit-codes.ts'
-import { reachFarHosts } from '../../lib/far-hosts.ts'
-import { suggest } from '../../lib/suggest.ts'
-import { collectBeforeExit } from '../../lib/exit-collection.ts'
+import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/process/exit-codes.ts'
+import { reachFarHosts } from '../../lib/net/far-hosts.ts'
+import { suggest } from '../../lib/config/suggest.ts'
+import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice, Command } from './command.ts'
 import { BACKUP } from './commands/backup.ts'

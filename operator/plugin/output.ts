@@ -4,8 +4,8 @@
 import { once } from 'node:events'
 import { styleText } from 'node:util'
 import { stringify } from 'yaml'
-import { escapeControls } from '../../lib/config.ts'
-import { printError, printOut } from '../../lib/terminal.ts'
+import { escapeControls } from '../../lib/config/config.ts'
+import { printError, printOut } from '../../lib/process/terminal.ts'
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'magenta' | 'blue'
 

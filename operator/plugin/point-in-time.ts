@@ -1,7 +1,7 @@
 // Reads the flags with which `restore` names a point in an archive, and refuses a point that the
 // status of the archived cluster shows to be out of reach.
 
-import type { ArchivePoint } from '../../lib/archive-report.ts'
+import type { ArchivePoint } from '../../lib/contracts/archive-report.ts'
 import { defined } from '../../lib/defined.ts'
 import { isLatest, parsePointInTime, POINT_FORMS, showTime } from '../../lib/point-in-time.ts'
 import {

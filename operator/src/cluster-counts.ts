@@ -1,7 +1,7 @@
 // What happened to each RaftCluster since this process started: counted by the passes over it, read when somebody scrapes.
 // The figures of a cluster vanish with it.
 
-import type { Counter, Family, Registry, Sample } from '../../lib/metrics.ts'
+import type { Counter, Family, Registry, Sample } from '../../lib/telemetry/metrics.ts'
 import { GATES, type Gate } from './api/gates.ts'
 import type { ObjectKey } from './api/kube-object.ts'
 import type { RaftClusterStatus } from './api/raft-cluster.ts'

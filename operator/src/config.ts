@@ -9,8 +9,8 @@ import {
   deepFreeze,
   type GatheredSettings,
   gatherSettings,
-} from '../../lib/config.ts'
-import { LOG_LEVELS, type LogLevel } from '../../lib/log-level.ts'
+} from '../../lib/config/config.ts'
+import { LOG_LEVELS, type LogLevel } from '../../lib/telemetry/log-level.ts'
 import {
   parseBoolean,
   parseDuration,
@@ -20,7 +20,7 @@ import {
   plainText,
   splitList,
   unwrap,
-} from '../../lib/typed-text.ts'
+} from '../../lib/config/typed-text.ts'
 import { ELECTION_TIMES, type ElectionTimes } from './controller/leader-election.ts'
 import {
   ENVIRONMENT_PREFIX,

@@ -3,9 +3,9 @@
 
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { answeringServer, type Question, type ShortAnswer } from '../../lib/answering-server.ts'
-import { listenError, listenHost } from '../../lib/listen.ts'
-import type { Logger } from '../../lib/logger.ts'
+import { answeringServer, type Question, type ShortAnswer } from '../../lib/net/answering-server.ts'
+import { listenError, listenHost } from '../../lib/net/listen.ts'
+import type { Logger } from '../../lib/telemetry/logger.ts'
 
 const CONNECTIONS_MAX = 100
 const REQUEST_TIMEOUT_MS = 10_000

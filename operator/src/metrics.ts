@@ -2,7 +2,7 @@
 // of its queue, and of each cluster, the latter read from the statuses in the cache when they are scraped.
 
 import type { Clock } from '../../lib/clock.ts'
-import type { Counter, Family, Histogram, Registry, Sample } from '../../lib/metrics.ts'
+import type { Counter, Family, Histogram, Registry, Sample } from '../../lib/telemetry/metrics.ts'
 import { faultToleranceOf } from '../../member/src/console/page/health.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import type { ControllerObserver } from './controller/controller.ts'

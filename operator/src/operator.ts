@@ -2,11 +2,11 @@
 // the Lease, then workers; workers end before the Lease is given back.
 
 import { systemClock, systemTimers } from '../../lib/clock.ts'
-import { Lifecycle, type Running } from '../../lib/lifecycle.ts'
-import type { Logger } from '../../lib/logger.ts'
-import { Registry } from '../../lib/metrics.ts'
+import { Lifecycle, type Running } from '../../lib/process/lifecycle.ts'
+import type { Logger } from '../../lib/telemetry/logger.ts'
+import { Registry } from '../../lib/telemetry/metrics.ts'
 import { randomId, systemPrng } from '../../lib/prng.ts'
-import { registerProcessMetrics } from '../../lib/process-metrics.ts'
+import { registerProcessMetrics } from '../../lib/telemetry/process-metrics.ts'
 import { RAFT_CLUSTERS } from './api/resource-types.ts'
 import type { ObjectKey } from './api/kube-object.ts'
 import { registerBackupFigures } from './backup/figures.ts'

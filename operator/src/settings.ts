@@ -2,8 +2,8 @@
 // and error messages are made from this table; config.ts gives the values their types.
 
 import { DOCS_URL, MEMBER_REPOSITORY } from '../../lib/addresses.ts'
-import type { SettingNames } from '../../lib/config.ts'
-import { LOG_LEVELS } from '../../lib/log-level.ts'
+import type { SettingNames } from '../../lib/config/config.ts'
+import { LOG_LEVELS } from '../../lib/telemetry/log-level.ts'
 
 export const ENVIRONMENT_PREFIX = 'RAFTBASE_OPERATOR_'
 

@@ -2,7 +2,7 @@
 // runs. So the operator that acts deletes one that waits, once another node can take it. This needs the right to read nodes.
 
 import type { Timers } from '../../lib/clock.ts'
-import type { Logger } from '../../lib/logger.ts'
+import type { Logger } from '../../lib/telemetry/logger.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import { NODES, PODS } from './api/resource-types.ts'
 import { pause } from './deadline.ts'

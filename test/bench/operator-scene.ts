@@ -2,7 +2,7 @@
 // by this process. Members answer on loopback addresses of their own, all on the port the operator asks.
 
 import { createServer, type Server, type ServerResponse } from 'node:http'
-import { memberIdOf } from '../../lib/identity.ts'
+import { memberIdOf } from '../../lib/contracts/identity.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { PORTS } from '../../operator/src/api/names.ts'
 import {

@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
-import { Registry } from '../../lib/metrics.ts'
+import { Registry } from '../../lib/telemetry/metrics.ts'
 import { ClusterView, FRESH_MS, ROUND_MS } from '../../member/src/console/cluster-view.ts'
 import { decodeFigures, encodeFigures, figuresOf } from '../../member/src/console/figures.ts'
 import { encodeLoad } from '../../member/src/console/peer-load.ts'

@@ -4,7 +4,7 @@
 
 import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
-import { memberIdOf } from '../../lib/identity.ts'
+import { memberIdOf } from '../../lib/contracts/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'

@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { afterEach, expect, test } from 'vitest'
-import { clusterIdOf, memberIdOf } from '../../lib/identity.ts'
+import { clusterIdOf, memberIdOf } from '../../lib/contracts/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { Operated, TOKEN } from '../support/operated-cluster.ts'

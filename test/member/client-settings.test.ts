@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { describeProblem } from '../../lib/config.ts'
+import { describeProblem } from '../../lib/config/config.ts'
 import { loadMemberConfig } from '../../member/src/config/config.ts'
 import { listening } from '../../member/src/boot/listening.ts'
 

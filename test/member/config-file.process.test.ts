@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { createLogger } from '../../lib/logger.ts'
+import { createLogger } from '../../lib/telemetry/logger.ts'
 import { type LoadedConfig, loadMemberConfig } from '../../member/src/config/config.ts'
 import { type DynamicSettings, LiveConfig } from '../../member/src/boot/live-config.ts'
 import { MEMBER_SETTINGS } from '../../member/src/config/settings.ts'

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { describeProblem } from '../../lib/config.ts'
+import { describeProblem } from '../../lib/config/config.ts'
 import { loadMemberConfig, type MemberConfig } from '../../member/src/config/config.ts'
 import { ENVIRONMENT_PREFIX } from '../../member/src/config/settings.ts'
 

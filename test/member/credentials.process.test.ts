@@ -4,7 +4,7 @@
 
 import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, test } from 'vitest'
-import { memberIdOf } from '../../lib/identity.ts'
+import { memberIdOf } from '../../lib/contracts/identity.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { listenError, listenHost } from '../../lib/listen.ts'
+import { listenError, listenHost } from '../../lib/net/listen.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
 

@@ -1,7 +1,7 @@
 // The metrics below the front ends: each figure under its own name, in the unit that the name says.
 
 import { expect, test } from 'vitest'
-import { Registry } from '../../lib/metrics.ts'
+import { Registry } from '../../lib/telemetry/metrics.ts'
 import { NodeMetrics } from '../../member/src/metrics/member-metrics.ts'
 import type { NodeStatus } from '../../member/src/node/types.ts'
 import { MemoryMemberNode } from '../support/memory-member-node.ts'

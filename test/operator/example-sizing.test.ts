@@ -5,7 +5,10 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { neededMemoryBytes, QUOTA_BACKEND_BYTES_DEFAULT } from '../../lib/default-quota.ts'
+import {
+  neededMemoryBytes,
+  QUOTA_BACKEND_BYTES_DEFAULT,
+} from '../../lib/contracts/default-quota.ts'
 import { bytesOf } from '../../operator/src/api/quantity.ts'
 import type { RaftCluster } from '../../operator/src/api/raft-cluster.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'

@@ -1,7 +1,7 @@
 // What the operator tells of each cluster: read from statuses as the cache has them, and counted pass by pass.
 
 import { describe, expect, test } from 'vitest'
-import { Registry } from '../../lib/metrics.ts'
+import { Registry } from '../../lib/telemetry/metrics.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { ClusterCounts } from '../../operator/src/cluster-counts.ts'

@@ -1,7 +1,7 @@
 // What the tests of the operator's runtime share: a client over an API server, conditions to wait for, objects to store.
 
 import { readFileSync } from 'node:fs'
-import { createLogger, type Logger } from '../../lib/logger.ts'
+import { createLogger, type Logger } from '../../lib/telemetry/logger.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../lib/clock.ts'
 import type { KubeObject, ObjectMeta } from '../../operator/src/api/kube-object.ts'
 import type { ClusterAccess } from '../../operator/src/kube/cluster-access.ts'

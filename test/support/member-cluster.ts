@@ -2,10 +2,10 @@
 // code. Time stands still unless a test lets it pass. For single situations told as a story; random histories are the
 // simulator's.
 
-import type { InitialMember } from '../../lib/identity.ts'
+import type { InitialMember } from '../../lib/contracts/identity.ts'
 import { inspect } from 'node:util'
 import { RaftbaseError } from '../../lib/errors.ts'
-import { createLogger } from '../../lib/logger.ts'
+import { createLogger } from '../../lib/telemetry/logger.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { openDataDirectory } from '../../member/src/node/start/data-directory.ts'
 import { identityOf } from '../../member/src/node/identity.ts'

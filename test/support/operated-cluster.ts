@@ -3,7 +3,7 @@
 
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { clusterIdOf, describeInitialCluster } from '../../lib/identity.ts'
+import { clusterIdOf, describeInitialCluster } from '../../lib/contracts/identity.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { eventually } from './eventually.ts'
 import { pollJson } from './poll.ts'

@@ -2,7 +2,7 @@
 // uploads, and each retries its own failures. Time, cluster and storage arrive through the options,
 // so the simulator runs this code unchanged.
 
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'

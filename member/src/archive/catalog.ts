@@ -9,7 +9,7 @@
 //
 // Files may overlap, since they all hold the same committed log.
 
-import type { ArchivePoint, ArchiveSpan } from '../../../lib/archive-report.ts'
+import type { ArchivePoint, ArchiveSpan } from '../../../lib/contracts/archive-report.ts'
 import { showTime } from '../../../lib/point-in-time.ts'
 import type { ListedFile } from './ports.ts'
 

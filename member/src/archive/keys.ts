@@ -3,9 +3,9 @@
 
 import { isAscii, isUtf8 } from 'node:buffer'
 import { createSecretKey, hkdfSync, type KeyObject } from 'node:crypto'
-import { codeOf } from '../../../lib/connection-reason.ts'
-import { decodeText, readAtMost, whyUnreadable } from '../../../lib/text-file.ts'
-import { type Parsed, unwrap } from '../../../lib/typed-text.ts'
+import { codeOf } from '../../../lib/net/connection-reason.ts'
+import { decodeText, readAtMost, whyUnreadable } from '../../../lib/config/text-file.ts'
+import { type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
 import { BackupFailure } from '../backup/failure.ts'
 
 export const KEY_BYTES = 32

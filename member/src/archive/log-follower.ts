@@ -2,7 +2,7 @@
 // archive itself. It continues a timeline only if the cluster's log continues it.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { requestIn } from '../apply/request.ts'
 import { isFailure } from '../backup/failure.ts'
 import { checksumOf, type LogHead, type LogPage } from '../node/log-page.ts'

@@ -1,6 +1,6 @@
 // Fetches one page of the log from one member, checks it, and explains why members gave none.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { denialOf, unreachable } from '../backup/cluster-source.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import { MESSAGE_BYTES_MAX } from '../config/limits.ts'

@@ -2,11 +2,11 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { answeringServer, type ShortAnswer } from '../../../lib/answering-server.ts'
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
-import { listenError, listenHost } from '../../../lib/listen.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import { Registry } from '../../../lib/metrics.ts'
+import { answeringServer, type ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
+import { listenError, listenHost } from '../../../lib/net/listen.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import type { HostPort } from '../config/address.ts'
 

@@ -2,7 +2,7 @@
 // When a member fails, also in the middle of the transfer, the next one is asked. Only the endpoints that were given
 // are asked: behind a tunnel, an address that a member advertises may be that of another cluster.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import {
   ANSWER_GRACE_MS,

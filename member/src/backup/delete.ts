@@ -1,7 +1,7 @@
 // Deletes a backup, but only one that `raftbase backup take` made with the same id, and that still has its checksum.
 
 import { createHash } from 'node:crypto'
-import type { BackupDeleted } from '../../../lib/backup-result.ts'
+import type { BackupDeleted } from '../../../lib/contracts/backup-result.ts'
 import { BackupFailure, isFailure } from './failure.ts'
 import type { Progress } from './progress.ts'
 import type { BackupStore } from './storage.ts'

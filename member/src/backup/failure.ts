@@ -5,10 +5,10 @@ import {
   type BackupFailed,
   type BackupFailureCode,
   type BackupTaken,
-} from '../../../lib/backup-result.ts'
-import { reasonOf } from '../../../lib/connection-reason.ts'
+} from '../../../lib/contracts/backup-result.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { whyUnwritable } from '../../../lib/text-file.ts'
+import { whyUnwritable } from '../../../lib/config/text-file.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 
 /** Kubernetes reads 4096 bytes of a termination message, which may hold a location and a result too. */

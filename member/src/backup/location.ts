@@ -1,6 +1,6 @@
 // Where a backup lies, as it is typed: an object in S3, a file, or a URL. Pure. A URL may hold a secret, so no reason quotes it.
 
-import type { Parsed } from '../../../lib/typed-text.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 import { parsePath } from '../config/setting-values.ts'
 
 export const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'

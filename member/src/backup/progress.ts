@@ -2,10 +2,10 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { answeringServer } from '../../../lib/answering-server.ts'
-import type { BackupProgress } from '../../../lib/backup-result.ts'
+import { answeringServer } from '../../../lib/net/answering-server.ts'
+import type { BackupProgress } from '../../../lib/contracts/backup-result.ts'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
-import { listenError, listenHost } from '../../../lib/listen.ts'
+import { listenError, listenHost } from '../../../lib/net/listen.ts'
 import type { HostPort } from '../config/address.ts'
 import { BackupFailure } from './failure.ts'
 

@@ -2,7 +2,7 @@
 // Nothing is written, except for the temporary copy that a streamed file of etcd needs.
 
 import { createHash } from 'node:crypto'
-import type { BackupFacts, BackupState } from '../../../lib/backup-result.ts'
+import type { BackupFacts, BackupState } from '../../../lib/contracts/backup-result.ts'
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
 import { isBolt } from './etcd/bolt.ts'
 import { loadEtcdBackup } from './etcd/download.ts'

@@ -3,10 +3,10 @@
 
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { BackupState, BackupTaken } from '../../../lib/backup-result.ts'
-import { codeOf } from '../../../lib/connection-reason.ts'
+import type { BackupState, BackupTaken } from '../../../lib/contracts/backup-result.ts'
+import { codeOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
-import { whyUnwritable } from '../../../lib/text-file.ts'
+import { whyUnwritable } from '../../../lib/config/text-file.ts'
 import { StateMachineRestorer } from '../apply/state-restorer.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { SnapshotStore } from '../wal/snapshot-file.ts'

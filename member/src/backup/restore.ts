@@ -1,9 +1,9 @@
 // Makes a member's data directory from a backup, wherever that lies. The backup streams into memory, and nothing is written
 // before its last byte is verified.
 
-import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
+import type { BackupRestored, RestoreSkipped } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { withLayout } from '../boot/data-layout.ts'
 import { roomOf } from '../boot/disk-space.ts'
 import { findStore } from '../boot/etcd-data.ts'

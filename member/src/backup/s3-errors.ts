@@ -1,7 +1,7 @@
 // What the errors of the S3 library mean to somebody who named a bucket. Servers agree on HTTP's statuses more than on codes,
 // so both count. Pure.
 
-import type { BackupFailureCode } from '../../../lib/backup-result.ts'
+import type { BackupFailureCode } from '../../../lib/contracts/backup-result.ts'
 import { BackupFailure, connectionFailure, notFound, PROXY_LOGIN } from './failure.ts'
 
 /** Ceph, MinIO and others each have a code of their own for it. */

@@ -1,7 +1,7 @@
 // Takes a backup: a member's snapshot is checked as it passes and goes straight to the storage. The same id again finds its own
 // backup and reports that one, so a Job whose pod was lost can simply run again.
 
-import type { BackupFacts, BackupTaken } from '../../../lib/backup-result.ts'
+import type { BackupFacts, BackupTaken } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import type { ClusterAccess } from '../rest-client/cluster-client.ts'
 import { type Offer, withSnapshot } from './cluster-source.ts'

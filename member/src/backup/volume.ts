@@ -3,7 +3,7 @@
 
 import type { Stats } from 'node:fs'
 import { link, lstat, open, rename, rm } from 'node:fs/promises'
-import { codeOf } from '../../../lib/connection-reason.ts'
+import { codeOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { BackupFailure, exists } from './failure.ts'
 import type { StorageContext } from './storage.ts'

@@ -1,7 +1,7 @@
 // Warns of founders that have never joined. Such a member counts as a blank disk, so one more lost
 // disk can be enough for an empty cluster (docs/operations.md#lost-disks-that-nobody-notices).
 
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { NodeStatus } from '../node/types.ts'
 
 export const ABSENT_FOUNDER_RISK =

@@ -1,7 +1,7 @@
 // Tells the log when writes begin to be refused for want of room, and when that is over: whoever uses etcd's API is told in etcd's
 // words, which say nothing of what to do.
 
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { MemberView } from '../node/facade.ts'
 
 const MAKE_ROOM =

@@ -5,7 +5,7 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 
 const FLAG = 'external-memory-accounted-in-global-limit'
 const PERIOD_MS = 1000

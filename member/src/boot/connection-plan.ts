@@ -3,7 +3,7 @@
 
 import { totalmem } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
-import { RUNTIME_BYTES } from '../../../lib/default-quota.ts'
+import { RUNTIME_BYTES } from '../../../lib/contracts/default-quota.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
 import { IDLE_SHARE, SOCKET_BYTES, TLS_BYTES } from '../listener/connection-memory.ts'

@@ -2,9 +2,9 @@
 // says when each of them starts and stops.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import type { Lifecycle } from '../../../lib/lifecycle.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Lifecycle } from '../../../lib/process/lifecycle.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { ByteBudget } from '../budget/byte-budget.ts'
 import { registerBudgetMetrics } from '../budget/metrics.ts'
 import { processVariables } from '../metrics/process-variables.ts'

@@ -3,12 +3,12 @@
 // before it stay, and so does the epoch that is told. Flags and environment win over the file as they do at a start.
 
 import { invariant } from '../../../lib/assert.ts'
-import { describeProblem } from '../../../lib/config.ts'
+import { describeProblem } from '../../../lib/config/config.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { LogLevel } from '../../../lib/log-level.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import { decodeText, whyUnreadable } from '../../../lib/text-file.ts'
-import { type FileContents, NOT_A_FILE, WatchedFiles } from '../../../lib/watched-files.ts'
+import type { LogLevel } from '../../../lib/telemetry/log-level.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import { decodeText, whyUnreadable } from '../../../lib/config/text-file.ts'
+import { type FileContents, NOT_A_FILE, WatchedFiles } from '../../../lib/config/watched-files.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
 import { type LoadedConfig, loadMemberConfig, type MemberConfig } from '../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'

@@ -1,8 +1,8 @@
 // Warns when the quota or the state does not fit the memory limit, and says what to set. Neither
 // keeps a member from starting: the data may come from a version or a container with more room.
 
-import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/default-quota.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/contracts/default-quota.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { NodeStatus } from '../node/types.ts'
 
 const MIB = 1024 * 1024

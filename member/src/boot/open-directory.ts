@@ -1,8 +1,8 @@
 // Prepares the data directory before the member reads it: the guards against an empty store, the
 // layout, and what etcd's command line asks to be done to the data.
 
-import { describeInitialCluster } from '../../../lib/identity.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import { describeInitialCluster } from '../../../lib/contracts/identity.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { randomId } from '../../../lib/prng.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { identityOf } from '../node/identity.ts'

@@ -1,7 +1,7 @@
 // Warns of ports at which anybody on the network can write. The member calls it once, when it first
 // becomes ready, because only then does it know whether authentication is enabled.
 
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { areTwins, type HostPort, isWildcard, type ListenAddress } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
 

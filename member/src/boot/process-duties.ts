@@ -2,10 +2,13 @@
 // follows its configuration, and leaves the reason for a failure.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { endAtOnce } from '../../../lib/end-at-once.ts'
+import { endAtOnce } from '../../../lib/process/end-at-once.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Logger, LogLevels } from '../../../lib/logger.ts'
-import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
+import type { Logger, LogLevels } from '../../../lib/telemetry/logger.ts'
+import {
+  terminationMessage,
+  writeTerminationMessage,
+} from '../../../lib/process/termination-message.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { VERSION } from '../version.ts'
 import { LiveConfig, type LiveConfigOptions } from './live-config.ts'

@@ -4,7 +4,7 @@
 
 import { getHeapStatistics } from 'node:v8'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import { busyShareMeter } from '../../../lib/process-metrics.ts'
+import { busyShareMeter } from '../../../lib/telemetry/process-metrics.ts'
 
 const PERIOD_MS = 1000
 /** The collection discards compiled code, so it must not run between the bursts of a load. */

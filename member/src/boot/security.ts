@@ -3,8 +3,8 @@
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { type CertificateRefusal, isValidFor } from '../../../lib/tls/judge.ts'
 import { hostOf, isSecureUrl, isSocketUrl } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'

@@ -3,7 +3,7 @@
 // and neither means that the process was paused or got no CPU.
 
 import type { Clock } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 
 const STALL_MS_MIN = 5000
 

@@ -1,6 +1,6 @@
 // The metrics of the client memory budget. They are read at each scrape.
 
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import type { ByteBudget } from './byte-budget.ts'
 
 export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): void {

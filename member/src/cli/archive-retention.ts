@@ -1,7 +1,7 @@
 // Guards an archive against `--retention 6m` from a user who means months. It does mean minutes, so
 // the archiver would delete nearly all of the archive at its first cleanup.
 
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { type Span, timelinesOf } from '../archive/catalog.ts'
 import type { ArchivePolicy } from '../archive/policy.ts'
 import type { ArchiveStore } from '../archive/ports.ts'

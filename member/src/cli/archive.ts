@@ -1,8 +1,8 @@
 // `raftbase archive status`, `verify`, `restore` and `delete`.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ArchiveSpan } from '../../../lib/archive-report.ts'
-import type { BackupRestored, RestoreSkipped } from '../../../lib/backup-result.ts'
+import type { ArchiveSpan } from '../../../lib/contracts/archive-report.ts'
+import type { BackupRestored, RestoreSkipped } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { isLatest, parsePointInTime } from '../../../lib/point-in-time.ts'
 import { isBase, sizeOf, type Timeline, toSpan } from '../archive/catalog.ts'

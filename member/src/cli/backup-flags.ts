@@ -2,7 +2,7 @@
 // must succeed after its credentials are gone.
 
 import { existsSync } from 'node:fs'
-import { type Parsed, unwrap } from '../../../lib/typed-text.ts'
+import { type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
 import {
   ADDRESSINGS,
   ENCRYPTIONS,

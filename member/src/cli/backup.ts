@@ -1,6 +1,6 @@
 // `raftbase backup take`, `verify`, `restore` and `delete`. Each prints one line of JSON.
 
-import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { deleteBackup } from '../backup/delete.ts'
 import { openSource, openStore } from '../backup/open-storage.ts'

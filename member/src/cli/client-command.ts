@@ -1,11 +1,11 @@
 // What every command that talks to a running cluster has in common: its flags, its client, and how it says that it failed.
 
 import { InvariantViolation } from '../../../lib/assert.ts'
-import { escapeControls } from '../../../lib/config.ts'
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/exit-codes.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/process/exit-codes.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { type ClientFlags, readClientFlags } from './client-settings.ts'
 import { ClusterClient, GaveUpError } from '../rest-client/cluster-client.ts'
 import { type CommandFlags, readCommandFlags } from './command-flags.ts'

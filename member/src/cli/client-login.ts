@@ -1,9 +1,9 @@
 // Who a command is once authentication is on: --user, --password and --password-file.
 // No message here ever shows a password.
 
-import { variable } from '../../../lib/config.ts'
-import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
-import type { Parsed } from '../../../lib/typed-text.ts'
+import { variable } from '../../../lib/config/config.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 import { parsePath } from '../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../config/settings.ts'
 import type { ClientLogin } from '../rest-client/credentials.ts'

@@ -1,7 +1,7 @@
 // The flags of every command that talks to a running cluster, and what they say.
 
 import { statSync } from 'node:fs'
-import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
+import { parseDuration, type Parsed } from '../../../lib/config/typed-text.ts'
 import { parseAdvertiseUrl } from '../config/address.ts'
 import { listOf, oneOf, parsePath } from '../config/setting-values.ts'
 import type { ClusterAccess } from '../rest-client/cluster-client.ts'

@@ -1,9 +1,9 @@
 // What a command shows and trusts when it talks https: the files of --cacert, --cert and --key.
 
 import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
-import { readAtMost } from '../../../lib/text-file.ts'
+import { readAtMost } from '../../../lib/config/text-file.ts'
 import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
-import type { FileContent } from '../../../lib/watched-files.ts'
+import type { FileContent } from '../../../lib/config/watched-files.ts'
 import { parsePath } from '../config/setting-values.ts'
 import type { ClientTls } from '../rest-client/credentials.ts'
 import type { CommandFlags } from './command-flags.ts'

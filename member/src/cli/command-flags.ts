@@ -9,10 +9,10 @@ import {
   gatherSettings,
   quoteGiven,
   variable,
-} from '../../../lib/config.ts'
-import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { parseAsMeant, type Parsed, unwrap } from '../../../lib/typed-text.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
+} from '../../../lib/config/config.ts'
+import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import { parseAsMeant, type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { parseLocalPath } from '../backup/location.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import type { Command } from './command.ts'

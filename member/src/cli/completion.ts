@@ -1,7 +1,7 @@
 // `raftbase completion`: scripts for shells, made from the table of commands.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
-import { printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
+import { printOut } from '../../../lib/process/terminal.ts'
 import { HELP_SWITCH, MEMBER_SETTINGS, MEMBER_SWITCHES, type Setting } from '../config/settings.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command, CommandSetting, CommandTable } from './command.ts'

@@ -1,7 +1,7 @@
 // PURE: which command words mean, and what was probably meant by those that mean none.
 
-import { quoteGiven } from '../../../lib/config.ts'
-import { suggest } from '../../../lib/suggest.ts'
+import { quoteGiven } from '../../../lib/config/config.ts'
+import { suggest } from '../../../lib/config/suggest.ts'
 import type { Command, CommandTable } from './command.ts'
 
 type FoundCommand =

@@ -1,6 +1,6 @@
 // What `--help` says of one command: made from its entry in the table, so that it cannot differ from what is accepted.
 
-import { variable } from '../../../lib/config.ts'
+import { variable } from '../../../lib/config/config.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import { type Command, type CommandSetting, describeArguments } from './command.ts'
 

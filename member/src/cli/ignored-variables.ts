@@ -1,9 +1,9 @@
 // Finds the RAFTBASE_ variables that a command does not read. They earn a warning and no refusal,
 // because the shell may have been set up for a member. No warning shows a value. Pure.
 
-import { variable } from '../../../lib/config.ts'
-import { suggest } from '../../../lib/suggest.ts'
-import { unwrap } from '../../../lib/typed-text.ts'
+import { variable } from '../../../lib/config/config.ts'
+import { suggest } from '../../../lib/config/suggest.ts'
+import { unwrap } from '../../../lib/config/typed-text.ts'
 import { isForeignVariable } from '../config/foreign-variables.ts'
 import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS, type Setting } from '../config/settings.ts'
 import type { Command } from './command.ts'

@@ -1,7 +1,7 @@
 // `raftbase get`, `put` and `delete`. A write is sent again only where it certainly did not happen: somebody else may have written
 // the key meanwhile.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { REQUEST_BYTES_MAX } from '../config/limits.ts'
 import type { KeyList } from '../rest/contract.ts'
 import { CommandError, type Printed, runClientCommand } from './client-command.ts'

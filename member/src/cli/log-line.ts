@@ -1,6 +1,6 @@
 // Readable renderings of a member's JSON log lines.
 
-import { escapeControls } from '../../../lib/config.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
 
 export interface LogLine {
   readonly level: string

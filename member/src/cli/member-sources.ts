@@ -2,8 +2,8 @@
 // two disagreed about the initial cluster, each restored member would become a cluster of its own.
 
 import { resolve } from 'node:path'
-import { type GatheredSettings, gatherSettings } from '../../../lib/config.ts'
-import { readTextFile } from '../../../lib/text-file.ts'
+import { type GatheredSettings, gatherSettings } from '../../../lib/config/config.ts'
+import { readTextFile } from '../../../lib/config/text-file.ts'
 import { isForeignVariable } from '../config/foreign-variables.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
 import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS } from '../config/settings.ts'

@@ -1,13 +1,16 @@
 // `raftbase` without a command: reads the configuration, refuses it or runs a member with it until it is told to stop.
 
-import { type ConfigProblem, describeProblem, quoteGiven } from '../../../lib/config.ts'
+import { type ConfigProblem, describeProblem, quoteGiven } from '../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { etcdVersionProblems } from '../config/etcd-version.ts'
-import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { createLogger, LogLevels } from '../../../lib/logger.ts'
-import { readTextFile } from '../../../lib/text-file.ts'
-import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import { createLogger, LogLevels } from '../../../lib/telemetry/logger.ts'
+import { readTextFile } from '../../../lib/config/text-file.ts'
+import {
+  terminationMessage,
+  writeTerminationMessage,
+} from '../../../lib/process/termination-message.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { loadMemberConfig } from '../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
 import { adoptConfig } from '../boot/process-duties.ts'

@@ -2,7 +2,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Clock } from '../../../lib/clock.ts'
-import { escapeControls } from '../../../lib/config.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
 import { type Progress, quoteKey } from '../migrate/migration.ts'
 
 /** Between two lines of a kind. A kind that is not here is told each time. */

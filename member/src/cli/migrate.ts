@@ -1,8 +1,8 @@
 // `raftbase migrate`: its flags, its signals and its last words. Progress goes to standard error.
 
 import { systemClock } from '../../../lib/clock.ts'
-import { parseDuration, type Parsed } from '../../../lib/typed-text.ts'
-import { printError } from '../../../lib/terminal.ts'
+import { parseDuration, type Parsed } from '../../../lib/config/typed-text.ts'
+import { printError } from '../../../lib/process/terminal.ts'
 import { parseAdvertiseUrl } from '../config/address.ts'
 import {
   type MigrationOptions,

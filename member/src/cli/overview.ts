@@ -1,7 +1,7 @@
 // What `--help` says of the program, and of a group of commands: made from the table of commands and that of settings.
 
-import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { MEMBER_SETTINGS, MEMBER_SWITCHES } from '../config/settings.ts'
 import type { CommandTable } from './command.ts'
 import { commandsOf, findCommand, topLevelNames } from './find-command.ts'

@@ -1,10 +1,10 @@
 // `raftbase snapshot restore`.
 
 import { resolve } from 'node:path'
-import { DEFAULT_TOKEN, describeInitialCluster } from '../../../lib/identity.ts'
-import { MEMBERSHIP_BYTES_MAX, parseMembership } from '../../../lib/membership-file.ts'
-import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
-import type { Parsed } from '../../../lib/typed-text.ts'
+import { DEFAULT_TOKEN, describeInitialCluster } from '../../../lib/contracts/identity.ts'
+import { MEMBERSHIP_BYTES_MAX, parseMembership } from '../../../lib/contracts/membership-file.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 import { isMembersOwn, restoreDirectory, type RestoredMember } from '../node/snapshots/restore.ts'
 import { isWildcard, parsePeerUrl, parsePeerListenUrl } from '../config/address.ts'
 import { etcdVariables } from '../config/etcd-variables.ts'

@@ -1,8 +1,8 @@
 // Finds a command by its words and runs it.
 
 import { systemTimers } from '../../../lib/clock.ts'
-import { EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { printError } from '../../../lib/terminal.ts'
+import { EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import { printError } from '../../../lib/process/terminal.ts'
 import { watchBufferAccounting } from '../boot/buffer-accounting.ts'
 import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
 import { systemMemoryLimitBytes } from '../config/memory-config.ts'

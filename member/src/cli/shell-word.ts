@@ -1,7 +1,7 @@
 // Quotes a value in a command that is printed for the user to run.
 
 import { Buffer } from 'node:buffer'
-import { escapeControls } from '../../../lib/config.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
 
 export function shellWord(text: string): string {
   if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(text)) return text

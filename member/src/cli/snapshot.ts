@@ -1,10 +1,10 @@
 // `raftbase snapshot save` and `raftbase snapshot verify`.
 
 import { statSync } from 'node:fs'
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
-import { printError } from '../../../lib/terminal.ts'
+import { printError } from '../../../lib/process/terminal.ts'
 import type { SnapshotDescription } from '../node/snapshots/restore.ts'
 import { oneOf } from '../config/setting-values.ts'
 import { DiskFileSystem } from '../wal/disk.ts'

@@ -1,6 +1,6 @@
 // What a command prints is out before its process ends, however slowly it is read; and an exit code of 0 means that it is.
 
-import { EXIT_FAILED } from '../../../lib/exit-codes.ts'
+import { EXIT_FAILED } from '../../../lib/process/exit-codes.ts'
 
 /** Runs a command and returns its exit code, or EXIT_FAILED, with the reason, when its output could not be written. */
 export async function withStandardOutput(run: () => Promise<number>): Promise<number> {

@@ -1,7 +1,7 @@
 // `raftbase status`: asks a member who the members are, then every member how it is, and prints one table.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
-import { printError } from '../../../lib/terminal.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
+import { printError } from '../../../lib/process/terminal.ts'
 import { ABSENT_FOUNDER_RISK, isAbsentFounder } from '../boot/absent-founders.ts'
 import type { Node, Status } from '../rest/contract.ts'
 import { CommandError, runClientCommand } from './client-command.ts'

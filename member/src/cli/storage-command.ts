@@ -2,11 +2,14 @@
 // same as its termination message. Progress and warnings go to the standard error.
 
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
-import { type BackupProgress, EXIT_REFUSED } from '../../../lib/backup-result.ts'
-import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import { type CommandResult, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
-import type { Parsed } from '../../../lib/typed-text.ts'
+import { type BackupProgress, EXIT_REFUSED } from '../../../lib/contracts/backup-result.ts'
+import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import {
+  type CommandResult,
+  writeTerminationMessage,
+} from '../../../lib/process/termination-message.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 import { BackupFailure, describeFailure, failureOf } from '../backup/failure.ts'
 import { parseLocalPath } from '../backup/location.ts'
 import { Progress } from '../backup/progress.ts'

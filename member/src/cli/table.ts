@@ -1,6 +1,6 @@
 // Aligned columns for a terminal.
 
-import { escapeControls } from '../../../lib/config.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
 
 /** Rows under their headings, two spaces between columns, no spaces at the end of a line; ends with a line end. */
 export function renderTable(

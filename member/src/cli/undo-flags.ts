@@ -2,7 +2,7 @@
 // or take it back. Those commands never contain a password.
 
 import { isNow, parsePointInTime, POINT_FORMS } from '../../../lib/point-in-time.ts'
-import { parseBoolean, unwrap } from '../../../lib/typed-text.ts'
+import { parseBoolean, unwrap } from '../../../lib/config/typed-text.ts'
 import { invariant } from '../../../lib/assert.ts'
 import { listOf } from '../config/setting-values.ts'
 import type { GivenPoint, UndoOptions } from '../undo/undo.ts'

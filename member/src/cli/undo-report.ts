@@ -2,7 +2,7 @@
 // keys. Values are never shown: they may be secrets.
 
 import { isUtf8 } from 'node:buffer'
-import { escapeControls } from '../../../lib/config.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
 import { ACTIONS, type Change, isPending, type Status, STATUSES, unpack } from '../undo/change.ts'
 import type { Plan } from '../undo/plan.ts'
 import { shownKey } from './key-text.ts'

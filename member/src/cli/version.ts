@@ -1,7 +1,7 @@
 // `raftbase --version`: four lines as etcd prints them; tools parse the first.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
-import { printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
+import { printOut } from '../../../lib/process/terminal.ts'
 import { VERSION } from '../version.ts'
 import { readCommandFlags } from './command-flags.ts'
 import type { Command } from './command.ts'

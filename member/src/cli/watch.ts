@@ -1,9 +1,9 @@
 // `raftbase watch`: changes as they come, from whichever endpoint answers, until a signal.
 
 import { systemClock } from '../../../lib/clock.ts'
-import { escapeControls } from '../../../lib/config.ts'
-import { reasonOf } from '../../../lib/connection-reason.ts'
-import { printOut } from '../../../lib/terminal.ts'
+import { escapeControls } from '../../../lib/config/config.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
+import { printOut } from '../../../lib/process/terminal.ts'
 import type { KeyEntry } from '../rest/contract.ts'
 import { CommandError, printOutcome } from './client-command.ts'
 import { readClientFlags } from './client-settings.ts'

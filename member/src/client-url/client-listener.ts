@@ -5,10 +5,14 @@ import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { DOCS_URL } from '../../../lib/addresses.ts'
-import { answeringServer, type Question, type ShortAnswer } from '../../../lib/answering-server.ts'
+import {
+  answeringServer,
+  type Question,
+  type ShortAnswer,
+} from '../../../lib/net/answering-server.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
+import { parseTarget } from '../../../lib/net/request-target.ts'
 import type { Account } from '../budget/account.ts'
 import { chargeResponse } from '../budget/responses.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'

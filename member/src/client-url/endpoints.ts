@@ -1,8 +1,8 @@
 // What etcd answers over plain HTTP beside its API: health, probes, versions, metrics and what the process says of itself.
 
-import type { Question, ShortAnswer } from '../../../lib/answering-server.ts'
+import type { Question, ShortAnswer } from '../../../lib/net/answering-server.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../config/etcd-version.ts'
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { failureStatus } from '../etcd-api/server.ts'
 import { OWN_WORK } from '../node/auth-node.ts'
 import type { Consistency, NodeStatus } from '../node/types.ts'

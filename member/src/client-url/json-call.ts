@@ -3,7 +3,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable, Writable } from 'node:stream'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { shareSlices, SlicedWriter, slicesOfTexts } from '../budget/sliced-writer.ts'

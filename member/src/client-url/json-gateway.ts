@@ -1,7 +1,7 @@
 // etcd's API as JSON over HTTP: which requests are for it, and who may make them.
 
 import { hasCode } from '../../../lib/errors.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import { status } from '../grpc/status.ts'
 import {

@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { invariant } from '../../../lib/assert.ts'
-import { parseJson } from '../../../lib/json-text.ts'
+import { parseJson } from '../../../lib/config/json-text.ts'
 import { type FieldSchema, MESSAGES } from '../wire/json-schema.gen.ts'
 import { malformed, NESTING_MAX, Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'

@@ -2,8 +2,8 @@
 // here, where it needs no certificate.
 
 import type { Server } from 'node:http'
-import { answeringServer, type ShortAnswer } from '../../../lib/answering-server.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import { answeringServer, type ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'
 import { answerEndpoint, type EndpointOptions } from './endpoints.ts'

@@ -2,7 +2,7 @@
 // and its whitelist of hosts.
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { ShortAnswer } from '../../../lib/answering-server.ts'
+import type { ShortAnswer } from '../../../lib/net/answering-server.ts'
 import { refuseForeignPage } from '../listener/foreign-page.ts'
 
 /** Stands for every page, or every name. */

@@ -3,8 +3,8 @@
 // allows only some paths sees the real one.
 
 import { posix } from 'node:path'
-import type { ShortAnswer } from '../../../lib/answering-server.ts'
-import type { Target } from '../../../lib/request-target.ts'
+import type { ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { Target } from '../../../lib/net/request-target.ts'
 
 const UNTIDY = /\/\/|\/\.\.?(\/|$)/
 

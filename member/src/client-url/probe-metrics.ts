@@ -1,6 +1,6 @@
 // Counts how the probes of the client URL came out, under etcd's names.
 
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 
 export interface ProbeMetrics {
   health(hasPassed: boolean): void

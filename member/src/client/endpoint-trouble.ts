@@ -1,6 +1,6 @@
 // PURE: why a member cannot be used, for somebody who gave its address to `connect`: what is wrong, and what to give instead.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { whyNotBelieved } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'

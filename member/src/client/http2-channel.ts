@@ -10,8 +10,8 @@ import {
   type IncomingHttpHeaders,
 } from 'node:http2'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
-import { ADDRESS_TIMEOUT_MS } from '../../../lib/far-hosts.ts'
-import { NOT_LET_IN } from '../../../lib/http2-farewell.ts'
+import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
+import { NOT_LET_IN } from '../../../lib/net/http2-farewell.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
 import type { Channel, LastingCall, Listener, Reply, SendOptions } from './channel.ts'

@@ -3,7 +3,7 @@
 
 import { types } from 'node:util'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { editDistance, suggest } from '../../../lib/suggest.ts'
+import { editDistance, suggest } from '../../../lib/config/suggest.ts'
 
 /** What one option takes: in words, and as a test of what was given. */
 export interface Kind {

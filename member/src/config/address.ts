@@ -2,7 +2,7 @@
 // form is checked here; nothing is resolved or opened.
 
 import { isIP } from 'node:net'
-import type { Parsed } from '../../../lib/typed-text.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 
 /** Where to listen. `host` is an IP address without brackets; `::` means every address of both families. */
 export interface HostPort {

@@ -1,6 +1,6 @@
 // The settings of logins, under etcd's names: the kind of token, how long one lasts, and the cost of a password hash.
 
-import { type Parsed, parseDuration, splitList } from '../../../lib/typed-text.ts'
+import { type Parsed, parseDuration, splitList } from '../../../lib/config/typed-text.ts'
 import { integerIn, parsePath, type SettingsReader } from './setting-values.ts'
 import {
   BCRYPT_COST_DEFAULT,

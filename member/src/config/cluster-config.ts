@@ -1,7 +1,7 @@
 // The settings that say how a member joins its cluster and changes it, with their defaults.
 
-import type { InitialMember } from '../../../lib/identity.ts'
-import { type Parsed, parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
+import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { parsePeerUrl } from './address.ts'
 import { CLUSTER_MEMBERS_MAX } from './limits.ts'
 import { integerIn, parseInitialCluster, parseName, type SettingsReader } from './setting-values.ts'

@@ -1,6 +1,11 @@
 // How much history a member keeps, from the text of two settings; names, meanings and units are etcd's.
 
-import { parseDuration, parseInteger, type Parsed, parseWord } from '../../../lib/typed-text.ts'
+import {
+  parseDuration,
+  parseInteger,
+  type Parsed,
+  parseWord,
+} from '../../../lib/config/typed-text.ts'
 import {
   COMPACTION_RETENTION_MS_MAX,
   COMPACTION_RETENTION_MS_MIN,

@@ -1,7 +1,7 @@
 // MemberConfig: the settings of a member with their types, defaults and cross-field checks. Everything is checked before
 // anything starts, and every problem is reported, under the name its user wrote.
 
-import { DEFAULT_TOKEN, type InitialMember } from '../../../lib/identity.ts'
+import { DEFAULT_TOKEN, type InitialMember } from '../../../lib/contracts/identity.ts'
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import {
@@ -9,9 +9,9 @@ import {
   type ConfigWarning,
   deepFreeze,
   gatherSettings,
-} from '../../../lib/config.ts'
-import { LOG_LEVELS, type LogLevel } from '../../../lib/log-level.ts'
-import { parseBoolean, parseDuration } from '../../../lib/typed-text.ts'
+} from '../../../lib/config/config.ts'
+import { LOG_LEVELS, type LogLevel } from '../../../lib/telemetry/log-level.ts'
+import { parseBoolean, parseDuration } from '../../../lib/config/typed-text.ts'
 import {
   type HostPort,
   hasSocket,

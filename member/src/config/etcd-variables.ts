@@ -1,7 +1,7 @@
 // Variables of etcd, which raftbase does not read. A unit that was made for etcd has them, and without a word its three members
 // would be three clusters of one, each with its data in another place than it was told. Pure.
 
-import { type ConfigWarning, variable } from '../../../lib/config.ts'
+import { type ConfigWarning, variable } from '../../../lib/config/config.ts'
 import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS, type Setting } from './settings.ts'
 
 const SETTINGS: readonly Setting[] = MEMBER_SETTINGS

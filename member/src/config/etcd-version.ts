@@ -1,7 +1,7 @@
 // The version of etcd that a member announces: clients look at it for what they may ask. A variable can name another one, to try a
 // client against it. That changes what the whole process says, and nothing that it does.
 
-import type { ConfigProblem } from '../../../lib/config.ts'
+import type { ConfigProblem } from '../../../lib/config/config.ts'
 
 const VARIABLE = 'RAFTBASE_ETCD_VERSION'
 const FORM = /^3\.(0|[1-9][0-9]?)\.(0|[1-9][0-9]{0,2})$/

@@ -1,6 +1,6 @@
 // The settings that bound clients of etcd's API: operations of a transaction, calls of a connection, and pings.
 
-import { type Parsed, parseDuration } from '../../../lib/typed-text.ts'
+import { type Parsed, parseDuration } from '../../../lib/config/typed-text.ts'
 import {
   PING_INTERVAL_MS_DEFAULT,
   PING_MS_MAX,

@@ -2,7 +2,7 @@
 // stand where they are enforced: those of the REST API in rest/limits.ts, of watchers and other calls of etcd's API in grpc/.
 
 import { invariant } from '../../../lib/assert.ts'
-import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/default-quota.ts'
+import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/contracts/default-quota.ts'
 
 /** A member name may be as long as a DNS name, because units name members after their hosts. */
 export const NAME_LENGTH_MAX = 253

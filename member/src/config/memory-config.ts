@@ -1,8 +1,8 @@
 // The settings that bound a member's memory. Their defaults follow the memory limit of the
 // container (docs/memory.md).
 
-import { defaultQuotaBytes } from '../../../lib/default-quota.ts'
-import { parseBytes } from '../../../lib/typed-text.ts'
+import { defaultQuotaBytes } from '../../../lib/contracts/default-quota.ts'
+import { parseBytes } from '../../../lib/config/typed-text.ts'
 import {
   CLIENT_MEMORY_BYTES_DEFAULT,
   CLIENT_MEMORY_BYTES_MAX,

@@ -1,11 +1,11 @@
 // From the text of one setting to its value: parsers that say what is wrong, and the reader that files it under the name
 // the user wrote.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import type { ConfigProblem, GatheredSettings } from '../../../lib/config.ts'
+import type { ConfigProblem, GatheredSettings } from '../../../lib/config/config.ts'
 import {
   parseAsMeant,
   parseBytes,
@@ -16,7 +16,7 @@ import {
   splitList,
   unwrap,
   whyNoPath,
-} from '../../../lib/typed-text.ts'
+} from '../../../lib/config/typed-text.ts'
 import { CLUSTER_MEMBERS_MAX, NAME_LENGTH_MAX, TOKEN_LENGTH_MAX, URLS_MAX } from './limits.ts'
 import { parsePeerUrl } from './address.ts'
 import { MEMBER_SETTINGS, type MemberSettingName } from './settings.ts'

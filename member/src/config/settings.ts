@@ -1,8 +1,8 @@
 // The settings of a member as its user sees them: spellings, meaning, default, accepted range. `--help`,
 // docs/configuration.md and error messages are made from this table; `config.ts` gives the values their types.
 
-import type { SettingNames } from '../../../lib/config.ts'
-import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/default-quota.ts'
+import type { SettingNames } from '../../../lib/config/config.ts'
+import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/contracts/default-quota.ts'
 import {
   CLIENT_CONNECTIONS_MAX,
   CLIENT_MEMORY_BYTES_MAX,

@@ -1,6 +1,6 @@
 // Reads the settings that say when members compare their states. The names are etcd's.
 
-import { type Parsed, parseBoolean, parseDuration } from '../../../lib/typed-text.ts'
+import { type Parsed, parseBoolean, parseDuration } from '../../../lib/config/typed-text.ts'
 import { inRange, type SettingsReader } from './setting-values.ts'
 
 export const STATE_CHECK_MS_MIN = 1000

@@ -1,13 +1,13 @@
 // The TLS settings of a member with their types, and everything about them that can be checked before anything starts: that
 // they fit the URLs and each other, and that the files can be used.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
 import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
-import { parseBoolean, type Parsed, splitList } from '../../../lib/typed-text.ts'
-import { type FileContent, NOT_A_FILE } from '../../../lib/watched-files.ts'
+import { parseBoolean, type Parsed, splitList } from '../../../lib/config/typed-text.ts'
+import { type FileContent, NOT_A_FILE } from '../../../lib/config/watched-files.ts'
 import { isLoopback, isSecureUrl, type ListenAddress } from './address.ts'
 import { integerIn, oneOf, parsePath, type SettingsReader } from './setting-values.ts'
 import {

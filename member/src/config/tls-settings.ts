@@ -1,7 +1,7 @@
 // The TLS settings of a member as its user sees them: etcd's names. A part of the table in settings.ts; tls-config.ts gives
 // the values their types.
 
-import type { SettingNames } from '../../../lib/config.ts'
+import type { SettingNames } from '../../../lib/config/config.ts'
 
 export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
 export const SELF_SIGNED_YEARS_DEFAULT = 1

@@ -1,7 +1,7 @@
 // The reads and writes of keys that this member has carried out, and how long they took. Every front end counts here, so that
 // the console has one figure for all of them.
 
-import { Histogram } from '../../../lib/metrics.ts'
+import { Histogram } from '../../../lib/telemetry/metrics.ts'
 
 /** From 0.125 ms to 11.6 s, each 1.41 times the one before. Members add up each other's counts: the bounds never change. */
 export const LATENCY_BOUNDS_MS = Array.from({ length: 34 }, (_, i) => 0.125 * 2 ** (i / 2))

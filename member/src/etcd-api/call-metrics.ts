@@ -1,7 +1,7 @@
 // Counts calls over gRPC under the names that dashboards and alerts of etcd ask for. A call looks its method up once.
 
 import type { Clock } from '../../../lib/clock.ts'
-import type { Counter, Histogram, Registry } from '../../../lib/metrics.ts'
+import type { Counter, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
 import type { CallMeter } from '../grpc/connection.ts'
 import type { SlowRequests } from '../node/usage/slow-requests.ts'
 import { METHODS } from './methods.ts'

@@ -4,7 +4,7 @@
 import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { PingTimes } from '../config/grpc-config.ts'
 import { STREAMS_DEFAULT } from '../config/limits.ts'
 import type { ServingMember } from '../node/facade.ts'

@@ -1,7 +1,7 @@
 // What all services share: the member they ask, whether a request may begin now, and how long it may take.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { UserShares } from '../auth/user-shares.ts'
 import { ByteBudget } from '../budget/byte-budget.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'

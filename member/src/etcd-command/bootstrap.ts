@@ -2,8 +2,8 @@
 // another name for the member's entry in --initial-cluster. Changes the settings so that the member's own rules give the same.
 
 import { join } from 'node:path'
-import type { InitialMember } from '../../../lib/identity.ts'
-import { splitList } from '../../../lib/typed-text.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
+import { splitList } from '../../../lib/config/typed-text.ts'
 import { findStore, hasMemberData, isUnstartedRestore } from '../boot/etcd-data.ts'
 import { isSecureUrl, parsePeerUrl } from '../config/address.ts'
 import { parseExistingCluster } from '../config/cluster-config.ts'

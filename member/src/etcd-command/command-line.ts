@@ -1,9 +1,9 @@
 // Reads etcd's command line and its ETCD_ variables, by etcd's rules: one dash or two, a boolean takes its value only behind `=`,
 // the last of several wins, and a flag must not be given in both places. Pure.
 
-import { escapeControls, quoteGiven, variable } from '../../../lib/config.ts'
-import { suggest } from '../../../lib/suggest.ts'
-import { plainArguments, unwrap } from '../../../lib/typed-text.ts'
+import { escapeControls, quoteGiven, variable } from '../../../lib/config/config.ts'
+import { suggest } from '../../../lib/config/suggest.ts'
+import { plainArguments, unwrap } from '../../../lib/config/typed-text.ts'
 import { ENVIRONMENT_PREFIX } from '../config/settings.ts'
 import { FLAGS, findFlag } from './flags.ts'
 import { type Findings, type Given, type GivenFlag, invalidValue, whyMalformed } from './given.ts'

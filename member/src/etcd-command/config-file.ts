@@ -3,8 +3,8 @@
 
 import { inspect } from 'node:util'
 import { parseAllDocuments } from 'yaml'
-import { suggest } from '../../../lib/suggest.ts'
-import { type Parsed, unwrap } from '../../../lib/typed-text.ts'
+import { suggest } from '../../../lib/config/suggest.ts'
+import { type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
 import { FLAGS, type Flag, findFlag } from './flags.ts'
 import { type Findings, type Given, type GivenFlag, invalidValue, whyMalformed } from './given.ts'
 

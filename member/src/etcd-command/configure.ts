@@ -2,9 +2,9 @@
 // member judge the settings. Nothing is written. Each problem is told under the name that the user wrote.
 
 import { resolve } from 'node:path'
-import { type ConfigProblem, describeProblem } from '../../../lib/config.ts'
-import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
-import { parseBoolean, unwrap, whyNoPath } from '../../../lib/typed-text.ts'
+import { type ConfigProblem, describeProblem } from '../../../lib/config/config.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
+import { parseBoolean, unwrap, whyNoPath } from '../../../lib/config/typed-text.ts'
 import { loadMemberConfig, type MemberConfig } from '../config/config.ts'
 import { hasMemberData } from '../boot/etcd-data.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'

@@ -1,7 +1,7 @@
 // Translates the flags and feature gates of etcd's three corruption checks into the settings of
 // the one check that members have.
 
-import { parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import { parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { STATE_CHECK_MS_MAX, STATE_CHECK_MS_MIN } from '../config/state-check-config.ts'
 import { durationMs, type Findings, type Given } from './given.ts'
 

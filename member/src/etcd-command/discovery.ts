@@ -2,8 +2,8 @@
 // names, so every founder derives the same placeholders from them, and with those the same ids.
 // Each member publishes its real name once the cluster runs.
 
-import { splitInitialCluster } from '../../../lib/membership-file.ts'
-import { type Parsed, parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import { splitInitialCluster } from '../../../lib/contracts/membership-file.ts'
+import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { findStore, isUnstartedRestore } from '../boot/etcd-data.ts'
 import { hostOf, isSecureUrl, parseAdvertiseUrl } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'

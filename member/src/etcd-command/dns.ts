@@ -3,7 +3,7 @@
 import dns from 'node:dns/promises'
 import { existsSync, readFileSync } from 'node:fs'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import type { Parsed } from '../../../lib/typed-text.ts'
+import type { Parsed } from '../../../lib/config/typed-text.ts'
 
 export interface SrvTarget {
   readonly name: string

@@ -1,8 +1,8 @@
 // What the user of etcd's command line has given, from whichever source, and the form that each value must have. Also the two
 // things that come of it besides settings: notices for the log, and refusals. Pure.
 
-import { escapeControls, quoteGiven } from '../../../lib/config.ts'
-import { parseBoolean, parseDuration, splitList } from '../../../lib/typed-text.ts'
+import { escapeControls, quoteGiven } from '../../../lib/config/config.ts'
+import { parseBoolean, parseDuration, splitList } from '../../../lib/config/typed-text.ts'
 import { FEATURE_GATES, type Flag } from './flags.ts'
 
 export interface GivenFlag {

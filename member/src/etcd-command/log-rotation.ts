@@ -13,8 +13,8 @@ import {
 } from 'node:fs'
 import { join, parse, resolve } from 'node:path'
 import type { Clock } from '../../../lib/clock.ts'
-import { parseJson } from '../../../lib/json-text.ts'
-import { parseBoolean } from '../../../lib/typed-text.ts'
+import { parseJson } from '../../../lib/config/json-text.ts'
+import { parseBoolean } from '../../../lib/config/typed-text.ts'
 import { type Findings, type Given, invalidValue } from './given.ts'
 
 export interface Rotation {

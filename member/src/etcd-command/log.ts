@@ -5,11 +5,11 @@ import { openSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import { getCallSites } from 'node:util'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { LOG_LEVELS, type LogLevel } from '../../../lib/log-level.ts'
-import { LogWriter, standardErrorWriter } from '../../../lib/log-writer.ts'
-import { createLogger, type Logger } from '../../../lib/logger.ts'
-import { whyUnwritable } from '../../../lib/text-file.ts'
-import { splitList } from '../../../lib/typed-text.ts'
+import { LOG_LEVELS, type LogLevel } from '../../../lib/telemetry/log-level.ts'
+import { LogWriter, standardErrorWriter } from '../../../lib/telemetry/log-writer.ts'
+import { createLogger, type Logger } from '../../../lib/telemetry/logger.ts'
+import { whyUnwritable } from '../../../lib/config/text-file.ts'
+import { splitList } from '../../../lib/config/typed-text.ts'
 import { flagOfSetting } from './flags.ts'
 import { type Findings, type Given, invalidValue } from './given.ts'
 import { openRotating, readRotation } from './log-rotation.ts'
@@ -55,7 +55,7 @@ export function openLog(given: Given, found: Findings): EtcdLog {
   return { log: createLogger({ level, destination: { write } }), flush }
 }
 
-/** `line` is one of lib/logger.ts. */
+/** `line` is one of lib/telemetry/logger.ts. */
 export function etcdLine(
   line: string,
   { format, caller }: { readonly format: Format; readonly caller: string },

@@ -3,7 +3,7 @@
 // or peer that the given value would keep out. Pure.
 
 import { hash } from 'node:crypto'
-import { splitList } from '../../../lib/typed-text.ts'
+import { splitList } from '../../../lib/config/typed-text.ts'
 import { JWT_OPTIONS } from '../config/auth-config.ts'
 import { BCRYPT_COST_MAX, BCRYPT_COST_MIN, TOKEN_TTL_SECONDS_MAX } from '../config/auth-settings.ts'
 import {

@@ -2,7 +2,7 @@
 // this member and its requests are answered. A learner is ready too, although its /readyz says no.
 
 import { systemTimers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { httpUrl, type ListenAddress, withoutPlainTwins } from '../config/address.ts'
 import type { MemberConfig } from '../config/config.ts'
 import type { MemberView } from '../node/facade.ts'

@@ -1,9 +1,9 @@
 // Follows the SRV records while a founder waits for the others. Founders that got different answers
 // found nothing, so each starts anew when its answer changes, until they agree.
 
-import { describeInitialCluster } from '../../../lib/identity.ts'
-import type { Running } from '../../../lib/lifecycle.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import { describeInitialCluster } from '../../../lib/contracts/identity.ts'
+import type { Running } from '../../../lib/process/lifecycle.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { hasMemberData } from '../boot/etcd-data.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { configure, type ProcessContext } from './configure.ts'

@@ -1,14 +1,17 @@
 // `raftbase etcd`: runs a member from etcd's flags, environment or file, and behaves as a process of etcd does: its log lines, its
 // exit codes, and its end by the signal that stopped it.
 
-import { describeProblem } from '../../../lib/config.ts'
+import { describeProblem } from '../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { etcdVersionProblems } from '../config/etcd-version.ts'
-import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/exit-codes.ts'
-import type { Running } from '../../../lib/lifecycle.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import { terminationMessage, writeTerminationMessage } from '../../../lib/termination-message.ts'
-import { printError, printOut } from '../../../lib/terminal.ts'
+import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
+import type { Running } from '../../../lib/process/lifecycle.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import {
+  terminationMessage,
+  writeTerminationMessage,
+} from '../../../lib/process/termination-message.ts'
+import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { serveMember } from '../cli/serve-member.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { isSecretFlag } from '../metrics/secret-flags.ts'

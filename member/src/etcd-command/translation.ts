@@ -1,7 +1,7 @@
 // Makes the settings of a member of the flags that were given: etcd's defaults, and a value of the same meaning where etcd takes
 // one that the member does not. The member judges the result (config.ts). Pure.
 
-import { parseBoolean, splitList } from '../../../lib/typed-text.ts'
+import { parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { STREAMS_MAX } from '../config/limits.ts'
 import { CIPHER_SUITES } from '../config/tls-settings.ts'
 import { CORRUPTION_FLAGS, corruptionSettings } from './corruption-flags.ts'

@@ -10,7 +10,7 @@ import {
 } from 'node:http2'
 import type { Duplex } from 'node:stream'
 import { systemTimers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
 import { SlicedWriter } from '../budget/sliced-writer.ts'
 import { FloodGuard } from '../http2/flood-guard.ts'

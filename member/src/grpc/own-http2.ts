@@ -2,7 +2,7 @@
 // are handed on as streams of Node.js.
 
 import type { Duplex } from 'node:stream'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'

@@ -4,8 +4,8 @@
 import type { Server } from 'node:http'
 import type { DropArgument } from 'node:net'
 import type { Clock } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import type { Counter, Family, Registry } from '../../../lib/metrics.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import type { Counter, Family, Registry } from '../../../lib/telemetry/metrics.ts'
 import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
 import { ConnectionMemory } from './connection-memory.ts'
 

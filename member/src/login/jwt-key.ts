@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer'
 import { createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { readCredentials } from '../../../lib/pki/credential-file.ts'
-import { decodeText, readAtMost, whyUnreadable } from '../../../lib/text-file.ts'
+import { decodeText, readAtMost, whyUnreadable } from '../../../lib/config/text-file.ts'
 import type { JwtConfig } from '../config/auth-config.ts'
 
 const FILE_BYTES_MAX = 1024 * 1024

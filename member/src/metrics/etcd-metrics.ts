@@ -3,8 +3,15 @@
 
 import { descriptorsMax } from './descriptors.ts'
 import { ETCD_VERSION } from '../config/etcd-version.ts'
-import type { Counter, Family, Gauge, Histogram, Registry, Sample } from '../../../lib/metrics.ts'
-import { countDescriptors } from '../../../lib/process-metrics.ts'
+import type {
+  Counter,
+  Family,
+  Gauge,
+  Histogram,
+  Registry,
+  Sample,
+} from '../../../lib/telemetry/metrics.ts'
+import { countDescriptors } from '../../../lib/telemetry/process-metrics.ts'
 import { alarmsOf, databaseBytes, databaseBytesInUse } from '../etcd-api/server.ts'
 import type { CountedEvent, NodeStatus } from '../node/types.ts'
 import type { ServingMember } from '../node/facade.ts'

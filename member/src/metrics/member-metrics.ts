@@ -1,7 +1,7 @@
 // The metrics of everything below the front ends: consensus, log, state, links. Counted where it happens; what is a
 // property of the state is read when it is scraped.
 
-import type { Counter, Gauge, Histogram, Registry } from '../../../lib/metrics.ts'
+import type { Counter, Gauge, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
 import type { CountedEvent, NodeObserver, NodeStatus, StateCheckResult } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, equalBytes } from '../../../lib/bytes.ts'
-import { quoteGiven } from '../../../lib/config.ts'
+import { quoteGiven } from '../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 

@@ -1,13 +1,13 @@
 // Who a member is. A Raft id is a function of cluster token, name and incarnation (or is drawn, for a
 // member that is added without a name) and is never reused; a cluster id is a function of the token and of the members the cluster was made of.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import {
   addedAs,
   clusterIdOf,
   describeInitialCluster,
   memberIdOf as idOf,
-} from '../../../lib/identity.ts'
+} from '../../../lib/contracts/identity.ts'
 import type { MemberId } from '../raft/types.ts'
 
 export interface Identity {

@@ -1,8 +1,8 @@
 // What a member is put together from.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { PeerAddress, Transport } from '../transport/transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'

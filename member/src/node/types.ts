@@ -67,7 +67,7 @@ export interface TlsReport {
   readonly peer?: TlsStatus
 }
 
-/** The membership file as the member last read it; see lib/membership-file.ts. */
+/** The membership file as the member last read it; see lib/contracts/membership-file.ts. */
 export interface MembershipFileStatus {
   readonly epoch?: number
   readonly phase?: 'Bootstrapping' | 'Running' | 'Recovering'

@@ -1,8 +1,8 @@
-// What a request that failed tells of the address it was sent to. What it means in words, lib/connection-reason.ts says.
+// What a request that failed tells of the address it was sent to. What it means in words, lib/net/connection-reason.ts says.
 
 import { connect } from 'node:tls'
 import { systemTimers } from '../../../lib/clock.ts'
-import { codeOf } from '../../../lib/connection-reason.ts'
+import { codeOf } from '../../../lib/net/connection-reason.ts'
 
 const PROBE_MS = 1000
 

@@ -1,7 +1,7 @@
 // PURE: what a refusal means to somebody who typed a command: the cause, and what to type or do next, with names in place of ids
 // and flags in place of fields. Programs get the problem itself (`-o json`).
 
-import { whyUnreadable, whyUnwritable } from '../../../lib/text-file.ts'
+import { whyUnreadable, whyUnwritable } from '../../../lib/config/text-file.ts'
 import type { Node } from '../rest/contract.ts'
 
 /** A problem document, or an error of the command's own: what varies stands beside `detail`. */

@@ -1,6 +1,6 @@
 // Says why a REST request got no complete answer, and how far it had come.
 
-import { reasonOf } from '../../../lib/connection-reason.ts'
+import { reasonOf } from '../../../lib/net/connection-reason.ts'
 
 /** A request that fails while `connecting` has certainly not reached the member. */
 export type RequestPhase = 'connecting' | 'waiting' | 'reading'

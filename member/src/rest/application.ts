@@ -1,6 +1,6 @@
 // What the REST API and the probes need from the program of a managed member.
 
-import type { ApplicationReport } from '../../../lib/application.ts'
+import type { ApplicationReport } from '../../../lib/contracts/application.ts'
 import type { ActivateMachineRequest, Status } from './contract.ts'
 
 export interface Application {

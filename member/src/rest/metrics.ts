@@ -1,7 +1,7 @@
 // The metrics of this API. Labels are bounded by the route table: a path or a method that is not ours counts as "other",
 // and every series exists from the start.
 
-import type { Counter, Family, Histogram, Registry } from '../../../lib/metrics.ts'
+import type { Counter, Family, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
 
 const OTHER = 'other'
 const SERIES_MAX = 256

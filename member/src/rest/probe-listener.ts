@@ -2,12 +2,12 @@
 // requires one. Nothing else is served here, and nothing here waits for the cluster or the disk.
 
 import type { Server } from 'node:http'
-import { answeringServer, type Question } from '../../../lib/answering-server.ts'
-import { APPLICATION_READY_PATH } from '../../../lib/application.ts'
+import { answeringServer, type Question } from '../../../lib/net/answering-server.ts'
+import { APPLICATION_READY_PATH } from '../../../lib/contracts/application.ts'
 import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Logger } from '../../../lib/logger.ts'
-import type { Registry } from '../../../lib/metrics.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'
 import type { MemberNode } from '../node/facade.ts'

@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
+import { parseTarget } from '../../../lib/net/request-target.ts'
 
 export const KV_PREFIX = '/v1/kv/'
 export const PERCENT_ACCEPTED = '%XX with two hex digits; %25 is a percent sign'

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseAsMeant, type Parsed, splitList, unwrap } from '../../../lib/typed-text.ts'
+import { parseAsMeant, type Parsed, splitList, unwrap } from '../../../lib/config/typed-text.ts'
 import type { Caller } from '../client/caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'

@@ -1,6 +1,6 @@
 // A whole simulated cluster: world, wires, members and their checkers, put together from a plan.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, identityOf, memberIdOf } from '../node/identity.ts'

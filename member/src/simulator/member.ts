@@ -1,7 +1,7 @@
 // One member of a simulated cluster across its lives: its disk stays, its process comes and goes. Starts the production
 // Member with the simulation's clock, timers, disk, network and randomness, and notices how each life ends.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, memberIdOf } from '../node/identity.ts'

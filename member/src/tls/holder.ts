@@ -4,7 +4,7 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
-import { type FileContents, WatchedFiles } from '../../../lib/watched-files.ts'
+import { type FileContents, WatchedFiles } from '../../../lib/config/watched-files.ts'
 import {
   type CertificateWithKey,
   pathsOf,

@@ -7,7 +7,12 @@ import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
-import { farewell, firstRequestFinder, forbidden, GREETING } from '../../../lib/http2-farewell.ts'
+import {
+  farewell,
+  firstRequestFinder,
+  forbidden,
+  GREETING,
+} from '../../../lib/net/http2-farewell.ts'
 import { answerWithoutTls, whyNoHandshake } from '../../../lib/tls/handshake-failure.ts'
 import { type CertificateRefusal, judgeCaller } from '../../../lib/tls/judge.ts'
 import { readShown, type ShownCertificates } from '../../../lib/tls/shown.ts'

@@ -1,7 +1,7 @@
 // Compares two revisions and lists the changes that lead back, without writing anything. The plan
 // holds all its values, so what was shown can be written even after a compaction.
 
-import { quoteGiven } from '../../../lib/config.ts'
+import { quoteGiven } from '../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
 import { kindOfKey, MACHINES_PREFIX } from '../sdk/machine/layout.ts'

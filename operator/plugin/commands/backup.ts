@@ -1,7 +1,7 @@
 // `backup`: makes a RaftBackup, and waits for its verdict.
 
 import { defined } from '../../../lib/defined.ts'
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import {
   type BackupLocation,
   isGood,

@@ -1,6 +1,6 @@
 // `compact` drops the history of a cluster's keys, which makes room under its space quota.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { problemOf } from '../../../member/src/rest-client/body.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'

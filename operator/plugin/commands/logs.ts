@@ -1,6 +1,6 @@
 // `logs`: the logs of all members as one, in the order of their times.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { findCluster, type MemberPod, podNamed, podsOf } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure, orFailure } from '../failure.ts'

@@ -2,7 +2,7 @@
 // --accept-data-loss, and only while the survivors are those that it has shown.
 
 import { randomUUID } from 'node:crypto'
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import type { RecoverySpec } from '../../src/api/day-two.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
 import { plain } from '../../src/api/pointers.ts'

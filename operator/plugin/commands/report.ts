@@ -2,8 +2,8 @@
 
 import { access, constants, lstat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
-import { whyUnwritable } from '../../../lib/text-file.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
+import { whyUnwritable } from '../../../lib/config/text-file.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure } from '../failure.ts'

@@ -1,7 +1,7 @@
 // `restore`: makes a new RaftCluster that begins from a backup. It never changes one that exists.
 
 import { defined } from '../../../lib/defined.ts'
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { RestoreSpec } from '../../src/api/day-two.ts'

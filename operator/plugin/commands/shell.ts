@@ -1,8 +1,8 @@
 // `shell`: keys at a prompt, or from a script. A script is read and checked whole before its first command, and stops at its
 // first error.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
-import { decodeText, readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
+import { decodeText, readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure } from '../failure.ts'

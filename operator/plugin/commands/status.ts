@@ -1,6 +1,6 @@
 // `status`: whether a cluster is well, and if not, what to do.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { EXIT_NOT_WELL } from '../failure.ts'

@@ -1,6 +1,6 @@
 // `transfer-leader`: asks the leader, as the members know it now, to hand over.
 
-import { EXIT_CLEAN } from '../../../lib/exit-codes.ts'
+import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import type { Status, TransferResult } from '../../../member/src/rest/contract.ts'
 import { findCluster, podNamed } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'

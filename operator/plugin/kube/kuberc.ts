@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { decodeText } from '../../../lib/text-file.ts'
+import { decodeText } from '../../../lib/config/text-file.ts'
 import { Failure } from '../failure.ts'
 
 interface Preferences {

@@ -1,7 +1,7 @@
 // What the plugin shows to members: a certificate and a password from the cluster's Secrets, as far as its user may read them,
 // or a login of the user's own. Nothing of it is ever written to a file.
 
-import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
 import { ROOT_USER } from '../../src/api/auth.ts'
 import { type LeafUse, leafName } from '../../src/api/certificates.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'

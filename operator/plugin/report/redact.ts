@@ -1,7 +1,7 @@
 // Takes out of objects and logs what must not get into a bug report. Where people put free text (annotations, variables,
 // arguments of other containers, URLs), only what is known to be harmless stays. Pure.
 
-import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import type { FlaggedContainer } from '../../src/api/member-flags.ts'
 import { objectIn } from '../kube/streams.ts'
 

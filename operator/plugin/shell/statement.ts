@@ -1,7 +1,7 @@
 // The commands of the shell, and whether a line is one of them. Pure.
 
 import { isUtf8 } from 'node:buffer'
-import { suggest } from '../../../lib/suggest.ts'
+import { suggest } from '../../../lib/config/suggest.ts'
 import { Failure } from '../failure.ts'
 import { tableOf } from '../output.ts'
 import { quoted, wordsOf } from './words.ts'

@@ -1,6 +1,6 @@
 // Describes the continuous archive in the spec and status of a RaftCluster, and names its parts.
 
-import type { ArchivePoint, ArchiveSpan } from '../../../lib/archive-report.ts'
+import type { ArchivePoint, ArchiveSpan } from '../../../lib/contracts/archive-report.ts'
 import type { BackupLocation } from './backup.ts'
 
 /** Members serve their log from this feature level on. */

@@ -1,6 +1,6 @@
 // Reads a member's flags back from its container. Pure.
 
-import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 
 export interface FlaggedContainer {
   readonly name?: string

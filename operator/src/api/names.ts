@@ -1,7 +1,7 @@
 // What the parts of a cluster are called and where they are reached. All of it follows from the RaftCluster's name,
 // namespace and clusterDomain, which are fixed once it has formed; the raft ids follow from its uid. Pure.
 
-import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/identity.ts'
+import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/contracts/identity.ts'
 import { fingerprint } from './canonical.ts'
 import type { RaftCluster } from './raft-cluster.ts'
 

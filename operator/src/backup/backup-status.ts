@@ -1,6 +1,6 @@
 // The status of a RaftBackup at each turn of its life, and the words for what its Jobs report. Pure.
 
-import type { BackupTaken } from '../../../lib/backup-result.ts'
+import type { BackupTaken } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { BackupPhase, RaftBackup, RaftBackupStatus } from '../api/backup.ts'
 import { isSameJson } from '../api/canonical.ts'

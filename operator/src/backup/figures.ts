@@ -1,6 +1,6 @@
 // The metrics of backups (docs/metrics.md lists them), read from the statuses in the caches when they are scraped.
 
-import type { Registry, Sample } from '../../../lib/metrics.ts'
+import type { Registry, Sample } from '../../../lib/telemetry/metrics.ts'
 import { backupHealth, type BackupHealth } from '../api/backup-health.ts'
 import {
   type RaftBackup,

@@ -1,6 +1,6 @@
 // What a Job of a RaftBackup and its pods say: whether it has ended, with which message, or what it waits for. Pure.
 
-import { type BackupMessage, parseBackupMessage } from '../../../lib/backup-result.ts'
+import { type BackupMessage, parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { type LingeringPod, lingeringPodOf } from '../api/job-pod.ts'
 import { isHeapFull } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'

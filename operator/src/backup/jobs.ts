@@ -1,7 +1,7 @@
 // The Jobs of a RaftBackup: one takes it, one deletes its file. Their pods are locked down like those of members and have no
 // token. They do not carry the label of the cluster, so that no Service and no budget takes them for members. Pure.
 
-import { EXIT_REFUSED } from '../../../lib/backup-result.ts'
+import { EXIT_REFUSED } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
 import {
   BACKUP_LABEL,

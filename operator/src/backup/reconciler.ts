@@ -3,7 +3,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Clock } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import {
   BACKUP_LABEL,
   DISCARD_ANNOTATION,

@@ -3,7 +3,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { type Prng, randomId } from '../../../lib/prng.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { Deadline } from '../deadline.ts'

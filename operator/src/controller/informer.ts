@@ -4,7 +4,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
 import { NAMESPACES } from '../api/resource-types.ts'

@@ -5,7 +5,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { LEASES } from '../api/resource-types.ts'
 import { Deadline, pause } from '../deadline.ts'

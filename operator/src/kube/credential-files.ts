@@ -3,9 +3,9 @@
 
 import { readCredentials, type CredentialFile } from '../../../lib/pki/credential-file.ts'
 import { pemOf, readPair, whyWithout } from '../../../lib/pki/pair.ts'
-import { readRegularText, UnreadableFile, whyUnreadable } from '../../../lib/text-file.ts'
-import { unwrap } from '../../../lib/typed-text.ts'
-import { readFileContent } from '../../../lib/watched-files.ts'
+import { readRegularText, UnreadableFile, whyUnreadable } from '../../../lib/config/text-file.ts'
+import { unwrap } from '../../../lib/config/typed-text.ts'
+import { readFileContent } from '../../../lib/config/watched-files.ts'
 import { KubeError } from './errors.ts'
 import type { Target } from './kubeconfig.ts'
 

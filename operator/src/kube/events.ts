@@ -4,7 +4,7 @@
 import { BoundedQueue } from './bounded-queue.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { randomId } from '../../../lib/prng.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { apiVersionOf, EVENTS } from '../api/resource-types.ts'

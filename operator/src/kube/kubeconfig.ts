@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
 import { type Cluster, KubeConfig, type User } from '@kubernetes/client-node'
 import { parseAllDocuments } from 'yaml'
-import { readTextFile, UnreadableFile } from '../../../lib/text-file.ts'
+import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
 import { KubeError } from './errors.ts'
 import type { ExecOptions } from './exec-plugin.ts'
 

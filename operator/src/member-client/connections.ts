@@ -3,7 +3,7 @@
 
 import http from 'node:http'
 import https from 'node:https'
-import { codeOf } from '../../../lib/connection-reason.ts'
+import { codeOf } from '../../../lib/net/connection-reason.ts'
 import { RequestError } from '../../../member/src/rest-client/request-error.ts'
 import type { Connection } from '../../../member/src/rest-client/request.ts'
 import type { MemberAnswer } from './member-client.ts'

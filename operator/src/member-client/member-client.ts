@@ -1,7 +1,7 @@
 // What the operator asks a member directly. A member that does not answer is an observation, not an error: nothing here
 // throws for it.
 
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 
 export type ArchiverAnswer =

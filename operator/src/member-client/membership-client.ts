@@ -2,7 +2,7 @@
 // a stale one is refused; only the operator that leads at the moment the request leaves may ask. An answer that does
 // not come says nothing: the caller looks again.
 
-import { ACTIVATE_MACHINE_PATH } from '../../../lib/application.ts'
+import { ACTIVATE_MACHINE_PATH } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'

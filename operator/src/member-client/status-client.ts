@@ -1,7 +1,7 @@
 // Asks a member or an archiver for its status. Whatever it answers is data from outside: checked before anybody decides by it, and
 // bounded in size and time.
 
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { request } from '../../../member/src/rest-client/request.ts'

@@ -2,7 +2,7 @@
 // is seen when it happens, not at the next poll. What an event says is not used; the worker asks the members itself.
 
 import type { Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import { eventsOf } from '../../../member/src/rest-client/events.ts'
 import { download } from '../../../member/src/rest-client/request.ts'

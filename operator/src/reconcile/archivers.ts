@@ -1,7 +1,7 @@
 // Observes the archiver of each cluster that has one. A pass starts a request for its report and
 // uses the answer to an earlier one, so an unreachable archiver never delays a reconcile.
 
-import { parseBackupMessage } from '../../../lib/backup-result.ts'
+import { parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { ARCHIVER_CONTAINER, ARCHIVER_LABEL, ARCHIVER_PORT, archiverName } from '../api/archive.ts'

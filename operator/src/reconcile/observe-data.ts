@@ -1,7 +1,7 @@
 // What a pass has to know about a cluster's data beside its members: its backups, the Jobs of its restore, and whether the
 // StorageClass exists that its volumes shall move to. The API server is asked only while one of them is waited for. Reads only.
 
-import { parseBackupMessage } from '../../../lib/backup-result.ts'
+import { parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
 import { type RaftBackup, readRaftBackup, readRaftBackupSchedule } from '../api/backup.ts'
 import { type BackupHealth, backupHealth } from '../api/backup-health.ts'

@@ -1,9 +1,9 @@
 // What one pass knows, gathered by observe.ts and the only input of plan.ts. Facts, no judgements: a member that is silent
 // is said to be silent, not to be down. Types only.
 
-import type { ApplicationReport } from '../../../lib/application.ts'
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
-import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { ApplicationReport } from '../../../lib/contracts/application.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
+import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import type { RaftBackup } from '../api/backup.ts'
 import type { BackupHealth } from '../api/backup-health.ts'
 import type { PasswordProblem, RootRecord } from '../api/auth.ts'

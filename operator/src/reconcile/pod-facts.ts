@@ -1,9 +1,9 @@
 // Pods and volume claims, raw from the API server, as the facts that matter here. What is absent or malformed is taken for
 // the harmless case: not scheduled, not running, not ours. Pure.
 
-import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { TerminationMessage } from '../../../lib/termination-message.ts'
+import type { TerminationMessage } from '../../../lib/process/termination-message.ts'
 import { causeIn } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
@@ -208,7 +208,7 @@ function exitText(state: RawState | undefined): string | undefined {
   return `it exited with code ${state.exitCode ?? '?'}${how}${why}`
 }
 
-/** A member says in JSON why it ends (lib/termination-message.ts); anything else is the last line of a log. */
+/** A member says in JSON why it ends (lib/process/termination-message.ts); anything else is the last line of a log. */
 function lastWords(line: string): string {
   try {
     const { code, detail, details } = JSON.parse(line) as Partial<TerminationMessage>

@@ -3,7 +3,7 @@
 
 import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
-import type { Logger } from '../../../lib/logger.ts'
+import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { conditionOf } from '../api/conditions.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { STATUS_FIELD_MANAGER } from '../api/labels.ts'

@@ -5,7 +5,7 @@ import {
   APPLICATION_READY_PATH,
   MEMBER_ARGS_VARIABLE,
   READINESS_CHECK_VARIABLE,
-} from '../../../lib/application.ts'
+} from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { ApplicationSpec } from '../api/application.ts'
 import { canonicalJson, fingerprint } from '../api/canonical.ts'

@@ -2,7 +2,7 @@
 // restart. Once a member has data, its log is the authority and this is only a hint. Pure.
 
 import { defined } from '../../../lib/defined.ts'
-import type { MembershipDocument } from '../../../lib/membership-file.ts'
+import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
 import { initialMembers, membershipName } from '../api/names.ts'
 import { type Builder, childMeta, type RenderContext } from './render.ts'
 

@@ -7,7 +7,7 @@ import {
   QUOTA_BACKEND_BYTES_DEFAULT,
   QUOTA_BACKEND_BYTES_MIN,
   safeQuotaBytes,
-} from '../../../lib/default-quota.ts'
+} from '../../../lib/contracts/default-quota.ts'
 import { configName } from '../api/names.ts'
 import { bytesOf } from '../api/quantity.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'

@@ -1,7 +1,7 @@
 // What every builder of this folder gets, and what they share. A builder is a pure function of the context to one object,
 // as it shall be applied; nothing a pod is made from depends on the number of members. Pure.
 
-import type { MembershipEntry, RecoveryOrder } from '../../../lib/membership-file.ts'
+import type { MembershipEntry, RecoveryOrder } from '../../../lib/contracts/membership-file.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
 import { APPLIED_ANNOTATION, clusterLabels, ownersOf } from '../api/labels.ts'

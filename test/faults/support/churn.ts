@@ -3,7 +3,7 @@
 // F50 to F53).
 
 import { rm } from 'node:fs/promises'
-import { memberIdOf } from '../../../lib/identity.ts'
+import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import { sleep } from './duration.ts'

@@ -1,6 +1,6 @@
 // A program that embeds one member. It takes the flags of a member, so ProcessCluster can run it.
 
-import { createLogger, LogLevels } from '../../../lib/logger.ts'
+import { createLogger, LogLevels } from '../../../lib/telemetry/logger.ts'
 import { startMember } from '../../../member/src/sdk/index.ts'
 
 const settings = process.argv.slice(2).map((flag) => {

@@ -2,7 +2,7 @@
 // place as its next incarnation in one change of membership (docs/testing.md, F10, F52; promise 6).
 
 import { rm } from 'node:fs/promises'
-import { memberIdOf } from '../../../lib/identity.ts'
+import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import type { FaultRun } from './fault-run.ts'

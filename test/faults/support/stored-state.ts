@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { systemPrng } from '../../../lib/prng.ts'
 import { openDataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'

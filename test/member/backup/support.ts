@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
-import { parseBackupMessage } from '../../../lib/backup-result.ts'
+import { parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { fileOf, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 import { command, type Result } from '../cli/support.ts'
 

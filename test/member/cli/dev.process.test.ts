@@ -6,7 +6,7 @@ import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { MEMBER_ARGS_VARIABLE } from '../../../lib/application.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { eventually } from '../../support/eventually.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 

@@ -90,7 +90,7 @@ test('the end does not wait for what the pool of threads has under way, as an ex
   const ending = (end: string, timeout: number) => {
     const program = `
       import { open } from 'node:fs'
-      import { endAtOnce } from ${source('../../../lib/end-at-once.ts')}
+      import { endAtOnce } from ${source('../../../lib/process/end-at-once.ts')}
       open(${JSON.stringify(fifo)}, 'r', () => undefined)
       setTimeout(() => { ${end} }, 50)`
     const args = ['--input-type=module', '--eval', program]
@@ -107,8 +107,8 @@ test('a process that fails, or throws what nobody caught, ends with its code, an
     const program = `
       import { open } from 'node:fs'
       import { systemTimers } from ${source('../../../lib/clock.ts')}
-      import { runProcess } from ${source('../../../lib/lifecycle.ts')}
-      import { createLogger } from ${source('../../../lib/logger.ts')}
+      import { runProcess } from ${source('../../../lib/process/lifecycle.ts')}
+      import { createLogger } from ${source('../../../lib/telemetry/logger.ts')}
       if (${isHung}) open(${JSON.stringify(fifo)}, 'r', () => undefined)
       const start = async () => { ${start} }
       const log = createLogger({ level: 'fatal' })

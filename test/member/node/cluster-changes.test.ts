@@ -1,7 +1,7 @@
 // Changes that clients of etcd ask of any voter: made once, whatever is lost on the way, and answered honestly.
 
 import { expect, test } from 'vitest'
-import { addedAs, unnamedIdOf } from '../../../lib/identity.ts'
+import { addedAs, unnamedIdOf } from '../../../lib/contracts/identity.ts'
 import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import {
   type ChangeView,

@@ -1,7 +1,7 @@
 // The cluster time while the membership changes. test/sim/clocks.test.ts covers three voters.
 
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { ClusterClock } from '../../../member/src/node/time/cluster-clock.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { stateOf } from '../../support/snapshot-files.ts'

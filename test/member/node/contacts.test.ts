@@ -3,7 +3,7 @@
 
 import { beforeEach, expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Contacts } from '../../../member/src/node/start/contacts.ts'
 import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'

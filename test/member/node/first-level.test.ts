@@ -3,7 +3,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { FirstLevel } from '../../../member/src/node/cluster/first-level.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'

@@ -2,7 +2,7 @@
 // of etcd's texts.
 
 import { describe, expect, test } from 'vitest'
-import { unnamedIdOf } from '../../../lib/identity.ts'
+import { unnamedIdOf } from '../../../lib/contracts/identity.ts'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
 import {
   type FoundCluster,

@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import type { ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { Driver } from '../../../member/src/node/loop/driver.ts'
 import { Leases, type WaitingLease } from '../../../member/src/node/requests/leases.ts'

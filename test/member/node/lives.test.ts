@@ -2,7 +2,7 @@
 // not on the disk.
 
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { Lives } from '../../../member/src/node/start/lives.ts'
 import { record } from '../../../member/src/node/start/recovery.ts'

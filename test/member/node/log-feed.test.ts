@@ -1,7 +1,7 @@
 // What whole members hand to an archiver, and what they hold for it.
 
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { LogHold } from '../../../member/src/node/feed/log-hold.ts'
 import { checksumOf, type LogPage, type LogRequest } from '../../../member/src/node/log-page.ts'
 import type { NodeSettings } from '../../../member/src/node/settings.ts'

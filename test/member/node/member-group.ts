@@ -1,15 +1,15 @@
 // Whole members in one process, on the real disk, with the transport in memory: brought up by a Starter from a membership
 // document that the test changes, as an operator would.
 
-import type { InitialMember } from '../../../lib/identity.ts'
+import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { clusterIdOf, describeInitialCluster } from '../../../lib/identity.ts'
-import { createLogger } from '../../../lib/logger.ts'
-import type { MembershipEntry } from '../../../lib/membership-file.ts'
+import { clusterIdOf, describeInitialCluster } from '../../../lib/contracts/identity.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
+import type { MembershipEntry } from '../../../lib/contracts/membership-file.ts'
 import { randomId, systemPrng } from '../../../lib/prng.ts'
 import { encodeConfChangeContext } from '../../../member/src/apply/request.ts'
 import { MemberHost } from '../../../member/src/node/host.ts'

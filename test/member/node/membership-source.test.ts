@@ -2,8 +2,8 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
-import { clusterIdOf } from '../../../lib/identity.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
+import { clusterIdOf } from '../../../lib/contracts/identity.ts'
 import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { Keys } from '../../../member/src/node/requests/keys.ts'

@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
 import type { DataDirectoryStatus } from '../../../member/src/node/types.ts'
 import type { KnownBy } from '../../../member/src/node/start/founding.ts'

@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import type { MemberRecord } from '../../../member/src/apply/state-machine.ts'
 import { Publisher } from '../../../member/src/node/cluster/publisher.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'

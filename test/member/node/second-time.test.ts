@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Alarms } from '../../../member/src/apply/alarms.ts'
 import { decodeRequest } from '../../../member/src/apply/request.ts'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'

@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { encodeRequest } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Snapshotter } from '../../../member/src/node/snapshots/snapshotter.ts'

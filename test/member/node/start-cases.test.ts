@@ -2,7 +2,7 @@
 // snapshot before it.
 
 import { describe, expect, test } from 'vitest'
-import { clusterIdOf, DEFAULT_TOKEN, unnamedIdOf } from '../../../lib/identity.ts'
+import { clusterIdOf, DEFAULT_TOKEN, unnamedIdOf } from '../../../lib/contracts/identity.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
 import { isMembersOwn } from '../../../member/src/node/snapshots/restore.ts'

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { unreachable } from '../../../lib/assert.ts'
-import { clusterIdOf } from '../../../lib/identity.ts'
-import type { MembershipDocument, MembershipEntry } from '../../../lib/membership-file.ts'
+import { clusterIdOf } from '../../../lib/contracts/identity.ts'
+import type { MembershipDocument, MembershipEntry } from '../../../lib/contracts/membership-file.ts'
 import { type Identity, identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import {
   type ConfiguredStart,

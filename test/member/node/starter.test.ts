@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
-import { createLogger } from '../../../lib/logger.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { KnownBy } from '../../../member/src/node/start/founding.ts'
 import type { FoundCluster } from '../../../member/src/node/start/join-plan.ts'

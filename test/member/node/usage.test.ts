@@ -1,7 +1,7 @@
 // Load sampling and the log of slow requests, on a fake clock.
 
 import { expect, test, vi } from 'vitest'
-import { Registry } from '../../../lib/metrics.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { registerCallMetrics } from '../../../member/src/etcd-api/call-metrics.ts'
 import { atOnce } from '../../../member/src/mvcc/slices.ts'
 import { LoadSampler } from '../../../member/src/node/usage/load-sampler.ts'

@@ -2,7 +2,7 @@
 
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Registry } from '../../../lib/metrics.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { createProbeServer } from '../../../member/src/rest/probe-listener.ts'

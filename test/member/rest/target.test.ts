@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseTarget } from '../../../lib/request-target.ts'
+import { parseTarget } from '../../../lib/net/request-target.ts'
 import {
   parseDuration,
   parsePositiveInteger,

@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import { Registry } from '../../../lib/metrics.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { EVENTS, JOBS, RAFT_CLUSTERS } from '../../../operator/src/api/resource-types.ts'
 import { Timetables } from '../../../operator/src/backup/cron.ts'
 import { registerBackupFigures } from '../../../operator/src/backup/figures.ts'

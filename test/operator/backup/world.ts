@@ -1,7 +1,7 @@
 // The reconciler of backups among everything it depends on, in this process: an API server, caches that may lag, Jobs with their
 // pods, and a storage that behaves as the command promises. What must never happen is checked after every change.
 
-import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import {
   isGood,
   type RaftBackup,

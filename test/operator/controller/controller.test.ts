@@ -3,7 +3,7 @@
 
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { Registry } from '../../../lib/metrics.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { PODS, RAFT_CLUSTERS } from '../../../operator/src/api/resource-types.ts'
 import { Controller } from '../../../operator/src/controller/controller.ts'

@@ -1,7 +1,7 @@
 // What works on a cluster's data beside its members, one small step at a time: a driver that enlarges volumes, the Jobs of a
 // restore, and backups.
 
-import type { BackupMessage } from '../../../lib/backup-result.ts'
+import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
 import { KEY } from './scene.ts'

@@ -1,8 +1,8 @@
 // What a member with data does about the document it is told: it stays out of a cluster that is another one or is being
 // recovered, and makes a new one of itself when it is ordered to.
 
-import { recoveredClusterIdOf } from '../../../lib/identity.ts'
-import type { MembershipDocument } from '../../../lib/membership-file.ts'
+import { recoveredClusterIdOf } from '../../../lib/contracts/identity.ts'
+import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
 import type { Disk, SimRaft } from './sim-raft.ts'
 
 /** Every entry of the simulated log has it. */

@@ -2,7 +2,7 @@
 // majority becomes a cluster, and what a member says of itself. A cluster that forms while another of the same token has
 // committed is the one thing that must never happen; each time one forms, it is counted.
 
-import { type ParsedMembership, parseMembership } from '../../../lib/membership-file.ts'
+import { type ParsedMembership, parseMembership } from '../../../lib/contracts/membership-file.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type {
   ChangeAnswer,

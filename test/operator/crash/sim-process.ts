@@ -1,7 +1,7 @@
 // One simulated member: its volume, its process, and how it takes an identity.
 
-import { memberIdOf } from '../../../lib/identity.ts'
-import type { MembershipDocument } from '../../../lib/membership-file.ts'
+import { memberIdOf } from '../../../lib/contracts/identity.ts'
+import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
 import type { Configuration, Disk } from './sim-raft.ts'
 
 /** What lies on one volume, by the uid of its claim. */

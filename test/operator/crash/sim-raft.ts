@@ -3,7 +3,7 @@
 // as, and an acknowledged write that no possible leader has, are counted: neither must ever happen.
 
 import { unreachable } from '../../../lib/assert.ts'
-import { memberIdOf } from '../../../lib/identity.ts'
+import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import type {
   ChangeAnswer,
   ChangeRequest,

@@ -4,8 +4,8 @@
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { systemTimers } from '../../../lib/clock.ts'
-import { createLogger } from '../../../lib/logger.ts'
-import { Registry } from '../../../lib/metrics.ts'
+import { createLogger } from '../../../lib/telemetry/logger.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { ClusterCounts } from '../../../operator/src/cluster-counts.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'

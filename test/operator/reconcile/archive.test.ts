@@ -2,7 +2,7 @@
 // plays the API server, the archiver's pod and the clock.
 
 import { expect, test } from 'vitest'
-import type { ArchiveReport } from '../../../lib/archive-report.ts'
+import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { APPLIED_ANNOTATION, CLUSTER_LABEL } from '../../../operator/src/api/labels.ts'

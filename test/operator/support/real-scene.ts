@@ -3,7 +3,7 @@
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { type Clock, systemTimers } from '../../../lib/clock.ts'
-import { Registry } from '../../../lib/metrics.ts'
+import { Registry } from '../../../lib/telemetry/metrics.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import { expectedClusterId, expectedRaftId } from '../../../operator/src/api/names.ts'

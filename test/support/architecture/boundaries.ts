@@ -53,11 +53,11 @@ const ERRORS: AllowedImport = { path: 'lib/errors.ts' }
 /** What operator and member agree on beforehand: both compute it. */
 const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
-  { path: 'lib/application.ts' },
-  { path: 'lib/archive-report.ts' },
-  { path: 'lib/default-quota.ts' },
-  { path: 'lib/identity.ts' },
-  { path: 'lib/membership-file.ts' },
+  { path: 'lib/contracts/application.ts' },
+  { path: 'lib/contracts/archive-report.ts' },
+  { path: 'lib/contracts/default-quota.ts' },
+  { path: 'lib/contracts/identity.ts' },
+  { path: 'lib/contracts/membership-file.ts' },
 ]
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
 const TLS: AllowedImport = { path: 'member/src/tls/' }
@@ -450,8 +450,8 @@ export const PACKAGE_HOMES: readonly {
   { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
   { name: 'croner', homes: ['lib/cron.ts'] },
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
-  { name: '@prometheus-io/client', homes: ['lib/metrics.ts'] },
-  { name: 'pino', homes: ['lib/logger.ts'] },
+  { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },
+  { name: 'pino', homes: ['lib/telemetry/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/'] },
-  { name: 'typebox', homes: ['member/src/rest/', 'lib/config.ts'] },
+  { name: 'typebox', homes: ['member/src/rest/', 'lib/config/config.ts'] },
 ]

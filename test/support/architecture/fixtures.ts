@@ -108,7 +108,7 @@ export const FIXTURES: readonly Fixture[] = [
     rule: 'a module imports only',
     shows: 'lib that imports one of its users',
     files: {
-      'lib/config.ts': "export type { MemberConfig } from '../member/src/config/config.ts'",
+      'lib/config/config.ts': "export type { MemberConfig } from '../member/src/config/config.ts'",
     },
     violation: ['lib/ may not import member/src/config/config.ts'],
   },
@@ -126,9 +126,9 @@ export const FIXTURES: readonly Fixture[] = [
   },
   {
     rule: 'a package is imported',
-    shows: 'the logging library beside lib/logger.ts',
+    shows: 'the logging library beside lib/telemetry/logger.ts',
     files: { 'member/src/node/driver.ts': "import pino from 'pino'" },
-    violation: ["'pino' is imported in lib/logger.ts only"],
+    violation: ["'pino' is imported in lib/telemetry/logger.ts only"],
   },
   {
     rule: 'a package is imported',

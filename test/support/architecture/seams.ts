@@ -45,7 +45,7 @@ export const SEAMS: readonly Seam[] = [
     // The second only measures this process; the third is a client, outside every simulation.
     homes: [
       'lib/clock.ts',
-      'lib/process-metrics.ts',
+      'lib/telemetry/process-metrics.ts',
       'member/src/console/page/',
       ...SIMULATOR_HOMES,
     ],

@@ -4,10 +4,10 @@
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { codeOf } from '../../../../lib/connection-reason.ts'
+import { codeOf } from '../../../../lib/net/connection-reason.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
-import { whyUnreadable, whyUnwritable } from '../../../../lib/text-file.ts'
+import { whyUnreadable, whyUnwritable } from '../../../../lib/config/text-file.ts'
 import { BackupFailure } from '../failure.ts'
 import type { Content } from '../storage.ts'
 import {

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { fstatSync, readSync } from 'node:fs'
-import { codeOf } from '../../../../lib/connection-reason.ts'
+import { codeOf } from '../../../../lib/net/connection-reason.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { describeState, type LoadedSnapshot } from '../../node/snapshots/restore.ts'
 import { BoltFile, damaged, type RandomAccess } from './bolt.ts'

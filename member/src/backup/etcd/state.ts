@@ -3,7 +3,7 @@
 // on the file, in later versions of raftbase too.
 
 import { systemTimers } from '../../../../lib/clock.ts'
-import { quoteGiven } from '../../../../lib/config.ts'
+import { quoteGiven } from '../../../../lib/config/config.ts'
 import { toLease, toPermission } from '../../apply/request.ts'
 import { LEASES_MAX, StateMachine } from '../../apply/state-machine.ts'
 import { AUTH_BYTES_MAX, type AuthState, isValidRange, sorted } from '../../auth/auth-store.ts'

@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Timers } from '../../../../lib/clock.ts'
-import { codeOf } from '../../../../lib/connection-reason.ts'
+import { codeOf } from '../../../../lib/net/connection-reason.ts'
 import type { PlannedMember } from './plan.ts'
 import { signalProgram, spawnProgram } from './program.ts'
 import { LIFELINE_VARIABLE } from '../lifeline.ts'

@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { createServer } from 'node:net'
 import { dirname, join, relative } from 'node:path'
-import { whyUnwritable } from '../../../../lib/text-file.ts'
+import { whyUnwritable } from '../../../../lib/config/text-file.ts'
 import { httpUrl } from '../../config/address.ts'
 import { DEV_MEMBER_COUNTS } from '../../config/settings.ts'
 import { certificateFlags } from './certificates.ts'

@@ -2,8 +2,8 @@
 // wrapper such as `npm start`, so signals go to its whole process group.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { MEMBER_ARGS_VARIABLE } from '../../../../lib/application.ts'
-import { codeOf } from '../../../../lib/connection-reason.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../../lib/contracts/application.ts'
+import { codeOf } from '../../../../lib/net/connection-reason.ts'
 import type { PlannedMember, PlannedProgram } from './plan.ts'
 
 /** Windows has no process groups, and ends attached children together with their parent. */

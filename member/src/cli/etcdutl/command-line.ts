@@ -2,9 +2,9 @@
 // a value only after "=", and a command may be shortened to a unique prefix.
 
 import { parseArgs } from 'node:util'
-import { quoteGiven } from '../../../../lib/config.ts'
-import { EXIT_FAILED } from '../../../../lib/exit-codes.ts'
-import { plainArguments } from '../../../../lib/typed-text.ts'
+import { quoteGiven } from '../../../../lib/config/config.ts'
+import { EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
+import { plainArguments } from '../../../../lib/config/typed-text.ts'
 
 export const EXIT_BAD_FORMAT = 4
 export const EXIT_BAD_ARGUMENTS = 128

@@ -2,9 +2,9 @@
 // `raftbase snapshot restore` with the defaults of `raftbase etcd`.
 
 import { resolve } from 'node:path'
-import { escapeControls, quoteGiven, variable } from '../../../../lib/config.ts'
-import { EXIT_CLEAN } from '../../../../lib/exit-codes.ts'
-import { printError, printOut } from '../../../../lib/terminal.ts'
+import { escapeControls, quoteGiven, variable } from '../../../../lib/config/config.ts'
+import { EXIT_CLEAN } from '../../../../lib/process/exit-codes.ts'
+import { printError, printOut } from '../../../../lib/process/terminal.ts'
 import { statusOf } from '../../backup/etcd/status.ts'
 import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
 import { ETCD_VERSION } from '../../config/etcd-version.ts'

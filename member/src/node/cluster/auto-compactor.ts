@@ -3,7 +3,7 @@
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { encodeRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { AutoCompaction } from '../../config/compaction-config.ts'

@@ -2,7 +2,7 @@
 // counts as one here from the start, although it is a learner until it has caught up.
 
 import { unreachable } from '../../../../lib/assert.ts'
-import { addedAs } from '../../../../lib/identity.ts'
+import { addedAs } from '../../../../lib/contracts/identity.ts'
 import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
 import type { MemberId } from '../../raft/types.ts'

@@ -2,7 +2,7 @@
 // older members have taken part in waits for `raftbase finalize`, so that it can go back.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 
 /** After an attempt that failed. */

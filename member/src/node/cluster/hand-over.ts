@@ -2,7 +2,7 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { NodeSettings } from '../settings.ts'
 
 /** Between attempts. */

@@ -3,8 +3,8 @@
 
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { addedAs } from '../../../../lib/identity.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import { addedAs } from '../../../../lib/contracts/identity.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { MemberAsk, MemberTold } from '../../transport/transport.ts'

@@ -3,7 +3,7 @@
 // afterwards changes of the membership have the last word on that.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { MemberRecord } from '../../apply/state-machine.ts'
 
 /** Between attempts: long enough not to matter, short enough that a lost one is not missed. */

@@ -2,7 +2,7 @@
 // entry that cannot be decoded. Older versions can propose such an entry, and they skip it.
 // This version must skip it too: applying it would diverge, and stopping would stop every member.
 
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { DecodedRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'

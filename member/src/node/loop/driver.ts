@@ -4,7 +4,7 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { ApplyResult } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../raft/message.ts'
 import type { RawNode } from '../../raft/raw-node.ts'

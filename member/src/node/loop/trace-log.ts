@@ -1,7 +1,7 @@
 // Renders what the core traces as log lines: one per change of state, constant messages, everything variable in fields.
 
 import { unreachable } from '../../../../lib/assert.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { TraceEvent } from '../../raft/trace.ts'
 import { olderThanAcknowledged } from '../start/forgotten.ts'
 

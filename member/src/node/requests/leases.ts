@@ -5,7 +5,7 @@
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { encodeRequest, requestIn } from '../../apply/request.ts'
 import {
   type ApplyOutcome,

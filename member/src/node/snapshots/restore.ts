@@ -3,10 +3,10 @@
 // that is as blank as before, or one that says of itself that it is unfinished: no member starts in that, and the same
 // restore again completes it.
 
-import type { InitialMember } from '../../../../lib/identity.ts'
+import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { restoredClusterIdOf } from '../../../../lib/identity.ts'
+import { restoredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { FEATURE_LEVEL } from '../../apply/request.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import { StateMachineRestorer } from '../../apply/state-restorer.ts'

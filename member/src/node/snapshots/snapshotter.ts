@@ -5,7 +5,7 @@
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MsgSnap } from '../../raft/message.ts'
 import type { Index, MemberId, SnapshotMeta } from '../../raft/types.ts'

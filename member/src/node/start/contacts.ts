@@ -4,8 +4,8 @@
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { clusterIdOf } from '../../../../lib/identity.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import { clusterIdOf } from '../../../../lib/contracts/identity.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { RawNode, Seen } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { Evidence, PeerIdentity, Transport } from '../../transport/transport.ts'

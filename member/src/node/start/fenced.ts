@@ -2,8 +2,8 @@
 // of the membership file if it is the survivor. It stays parked either way, until the file says Running.
 
 import { hasCode, type RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import { StateMachine } from '../../apply/state-machine.ts'
 import type { Identity } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'

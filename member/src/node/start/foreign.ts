@@ -2,7 +2,7 @@
 // member than the data is of; but a list of members grows old, and addresses change.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { splitInitialCluster } from '../../../../lib/membership-file.ts'
+import { splitInitialCluster } from '../../../../lib/contracts/membership-file.ts'
 import type { Identity } from '../identity.ts'
 
 export type Fact = 'name' | 'token' | 'initialCluster' | 'clusterId'

@@ -1,7 +1,7 @@
 // PURE: whether a founder with a blank disk may take part. It may be new, or it may have lost the disk on which it voted and
 // acknowledged: only the others can tell. founder-gate.ts asks them.
 
-import type { InitialMember } from '../../../../lib/identity.ts'
+import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 

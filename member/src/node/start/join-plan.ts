@@ -3,7 +3,7 @@
 // was added without one, under its peer URLs. What is checked and the texts of the refusals are etcd's.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/identity.ts'
+import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/contracts/identity.ts'
 import { type StateMachine, whyNameTooLong } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'

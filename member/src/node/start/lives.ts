@@ -5,7 +5,7 @@
 // Invariant: a life is on its own disk before anybody else records it. It is recorded by the members that hear the core which has it.
 
 import { hasCode } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Seen } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'

@@ -2,9 +2,12 @@
 // watch of one file sees. Keeps the newest document that is sound, and says when anything has changed.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
-import type { Logger } from '../../../../lib/logger.ts'
-import { type MembershipDocument, parseMembership } from '../../../../lib/membership-file.ts'
-import { UnreadableFile, whyUnreadable } from '../../../../lib/text-file.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import {
+  type MembershipDocument,
+  parseMembership,
+} from '../../../../lib/contracts/membership-file.ts'
+import { UnreadableFile, whyUnreadable } from '../../../../lib/config/text-file.ts'
 import type { MembershipFileStatus } from '../types.ts'
 import type { FoundMembership } from './start-plan.ts'
 

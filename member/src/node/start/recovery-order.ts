@@ -1,8 +1,8 @@
 // PURE: what the order in a membership file of phase Recovering means for one member. An order is carried out by the member
 // that it names, on the log that it describes, and once: afterwards the directory is of another cluster than the order is for.
 
-import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../types.ts'
 

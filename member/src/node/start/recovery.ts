@@ -1,10 +1,10 @@
 // What a member does before it takes part: reads its newest snapshot and the log behind it, and rebuilds the state that
 // was committed. Entries not known to be committed stay in the log for the core to settle.
 
-import type { InitialMember } from '../../../../lib/identity.ts'
+import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../../lib/prng.ts'
 import { INVALID_DOWNGRADE } from '../../apply/request.ts'
 import { type MemberRecord, StateMachine } from '../../apply/state-machine.ts'

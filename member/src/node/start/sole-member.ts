@@ -4,8 +4,8 @@
 
 import { join } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { StateMachine } from '../../apply/state-machine.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import { FORCED_FILE } from '../../wal/metadata.ts'

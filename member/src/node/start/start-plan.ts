@@ -7,9 +7,12 @@ import {
   DEFAULT_TOKEN,
   describeInitialCluster,
   type InitialMember,
-} from '../../../../lib/identity.ts'
+} from '../../../../lib/contracts/identity.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { type MembershipDocument, splitInitialCluster } from '../../../../lib/membership-file.ts'
+import {
+  type MembershipDocument,
+  splitInitialCluster,
+} from '../../../../lib/contracts/membership-file.ts'
 import type { PeerAddress } from '../../transport/transport.ts'
 import {
   differencesOf,

@@ -2,11 +2,11 @@
 // member waiting for the membership file to change. Also takes a member out again that was removed from its cluster, or whose
 // cluster is being recovered.
 
-import type { InitialMember } from '../../../../lib/identity.ts'
+import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import { type DataDirectory, LockedDirectory } from './data-directory.ts'
 import { stayFenced } from './fenced.ts'

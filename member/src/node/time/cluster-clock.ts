@@ -3,7 +3,7 @@
 // own wall clock. Only history depends on this time: elections, leases and reads never do.
 
 import type { Clock } from '../../../../lib/clock.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { ClockReading, Transport } from '../../transport/transport.ts'

@@ -2,7 +2,7 @@
 // line a second, and that line counts the slow requests that were left out before it.
 
 import type { Clock } from '../../../../lib/clock.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 
 const LINE_EVERY_MS = 1000
 

@@ -1,6 +1,6 @@
 // /cluster: who the members are, who leads, and handing leadership over.
 
-import { ACTIVATE_MACHINE_PATH } from '../../../../lib/application.ts'
+import { ACTIVATE_MACHINE_PATH } from '../../../../lib/contracts/application.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError, hasCode } from '../../../../lib/errors.ts'
 import type { NodeInfo } from '../../node/types.ts'

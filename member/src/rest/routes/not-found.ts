@@ -3,8 +3,8 @@
 
 import type { FastifyInstance } from 'fastify'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { parseTarget } from '../../../../lib/request-target.ts'
-import { suggest } from '../../../../lib/suggest.ts'
+import { parseTarget } from '../../../../lib/net/request-target.ts'
+import { suggest } from '../../../../lib/config/suggest.ts'
 import { escapeForRouter, KV_PREFIX, pathTemplate } from '../target.ts'
 
 const KV_PATH = `${KV_PREFIX}{key}`

@@ -1,9 +1,9 @@
 // Settings as a program gives them: those of the command line, their names in camel case, each with a type of its own.
 
 import { readFileSync } from 'node:fs'
-import type { ConfigProblem } from '../../../../lib/config.ts'
+import type { ConfigProblem } from '../../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { SpelledNames } from '../../../../lib/setting-names.ts'
+import { SpelledNames } from '../../../../lib/config/setting-names.ts'
 import { nearest } from '../../client/options.ts'
 import { loadMemberConfig, type MemberConfig } from '../../config/config.ts'
 import { systemMemoryLimitBytes } from '../../config/memory-config.ts'

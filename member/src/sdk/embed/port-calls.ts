@@ -1,7 +1,7 @@
 // Calls of the program that a member runs in: the services see what they see of the network. What the program has not read yet
 // is bounded, however long its event loop stands still.
 
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Accept, Call, CallHandler } from '../../grpc/connection.ts'
 import { PREFIX_BYTES } from '../../grpc/message-reader.ts'
 import { FAILURE, type Status, status } from '../../grpc/status.ts'

@@ -1,6 +1,6 @@
 // What a program and the thread of its member tell each other. Everything is copied on the way.
 
-import type { ApplicationReport } from '../../../../lib/application.ts'
+import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
 import type { NodeInfo, NodeStatus } from '../../node/types.ts'
 import type { Status } from '../../grpc/status.ts'
 

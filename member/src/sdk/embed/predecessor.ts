@@ -3,7 +3,7 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 
 const RETRY_MS = 250
 

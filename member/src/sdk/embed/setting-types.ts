@@ -1,7 +1,7 @@
 // What a program gives for each setting: the settings of the command line, under names in camel case. `make generate` writes
 // settings.gen.ts from this table.
 
-import { LOG_LEVELS } from '../../../../lib/log-level.ts'
+import { LOG_LEVELS } from '../../../../lib/telemetry/log-level.ts'
 import { MEMBER_SETTINGS, type MemberSettingName } from '../../config/settings.ts'
 import { TLS_VERSIONS } from '../../config/tls-settings.ts'
 import { withoutFlags } from './setting-names.ts'

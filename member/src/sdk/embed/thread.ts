@@ -2,9 +2,9 @@
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
-import { reachFarHosts } from '../../../../lib/far-hosts.ts'
-import { createLogger, LogLevels } from '../../../../lib/logger.ts'
-import type { LogLevel } from '../../../../lib/log-level.ts'
+import { reachFarHosts } from '../../../../lib/net/far-hosts.ts'
+import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
+import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { type RunningMember, startMember } from '../../boot/server.ts'
 import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'

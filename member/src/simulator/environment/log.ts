@@ -1,7 +1,7 @@
 // The logger that members of a simulation write to: lines go to the run's trace, and to whoever checks what members say
 // about themselves. Only what the member's code calls is there.
 
-import type { Logger } from '../../../../lib/logger.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 
 export type LogLevelName = 'debug' | 'info' | 'warn' | 'error' | 'fatal'
 

@@ -2,9 +2,9 @@
 // then, writes what it saw, and each member reads that as late as files travel. What the file says is never ahead of what
 // was so, and may be far behind it.
 
-import type { InitialMember } from '../../../../lib/identity.ts'
-import { describeInitialCluster } from '../../../../lib/identity.ts'
-import type { MembershipEntry, MembershipPhase } from '../../../../lib/membership-file.ts'
+import type { InitialMember } from '../../../../lib/contracts/identity.ts'
+import { describeInitialCluster } from '../../../../lib/contracts/identity.ts'
+import type { MembershipEntry, MembershipPhase } from '../../../../lib/contracts/membership-file.ts'
 import type { ConfState, MemberId } from '../../raft/types.ts'
 import type { SimMember } from '../member.ts'
 import type { World } from '../environment/world.ts'

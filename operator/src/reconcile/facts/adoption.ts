@@ -2,7 +2,7 @@
 // one: its members keep the token they were made with, so that none of them restarts. Volumes that it kept without members
 // are taken over only where `spec.bootstrap.adopt` says so. Pure.
 
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { CLUSTER_UID_ANNOTATION, isOwnerless } from '../../api/labels.ts'
 import { memberName, memberUrl, PORTS } from '../../api/names.ts'

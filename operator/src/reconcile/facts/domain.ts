@@ -2,7 +2,7 @@
 // each other store nothing, so they can start again with other peer URLs. The cluster ID follows
 // those URLs, which keeps a member that did store the old ones out of the new cluster. Pure.
 
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import { memberUrl, PORTS } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import type { PodFacts } from '../observed.ts'

@@ -6,7 +6,7 @@ import {
   type MembershipDocument,
   parseMembership,
   splitInitialCluster,
-} from '../../../../lib/membership-file.ts'
+} from '../../../../lib/contracts/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { belongsTo, CLEANUP_FINALIZER } from '../../api/labels.ts'
 import { expectedClusterId, ordinalOf } from '../../api/names.ts'

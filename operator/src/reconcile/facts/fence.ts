@@ -5,7 +5,7 @@ import type {
   MembershipDocument,
   MembershipEntry,
   RecoveryOrder,
-} from '../../../../lib/membership-file.ts'
+} from '../../../../lib/contracts/membership-file.ts'
 import { expectedRaftId, memberUrl, ordinalOf, PORTS } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 

@@ -1,7 +1,10 @@
 // Who belongs to the cluster: as its members say, who have applied it; else as the members were told last; else as it was
 // made. What members say is committed, so that the newest word wins. Pure.
 
-import type { MembershipDocument, MembershipEntry } from '../../../../lib/membership-file.ts'
+import type {
+  MembershipDocument,
+  MembershipEntry,
+} from '../../../../lib/contracts/membership-file.ts'
 import {
   expectedRaftId,
   incarnationOf,

@@ -3,7 +3,7 @@
 // as new members do. Each phase is on record in the status before the members are told of it (facts/fence.ts). Pure.
 
 import { defined } from '../../../../lib/defined.ts'
-import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
+import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { conditionOf } from '../../api/conditions.ts'
 import type { RecoverySpec, RecoveryStatus, SurvivorStatus } from '../../api/day-two.ts'
 import type { Facts } from '../facts/facts.ts'

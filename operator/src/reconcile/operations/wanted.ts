@@ -3,7 +3,10 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import { invariant } from '../../../../lib/assert.ts'
-import type { MembershipDocument, MembershipEntry } from '../../../../lib/membership-file.ts'
+import type {
+  MembershipDocument,
+  MembershipEntry,
+} from '../../../../lib/contracts/membership-file.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../../api/labels.ts'

@@ -1,7 +1,11 @@
 // Derives `status.archive`, the condition ArchiveHealthy and its events. A report changes every
 // second, so the status takes it over only twice a minute, or when it brings news. Pure.
 
-import type { ArchivePoint, ArchiveReport, ArchiveSpan } from '../../../../lib/archive-report.ts'
+import type {
+  ArchivePoint,
+  ArchiveReport,
+  ArchiveSpan,
+} from '../../../../lib/contracts/archive-report.ts'
 import { defined } from '../../../../lib/defined.ts'
 import {
   ARCHIVE_LEVEL,

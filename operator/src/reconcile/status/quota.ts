@@ -1,7 +1,7 @@
 // Works out the largest space quota that a cluster's memory limit and volumes can hold. It words the
 // advice for a full store and the warning about a quota above that ceiling. This module is pure.
 
-import { neededMemoryBytes, safeQuotaBytes } from '../../../../lib/default-quota.ts'
+import { neededMemoryBytes, safeQuotaBytes } from '../../../../lib/contracts/default-quota.ts'
 import { bytesOf, bytesText } from '../../api/quantity.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { memberShareOf, memoryLimitBytes } from '../../resources/configuration.ts'

@@ -3,7 +3,7 @@
 
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readTextFile } from '../../../../lib/text-file.ts'
+import { readTextFile } from '../../../../lib/config/text-file.ts'
 import { messageOf } from '../errors.ts'
 import { MEASURES } from '../measures/catalog.ts'
 import { type Result, rowsOf } from '../results.ts'

@@ -7,7 +7,7 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ADDRESS_TIMEOUT_MS } from '../../../../lib/far-hosts.ts'
+import { ADDRESS_TIMEOUT_MS } from '../../../../lib/net/far-hosts.ts'
 import { connect } from '../../../../member/src/sdk/index.ts'
 import { freePorts } from '../../../support/free-ports.ts'
 

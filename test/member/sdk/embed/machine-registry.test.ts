@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { terminationMessage } from '../../../../lib/termination-message.ts'
+import { terminationMessage } from '../../../../lib/process/termination-message.ts'
 import type { MemberLogger } from '../../../../member/src/sdk/embed/logger.ts'
 import { MachineRegistry } from '../../../../member/src/sdk/embed/managed/machine-registry.ts'
 

@@ -1,8 +1,8 @@
 // The rarer paths of a program whose member takes its settings from the environment.
 
 import { expect, test } from 'vitest'
-import { recoveredClusterIdOf } from '../../../../lib/identity.ts'
-import type { MembershipDocument } from '../../../../lib/membership-file.ts'
+import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
+import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import { UserAdmin } from '../../../support/user-admin.ts'
 import { scene } from './support/pods.ts'
 

@@ -1,10 +1,10 @@
 // Keeps track of the machines that the program of a managed member has opened. It reports them to
 // the member's thread, and carries out the operator's activations.
 
-import type { MachineReport } from '../../../../../lib/application.ts'
+import type { MachineReport } from '../../../../../lib/contracts/application.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
-import { terminationMessage } from '../../../../../lib/termination-message.ts'
+import { terminationMessage } from '../../../../../lib/process/termination-message.ts'
 import { isPassing } from '../../machine/follower.ts'
 import type { Machine } from '../../machine/machine.ts'
 import type { MemberLogger } from '../logger.ts'

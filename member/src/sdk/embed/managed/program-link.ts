@@ -1,7 +1,7 @@
 // What the thread of a managed member knows about its program. The status and the probe are answered
 // from the last report, so they never wait for the program's event loop.
 
-import type { ApplicationReport } from '../../../../../lib/application.ts'
+import type { ApplicationReport } from '../../../../../lib/contracts/application.ts'
 import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'

@@ -3,7 +3,7 @@
 
 import { get } from 'node:http'
 import { connect } from 'node:net'
-import { READINESS_CHECK_VARIABLE } from '../../../../../lib/application.ts'
+import { READINESS_CHECK_VARIABLE } from '../../../../../lib/contracts/application.ts'
 import type { Timers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 

@@ -1,10 +1,13 @@
 // Reads the settings of a managed member, which is one that the operator or `raftbase dev`
 // configures through the environment. The program's own options can only tune what those leave open.
 
-import { MEMBER_ARGS_VARIABLE, READINESS_CHECK_VARIABLE } from '../../../../../lib/application.ts'
-import { type ConfigProblem, describeProblem } from '../../../../../lib/config.ts'
+import {
+  MEMBER_ARGS_VARIABLE,
+  READINESS_CHECK_VARIABLE,
+} from '../../../../../lib/contracts/application.ts'
+import { type ConfigProblem, describeProblem } from '../../../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import { readTextFile } from '../../../../../lib/text-file.ts'
+import { readTextFile } from '../../../../../lib/config/text-file.ts'
 import { recordFailure } from '../../../boot/process-duties.ts'
 import { type ConfigSources, type LoadedConfig, loadMemberConfig } from '../../../config/config.ts'
 import { etcdVersionProblems } from '../../../config/etcd-version.ts'

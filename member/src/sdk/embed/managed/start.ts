@@ -2,7 +2,7 @@
 // gives it a membership file, and only then does the operator decide about users and new rules.
 
 import { systemTimers } from '../../../../../lib/clock.ts'
-import { createLogger } from '../../../../../lib/logger.ts'
+import { createLogger } from '../../../../../lib/telemetry/logger.ts'
 import { closedError } from '../../../client/caller.ts'
 import type { Account } from '../../../client/login.ts'
 import { credentialsOf } from '../join.ts'

@@ -4,7 +4,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { systemTimers } from '../../../../../lib/clock.ts'
-import type { Logger, LogLevels } from '../../../../../lib/logger.ts'
+import type { Logger, LogLevels } from '../../../../../lib/telemetry/logger.ts'
 import type { LiveConfig } from '../../../boot/live-config.ts'
 import { collectUnderPressure, systemMemory } from '../../../boot/pressure-collection.ts'
 import { adoptConfig } from '../../../boot/process-duties.ts'

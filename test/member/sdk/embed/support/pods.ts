@@ -7,7 +7,7 @@ import {
   APPLICATION_READY_PATH,
   MEMBER_ARGS_VARIABLE,
   READINESS_CHECK_VARIABLE,
-} from '../../../../../lib/application.ts'
+} from '../../../../../lib/contracts/application.ts'
 import { BUNDLED_MEMBER } from '../../../../support/bundled-member.ts'
 import { Operated } from '../../../../support/operated-cluster.ts'
 import { freePorts, type MemberProcess } from '../../../../support/process-cluster.ts'
