@@ -20,7 +20,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   const [word] = plainArguments(argv)
   if (word === undefined || word.startsWith('-')) {
-    const { runMember } = await import('./cli/member.ts')
+    const { runMember } = await import('./cli/member/member.ts')
     return runMember(argv)
   }
   // A member has no use for the table of commands.
@@ -29,7 +29,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   const [{ runCommand }, { withStandardOutput }] = await Promise.all([
     import('./cli/run.ts'),
-    import('./cli/standard-output.ts'),
+    import('./cli/output/standard-output.ts'),
   ])
   return withStandardOutput(() => runCommand(argv))
 }

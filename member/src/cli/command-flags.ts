@@ -18,7 +18,7 @@ import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
 import type { Command } from './command.ts'
 import { commandHelp } from './help.ts'
 import { describeIgnoredVariables } from './ignored-variables.ts'
-import { withMemberSettings } from './member-sources.ts'
+import { withMemberSettings } from './snapshot/member-sources.ts'
 
 /** What was given, or the exit code when there is nothing to run: help was shown. */
 export function readCommandFlags(

@@ -2,16 +2,16 @@
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../config/settings.ts'
-import { ARCHIVE_COMMANDS } from './archive-commands.ts'
-import { BACKUP_COMMANDS } from './backup-commands.ts'
-import { CLIENT_SETTINGS } from './client-settings.ts'
+import { ARCHIVE_COMMANDS } from './archive/commands.ts'
+import { BACKUP_COMMANDS } from './backup/commands.ts'
+import { CLIENT_SETTINGS } from './client/settings.ts'
 import type { Command, CommandTable } from './command.ts'
 import { ETCDUTL_COMMAND } from './etcdutl/command.ts'
-import { KEY_COMMANDS } from './key-commands.ts'
-import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership-commands.ts'
-import { MIGRATE_COMMAND } from './migrate-command.ts'
-import { SNAPSHOT_COMMANDS } from './snapshot-commands.ts'
-import { UNDO_COMMAND } from './undo-command.ts'
+import { KEY_COMMANDS } from './keys/commands.ts'
+import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership/commands.ts'
+import { MIGRATE_COMMAND } from './migrate/command.ts'
+import { SNAPSHOT_COMMANDS } from './snapshot/commands.ts'
+import { UNDO_COMMAND } from './undo/command.ts'
 
 const GROUPS = new Map([
   ['member', 'list and change the members of a running cluster'],
@@ -53,7 +53,7 @@ member. LAG is the number of log entries by which a member trails the most advan
 member did not respond to this command). The command fails if the endpoints belong to different clusters.`,
     exitCodes:
       '0 an endpoint answered, 1 none did or their clusters differ, 2 malformed command line',
-    run: async (command, argv) => (await import('./status.ts')).runStatus(command, argv),
+    run: async (command, argv) => (await import('./membership/status.ts')).runStatus(command, argv),
   },
   ...KEY_COMMANDS,
   ...MEMBER_COMMANDS,
@@ -69,7 +69,8 @@ member did not respond to this command). The command fails if the endpoints belo
 become unreadable on every member, and their memory is freed within seconds. To compact automatically, start
 the members with -auto-compaction-retention.`,
     exitCodes: '0 done (or already compacted), 1 refused or failed, 2 malformed command line',
-    run: async (command, argv) => (await import('./compaction.ts')).runCompaction(command, argv),
+    run: async (command, argv) =>
+      (await import('./keys/compaction.ts')).runCompaction(command, argv),
   },
   ...[UNDO_COMMAND, ...SNAPSHOT_COMMANDS, ...ARCHIVE_COMMANDS, ...BACKUP_COMMANDS].map(
     (command) => ({ ...command, warnsOfIgnored: true }),

@@ -3,8 +3,8 @@
 import type { EtcdFileOptions } from '../backup/etcd/load.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { readCommandFlags } from './command-flags.ts'
-import { type Printed, printOutcome, printWarning } from './client-command.ts'
-import { readOutput } from './client-settings.ts'
+import { type Printed, printOutcome, printWarning } from './client/command.ts'
+import { readOutput } from './client/settings.ts'
 import type { Command } from './command.ts'
 
 export interface FileRequest extends EtcdFileOptions {

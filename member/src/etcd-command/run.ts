@@ -12,7 +12,7 @@ import {
   writeTerminationMessage,
 } from '../../../lib/process/termination-message.ts'
 import { printError, printOut } from '../../../lib/process/terminal.ts'
-import { serveMember } from '../cli/serve-member.ts'
+import { serveMember } from '../cli/member/serve-member.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { isSecretFlag } from '../metrics/secret-flags.ts'
 import { VERSION } from '../version.ts'

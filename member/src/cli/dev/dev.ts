@@ -18,8 +18,8 @@ import { certificatePaths, type DevCertificates, makeCertificates } from './cert
 import { DevMembers, type MemberEnd, supportedNodeFlags } from './members.ts'
 import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
-import { lifelineCut } from '../lifeline.ts'
-import { type LogLine, parseLogLine, renderLogLine } from '../log-line.ts'
+import { lifelineCut } from '../member/lifeline.ts'
+import { type LogLine, parseLogLine, renderLogLine } from '../output/log-line.ts'
 import { isOfUser, MemberClient } from '../../rest-client/member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])

@@ -7,8 +7,8 @@ import type { Timers } from '../../../../lib/clock.ts'
 import { codeOf } from '../../../../lib/net/connection-reason.ts'
 import type { PlannedMember } from './plan.ts'
 import { signalProgram, spawnProgram } from './program.ts'
-import { LIFELINE_VARIABLE } from '../lifeline.ts'
-import { type LogLine, parseLogLine } from '../log-line.ts'
+import { LIFELINE_VARIABLE } from '../member/lifeline.ts'
+import { type LogLine, parseLogLine } from '../output/log-line.ts'
 
 const LIFELINE_FD = 3
 

@@ -2,7 +2,7 @@
 
 import type { Status } from '../../rest/contract.ts'
 import type { PlannedMember } from './plan.ts'
-import { renderTable } from '../table.ts'
+import { renderTable } from '../output/table.ts'
 
 /** One member as it was seen last: its own words, `silent` (running but without an answer), `refusing` (asks for a user) or `down` (ended). */
 export interface MemberView {

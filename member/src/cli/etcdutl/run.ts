@@ -12,12 +12,12 @@ import { ENVIRONMENT_PREFIX } from '../../config/settings.ts'
 import { bootstrap } from '../../etcd-command/bootstrap.ts'
 import { addressesOf } from '../../etcd-command/configure.ts'
 import { VERSION } from '../../version.ts'
-import { printOutcome, printWarning } from '../client-command.ts'
+import { printOutcome, printWarning } from '../client/command.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { commandHelp } from '../help.ts'
-import { readRestoreRequest, restoreFile } from '../restore.ts'
-import { RESTORE_SETTINGS } from '../snapshot-commands.ts'
+import { readRestoreRequest, restoreFile } from '../snapshot/restore.ts'
+import { RESTORE_SETTINGS } from '../snapshot/commands.ts'
 import {
   EXIT_BAD_ARGUMENTS,
   EXIT_BAD_FORMAT,

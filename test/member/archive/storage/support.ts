@@ -5,13 +5,13 @@ import { getEventListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { BackupFailure } from '../../../../member/src/backup/failure.ts'
-import { readArchiveFlags } from '../../../../member/src/cli/archive-flags.ts'
+import { readArchiveFlags } from '../../../../member/src/cli/archive/flags.ts'
 import {
   BACKUP_COMMANDS,
   KEY_FILE_SETTING,
   S3_WRITE_SETTINGS,
   STORAGE_SETTINGS,
-} from '../../../../member/src/cli/backup-commands.ts'
+} from '../../../../member/src/cli/backup/commands.ts'
 import { readCommandFlags } from '../../../../member/src/cli/command-flags.ts'
 
 export const MIB = 1024 * 1024

@@ -1,0 +1,151 @@
+// The entries of `raftbase archive …` in the table of commands.
+
+import {
+  JOB_SETTINGS,
+  KEY_FILE_SETTING,
+  S3_WRITE_SETTINGS,
+  STORAGE_SETTINGS,
+} from '../backup/commands.ts'
+import { CLIENT_SETTINGS, OUTPUT_SETTING } from '../client/settings.ts'
+import type { Command, CommandSetting } from '../command.ts'
+import { RESTORE_SETTINGS, SKIP_HASH_CHECK } from '../snapshot/commands.ts'
+
+const EXIT_CODES = '0 done, 1 failed (another try may help), 2 malformed command line, 3 refused'
+const LOCATION = [{ name: 'LOCATION' }]
+
+const RUN_SETTINGS: readonly CommandSetting[] = [
+  {
+    name: 'retention',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'how far back every point stays restorable',
+    fallback: '7d',
+    accepted: 'a duration like 12h, 30d or 2w, from 1s',
+  },
+  {
+    name: 'base-interval',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'maximum time between two base snapshots; a fast-growing log triggers one sooner',
+    fallback: '24h',
+    accepted: 'a duration like 6h, from 1s',
+  },
+  {
+    name: 'interval',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'how long a change may wait for its upload; it never waits much longer than a minute',
+    fallback: '1s',
+    accepted: 'a duration like 500ms or 1m, from 50ms',
+  },
+  {
+    name: 'status-addr',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'where to serve /status, /metrics and /healthz, without TLS',
+    fallback: 'nowhere',
+    accepted: 'HOST:PORT',
+  },
+]
+
+const TO: CommandSetting = {
+  name: 'to',
+  aliases: [],
+  help: 'required: the point to restore',
+  fallback: 'none',
+  accepted:
+    'a revision or a time like 2027-01-31T14:05:00Z; for one member also "1h30m ago", now or latest',
+}
+
+function timeline(help: string, fallback: string): CommandSetting {
+  const accepted = 'a name that "raftbase archive status" shows'
+  return { name: 'timeline', aliases: [], help, fallback, accepted }
+}
+
+export const ARCHIVE_COMMANDS: readonly Command[] = [
+  {
+    name: 'archive run',
+    isDefault: true,
+    summary: 'follow a cluster and store its log; "run" may be left out',
+    arguments: LOCATION,
+    settings: [
+      ...RUN_SETTINGS,
+      KEY_FILE_SETTING,
+      ...CLIENT_SETTINGS.filter((one) => one !== OUTPUT_SETTING),
+      ...STORAGE_SETTINGS,
+      ...S3_WRITE_SETTINGS,
+      ...JOB_SETTINGS.filter(({ name }) => name === 'termination-log'),
+    ],
+    example: 'raftbase archive ./archive --endpoints 127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082',
+    about: `LOCATION is a directory or s3://BUCKET/PREFIX. The command runs until SIGINT or SIGTERM,
+continues where the archive ends, and retries when the cluster or the storage fails. It asks only
+the members in -endpoints, so name them all. With authentication on, it needs the role root.`,
+    exitCodes: '0 stopped cleanly, 1 failed, 2 malformed command line, 3 refused',
+    run: async (command, argv) => (await import('./run.ts')).runArchiver(command, argv),
+  },
+  {
+    name: 'archive status',
+    summary: 'show which times and revisions can be restored',
+    arguments: LOCATION,
+    settings: [
+      timeline('the timeline to show', 'all'),
+      OUTPUT_SETTING,
+      KEY_FILE_SETTING,
+      ...STORAGE_SETTINGS,
+    ],
+    example: 'raftbase archive status ./archive',
+    about: 'It reads only the names of the files, and needs neither the cluster nor the key.',
+    exitCodes: EXIT_CODES,
+    run: async (command, argv) => (await import('./archive.ts')).runStatus(command, argv),
+  },
+  {
+    name: 'archive verify',
+    summary: 'replay the whole archive to prove that it can be restored',
+    arguments: LOCATION,
+    settings: [
+      timeline('the timeline to verify', 'all'),
+      OUTPUT_SETTING,
+      KEY_FILE_SETTING,
+      ...STORAGE_SETTINGS,
+    ],
+    example: 'raftbase archive verify ./archive',
+    about: `It replays the log from each base to the next and compares the two states. That takes the
+memory of a member, and changes nothing. A gap that the archiver recorded is shown and is no failure.`,
+    exitCodes: EXIT_CODES,
+    run: async (command, argv) => (await import('./archive.ts')).runVerify(command, argv),
+  },
+  {
+    name: 'archive restore',
+    summary: 'create a data directory as of a time or revision',
+    arguments: LOCATION,
+    settings: [
+      TO,
+      timeline('the timeline to restore', 'the only one that has the point'),
+      ...RESTORE_SETTINGS.filter((one) => one !== SKIP_HASH_CHECK),
+      KEY_FILE_SETTING,
+      ...STORAGE_SETTINGS,
+      ...JOB_SETTINGS,
+    ],
+    example: 'raftbase archive restore ./archive --to 2027-01-31T14:05:00Z --data-dir ./restored',
+    about: `Run it for each member of the new cluster, with the same -to. It builds the state in memory,
+and writes nothing before every file that it needs is verified.`,
+    exitCodes: EXIT_CODES,
+    run: async (command, argv) => (await import('./archive.ts')).runRestore(command, argv),
+  },
+  {
+    name: 'archive delete',
+    summary: 'delete the timeline of a cluster that is gone',
+    arguments: LOCATION,
+    settings: [
+      timeline('required: the timeline to delete', 'none'),
+      OUTPUT_SETTING,
+      ...STORAGE_SETTINGS,
+    ],
+    example: 'raftbase archive delete ./archive --timeline 3f9c0d27a1b84e65-1',
+    about: `Retention applies only to the timeline that is being written. Earlier ones stay until you
+delete them. The command refuses a timeline that was written to within the last three minutes,
+or for longer if its last files came far apart.`,
+    exitCodes: EXIT_CODES,
+    run: async (command, argv) => (await import('./archive.ts')).runDelete(command, argv),
+  },
+]

@@ -1,0 +1,40 @@
+// Reads the location of an archive, the flags of its storage and the path of its key file. No file
+// is opened before the returned function is called: a restore with nothing to do needs none.
+
+import { type ArchiveKeys, readKeyFile } from '../../archive/keys.ts'
+import { openArchiveStore } from '../../archive/open-store.ts'
+import type { ArchiveStore } from '../../archive/ports.ts'
+import { parseArchiveLocation } from '../../backup/location.ts'
+import type { StorageSettings } from '../../backup/open-storage.ts'
+import type { StorageContext } from '../../backup/storage.ts'
+import { checkS3Flags, NOWHERE, readOptionalPath, readStorageSettings } from '../backup/flags.ts'
+import type { CommandFlags } from '../command-flags.ts'
+
+export interface OpenedArchive {
+  readonly store: ArchiveStore
+  readonly keys: ArchiveKeys
+  /** This is undefined for a directory. */
+  readonly s3: StorageSettings['s3'] | undefined
+}
+
+/** Problems are added to `flags`. The result may be called only if there are none. */
+export function readArchiveFlags(
+  flags: CommandFlags,
+  { field, text }: { readonly field: string; readonly text: string },
+): (context: StorageContext) => Promise<OpenedArchive> {
+  const parsed = parseArchiveLocation(text, process.cwd())
+  if (!parsed.ok) {
+    const accepted = 'a directory, or s3://BUCKET[/PREFIX] with the server in -s3-endpoint'
+    flags.refuse({ field, reason: parsed.reason, accepted })
+  } else {
+    checkS3Flags(flags, parsed.value, { field, text })
+  }
+  const location = parsed.ok ? parsed.value : NOWHERE
+  const settings = readStorageSettings(flags, location)
+  const keyFile = readOptionalPath(flags, 'encryption-key-file')
+  return async (context) => {
+    const keys = keyFile === undefined ? [] : readKeyFile(keyFile)
+    const store = await openArchiveStore(location, { ...settings, ...context })
+    return { store, keys, s3: location.kind === 's3' ? settings.s3 : undefined }
+  }
+}

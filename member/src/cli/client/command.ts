@@ -1,0 +1,102 @@
+// What every command that talks to a running cluster has in common: its flags, its client, and how it says that it failed.
+
+import { InvariantViolation } from '../../../../lib/assert.ts'
+import { escapeControls } from '../../../../lib/config/config.ts'
+import { reasonOf } from '../../../../lib/net/connection-reason.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { EXIT_CLEAN, EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
+import { printError, printOut } from '../../../../lib/process/terminal.ts'
+import { type ClientFlags, readClientFlags } from './settings.ts'
+import { ClusterClient, GaveUpError } from '../../rest-client/cluster-client.ts'
+import { type CommandFlags, readCommandFlags } from '../command-flags.ts'
+import type { Command } from '../command.ts'
+import { ProblemError } from '../../rest-client/member-client.ts'
+import { describeRefusal, type Failure, type KnownNodes } from '../../rest-client/refusals.ts'
+
+/** What a command prints: JSON for programs, text for people. */
+export interface Printed {
+  readonly json: object
+  readonly text: string | Uint8Array
+}
+
+/** A refusal of the command's own, before or after a member was asked. */
+export class CommandError extends Error {
+  readonly code: string
+
+  constructor(message: string, code = 'INVALID_ARGUMENT') {
+    super(message)
+    this.name = 'CommandError'
+    this.code = code
+  }
+}
+
+/**
+ * Reads the flags of every client, then those that `read` reads, and runs `run` with both. Returns the exit code: 0 when
+ * `run` resolves, 1 when it rejects, 2 when the command line is malformed.
+ */
+export async function runClientCommand<Own>(options: {
+  readonly command: Command
+  readonly argv: readonly string[]
+  readonly read: (flags: CommandFlags) => Own
+  readonly run: (client: ClusterClient, own: Own) => Promise<Printed>
+}): Promise<number> {
+  const { command, argv } = options
+  const found = readCommandFlags(command, argv)
+  if ('exitCode' in found) return found.exitCode
+  const client = readClientFlags(found.flags)
+  const own = options.read(found.flags)
+  for (const warning of found.flags.warnings) printWarning(warning)
+  const refusal = found.flags.refusal()
+  if (refusal !== undefined) return refusal
+  const cluster = new ClusterClient(client)
+  const { output } = client
+  try {
+    const outlet = { command, output, nodes: () => cluster.knownNodes }
+    return await printOutcome(outlet, () => options.run(cluster, own))
+  } finally {
+    cluster.close()
+  }
+}
+
+export function printWarning(text: string): void {
+  printError(`raftbase: warning: ${escapeControls(text)}\n`)
+}
+
+interface Outlet {
+  readonly command: Command
+  readonly output: ClientFlags['output']
+  /** The members, as far as somebody has told who they are. */
+  readonly nodes?: () => KnownNodes
+}
+
+/** Prints what `run` resolves with, or why it rejects. Returns the exit code. */
+export async function printOutcome(to: Outlet, run: () => Promise<Printed>): Promise<number> {
+  try {
+    const { json, text } = await run()
+    printOut(to.output === 'json' ? `${JSON.stringify(json, null, 2)}\n` : text)
+    return EXIT_CLEAN
+  } catch (error) {
+    printError(describeFailure(error, to))
+    return EXIT_FAILED
+  }
+}
+
+/** One line; with `-o json` an object whose `code` is one of docs/errors.md. */
+export function describeFailure(error: unknown, { command, output, nodes }: Outlet): string {
+  const failure = failureOf(error)
+  if (output === 'json') return `${JSON.stringify(failure)}\n`
+  const sentence = describeRefusal(failure, nodes?.())
+  return escapeControls(`raftbase ${command.name}: ${sentence} (${failure.code})`) + '\n'
+}
+
+function failureOf(error: unknown): Failure {
+  if (error instanceof ProblemError) return error.problem
+  if (error instanceof CommandError) return { code: error.code, detail: error.message }
+  if (error instanceof RaftbaseError) {
+    return { ...error.details, code: error.code, detail: error.message }
+  }
+  const isInDoubt = error instanceof GaveUpError && error.isInDoubt
+  if (isInDoubt) return { code: 'OUTCOME_UNKNOWN', detail: reasonOf(error) }
+  const isBug = error instanceof TypeError || error instanceof InvariantViolation
+  return { code: isBug ? 'INTERNAL' : 'PEER_UNREACHABLE', detail: reasonOf(error) }
+}

@@ -1,0 +1,11 @@
+// Keys and values of the REST API's JSON for people: those that are no text in base64.
+
+import type { KeyEntry } from '../../rest/contract.ts'
+
+export function shownKey({ key, keyBase64 }: Pick<KeyEntry, 'key' | 'keyBase64'>): string {
+  return key ?? `base64:${keyBase64}`
+}
+
+export function shown({ value, valueBase64 }: Pick<KeyEntry, 'value' | 'valueBase64'>): string {
+  return value ?? `base64:${valueBase64}`
+}

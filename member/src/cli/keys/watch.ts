@@ -1,0 +1,116 @@
+// `raftbase watch`: changes as they come, from whichever endpoint answers, until a signal.
+
+import { systemClock } from '../../../../lib/clock.ts'
+import { escapeControls } from '../../../../lib/config/config.ts'
+import { reasonOf } from '../../../../lib/net/connection-reason.ts'
+import { printOut } from '../../../../lib/process/terminal.ts'
+import type { KeyEntry } from '../../rest/contract.ts'
+import { CommandError, printOutcome } from '../client/command.ts'
+import { readClientFlags } from '../client/settings.ts'
+import { ClusterClient } from '../../rest-client/cluster-client.ts'
+import { readCommandFlags } from '../command-flags.ts'
+import type { Command } from '../command.ts'
+import { shown, shownKey } from './key-text.ts'
+import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../rest-client/events.ts'
+import { isOfUser, ProblemError } from '../../rest-client/member-client.ts'
+
+interface Watched {
+  readonly cluster: ClusterClient
+  readonly prefix: string
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
+  readonly print: (type: string, data: string) => void
+}
+
+/** Returns the exit code. */
+export async function runWatch(command: Command, argv: readonly string[]): Promise<number> {
+  const found = readCommandFlags(command, argv)
+  if ('exitCode' in found) return found.exitCode
+  const { flags } = found
+  const client = readClientFlags(flags)
+  const refusal = flags.refusal()
+  if (refusal !== undefined) return refusal
+  const cluster = new ClusterClient(client)
+  const { output, timeoutMs } = client
+  const interrupted = new AbortController()
+  const onSignal = (): void => interrupted.abort()
+  process.once('SIGINT', onSignal)
+  process.once('SIGTERM', onSignal)
+  const { signal } = interrupted
+  const print = output === 'json' ? printJson : printText
+  try {
+    return await printOutcome({ command, output }, async () => {
+      await watch({ cluster, prefix: flags.words[0] ?? '', timeoutMs, signal, print })
+      return { json: {}, text: '' }
+    })
+  } finally {
+    process.removeListener('SIGINT', onSignal)
+    process.removeListener('SIGTERM', onSignal)
+    cluster.close()
+  }
+}
+
+function printJson(type: string, data: string): void {
+  printOut(`${JSON.stringify({ type, ...(JSON.parse(data) as object) })}\n`)
+}
+
+function printText(type: string, data: string): void {
+  const entry = JSON.parse(data) as KeyEntry
+  const words = [type, shownKey(entry), ...(type === 'put' ? [shown(entry)] : [])]
+  printOut(`${words.map(escapeControls).join(' ')}\n`)
+}
+
+/** Resolves when `signal` aborts; rejects when nobody has answered for `timeoutMs`, or what was missed is compacted. */
+async function watch(watched: Watched): Promise<void> {
+  const { cluster, timeoutMs, signal } = watched
+  const state: Progress = { since: undefined, heardAtMs: systemClock.monotonicMs() }
+  for (;;) {
+    const reasons: string[] = []
+    for (const apiUrl of cluster.endpoints) {
+      try {
+        await follow(apiUrl, watched, state)
+      } catch (error) {
+        if (signal.aborted) return
+        if (error instanceof CommandError || isOfUser(error)) throw error
+        reasons.push(`${apiUrl}: ${reasonOf(error)}`)
+      }
+    }
+    if (systemClock.monotonicMs() - state.heardAtMs > timeoutMs) {
+      throw new CommandError(reasons.join('; '), 'PEER_UNREACHABLE')
+    }
+    await cluster.pause()
+  }
+}
+
+interface Progress {
+  /** Everything up to this revision has been printed. */
+  since: string | undefined
+  heardAtMs: number
+}
+
+/** Until the member ends the answer. */
+async function follow(
+  apiUrl: string,
+  { cluster, prefix, signal, print }: Watched,
+  state: Progress,
+): Promise<void> {
+  const since = state.since === undefined ? {} : { since: state.since }
+  const path = `/v1/watch?${new URLSearchParams({ prefix, ...since }).toString()}`
+  const { chunks } = await cluster.members
+    .download({ apiUrl, path, signal })
+    .catch((error: unknown) => {
+      const isGone = error instanceof ProblemError && error.problem.code === 'REVISION_COMPACTED'
+      throw isGone ? compacted() : error
+    })
+  for await (const { event = '', data = '', id } of eventsOf(chunks, WATCH_EVENT_BYTES_MAX)) {
+    state.heardAtMs = systemClock.monotonicMs()
+    if (event === 'compacted') throw compacted()
+    if (data !== '') print(event, data)
+    state.since = id ?? state.since
+  }
+}
+
+function compacted(): CommandError {
+  const message = 'changes that were missed have been compacted: read the keys, then watch again'
+  return new CommandError(message, 'REVISION_COMPACTED')
+}

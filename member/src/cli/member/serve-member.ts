@@ -1,0 +1,42 @@
+// The process of a member, whichever command has configured it: runs it until it is told to stop, and says why it has failed.
+
+import { flushCompileCache } from 'node:module'
+import { systemTimers } from '../../../../lib/clock.ts'
+import { hasCode } from '../../../../lib/errors.ts'
+import { type RunOptions, runProcess } from '../../../../lib/process/lifecycle.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import { watchBufferAccounting } from '../../boot/buffer-accounting.ts'
+import { collectUnderPressure, systemMemory } from '../../boot/pressure-collection.ts'
+import { collectWhenQuiet, systemHeap } from '../../boot/quiet-collection.ts'
+import { recordFailure } from '../../boot/process-duties.ts'
+import type { MemberConfig } from '../../config/config.ts'
+import { STOP_TIMEOUT_MS } from '../../config/limits.ts'
+import { lifelineCut } from './lifeline.ts'
+
+/** Runs the member that `start` opens until it is told to stop, or fails. Returns the exit code. */
+export function serveMember(
+  config: MemberConfig,
+  log: Logger,
+  start: RunOptions['start'],
+): Promise<number> {
+  const stopRequested = lifelineCut(process.env)
+  return runProcess({
+    log,
+    timers: systemTimers,
+    start: async (signal) => {
+      if (globalThis.gc !== undefined) {
+        collectUnderPressure(systemTimers, systemMemory(globalThis.gc), config.memoryLimitBytes)
+      }
+      watchBufferAccounting(systemTimers, log)
+      const member = await start(signal)
+      // What was compiled is kept now: a member that is killed would not write it at its end.
+      flushCompileCache()
+      if (globalThis.gc !== undefined) collectWhenQuiet(systemTimers, systemHeap(globalThis.gc))
+      return member
+    },
+    stopTimeoutMs: STOP_TIMEOUT_MS,
+    stopRequested,
+    isIntendedEnd: (error) => hasCode(error, 'MEMBER_REMOVED'),
+    onFailure: (error) => recordFailure(error, config.terminationLog, log),
+  })
+}
