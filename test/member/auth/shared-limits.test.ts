@@ -25,7 +25,7 @@ import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/w
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemberCluster, watch } from '../../support/member-cluster.ts'
-import { ApplyingMember } from '../grpc/applying-member.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
 import { listen, RawClient, testApp } from '../rest/support.ts'
 import { CONFINED_USERS, contend, type Take, takeAll } from './confined-users.ts'
 

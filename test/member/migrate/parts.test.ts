@@ -15,7 +15,7 @@ import { Target } from '../../../member/src/migrate/target.ts'
 import { newEvent, newKeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import * as watch from '../../../member/src/wire/watch.gen.ts'
 import { text } from '../../etcd-api/support/etcd-client.ts'
-import { ApplyingMember } from '../grpc/applying-member.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
 
 function scene() {
   const watches: { from: unknown; listener: Listener; isFlowing: boolean }[] = []

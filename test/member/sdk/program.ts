@@ -11,7 +11,7 @@ import { PortChannel } from '../../../member/src/sdk/embed/port-channel.ts'
 import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
 import { status } from '../../../member/src/grpc/status.ts'
 import type { ManualTimers } from '../../support/manual-timers.ts'
-import { ApplyingMember } from '../grpc/applying-member.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
 
 export const LOST: Reply = { status: status('unavailable', 'the connection was lost') }
 

@@ -6,7 +6,7 @@ import type { MachineDefinition } from '../../../../member/src/sdk/machine/defin
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { MissingMachines } from '../../../../member/src/sdk/embed/missing-machines.ts'
 import { FAILURE } from '../../../../member/src/grpc/status.ts'
-import { ApplyingMember } from '../../grpc/applying-member.ts'
+import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from '../program.ts'
 
 /** Keeps each command with the version of the rules that it met. */
