@@ -12,7 +12,7 @@ const TELL = `
   process.on('exit', () => process._rawDebug(getDefaultAutoSelectFamilyAttemptTimeout()))`
 
 test.each(['member/raftbase.js', 'operator/src/main.ts'])('%s', (program) => {
-  const path = fileURLToPath(new URL(`../../${program}`, import.meta.url))
+  const path = fileURLToPath(new URL(`../../../${program}`, import.meta.url))
   const preload = `data:text/javascript,${encodeURIComponent(TELL)}`
   const ended = spawnSync(process.execPath, ['--import', preload, path, '--version'], {
     encoding: 'utf8',

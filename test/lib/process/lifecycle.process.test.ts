@@ -21,8 +21,8 @@ function programOf(start: string, stopTimeoutMs = 20_000): string {
   return `
     import { systemTimers } from '${new URL('clock.ts', lib).href}'
     import { RaftbaseError } from '${new URL('errors.ts', lib).href}'
-    import { runProcess } from '${new URL('lifecycle.ts', lib).href}'
-    import { createLogger } from '${new URL('logger.ts', lib).href}'
+    import { runProcess } from '${new URL('process/lifecycle.ts', lib).href}'
+    import { createLogger } from '${new URL('telemetry/logger.ts', lib).href}'
     const log = createLogger({ level: 'info' })
     const never = new Promise(() => setInterval(() => {}, 1000))
     const up = (running) => { console.log('up'); return { failed: never, ...running } }

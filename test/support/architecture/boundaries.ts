@@ -28,8 +28,9 @@ export interface ModuleBoundary {
 /** What lies in member/src, from the top. Nothing imports from a row above its own. */
 export const LAYERS: readonly (readonly string[])[] = [
   ['entry.ts', 'main.ts'],
-  ['cli', 'etcd-command', 'sdk', 'simulator'],
+  ['cli', 'etcd-command', 'simulator'],
   ['backup', 'migrate', 'archive', 'undo'],
+  ['sdk'],
   ['boot'],
   ['client', 'rest-client'],
   ['rest', 'console', 'client-url', 'metrics'],
@@ -283,10 +284,23 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     ],
   },
   {
+    // The library reaches a member only through a channel, so it works the same embedded and remote.
+    root: 'member/src/sdk/',
+    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
+  },
+  { root: 'member/src/sdk/embed/' },
+  { root: 'member/src/sdk/index.ts' },
+  {
     // Copies one cluster into another, as a client of both.
     root: 'member/src/migrate/',
     facade: ['migration.ts'],
-    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
+    imports: [
+      LIB,
+      WIRE,
+      { path: 'member/src/client/' },
+      { path: 'member/src/grpc/status.ts' },
+      { path: 'member/src/sdk/machine/layout.ts' },
+    ],
   },
   {
     root: 'member/src/budget/',

@@ -108,7 +108,7 @@ export const FIXTURES: readonly Fixture[] = [
     rule: 'a module imports only',
     shows: 'lib that imports one of its users',
     files: {
-      'lib/config/config.ts': "export type { MemberConfig } from '../member/src/config/config.ts'",
+      'lib/config.ts': "export type { MemberConfig } from '../member/src/config/config.ts'",
     },
     violation: ['lib/ may not import member/src/config/config.ts'],
   },
