@@ -1,5 +1,9 @@
-// The leader's view of one member's log. `probe`: where it ends is a guess, one message at a time. `replicate`: it is
-// known, messages are pipelined within a window. `snapshot`: a snapshot is on its way, nothing else is sent.
+// Tracks the leader's view of one follower's log, and decides whether the leader may send it more.
+// A follower is in one of three states:
+//
+// - `probe`: The leader does not know where the two logs diverge, so it sends one MsgApp at a time.
+// - `replicate`: The logs are known to match, so the leader pipelines messages within a window.
+// - `snapshot`: A snapshot is in flight, and the leader sends no entries.
 
 import { Inflights } from './inflights.ts'
 import type { Index, MemberId } from './types.ts'
@@ -15,13 +19,13 @@ interface ProgressOptions {
 export class Progress {
   readonly id: MemberId
   isLearner = false
-  /** Known to be durable there. Invariant: match < next. */
+  /** The highest index that the follower is known to have on disk. Invariant: match < next. */
   match: Index = 0
   /** The next entry to send. */
   next: Index
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   readonly inflights: Inflights
-  /** In `probe`: one message is out. */
+  /** In `probe`, this is true while a MsgApp is in flight, which pauses replication. */
   probeSent = false
   /** Something must be sent though nothing is new: what was sent may be lost. */
   mustSend = false
@@ -29,7 +33,11 @@ export class Progress {
   sentCommit: Index = 0
   /** It refused the very first entry: it has no membership to begin with. */
   needsSnapshot = false
-  /** In `snapshot`: the index it was offered at. */
+  /**
+   * In `snapshot`, this is the index of the snapshot that the leader offered. Replication pauses
+   * meanwhile, because the follower cannot append entries before it has the snapshot. When the
+   * transfer succeeds, probing resumes after this index.
+   */
   pendingSnapshot: Index = 0
   /** No further snapshot is offered before this tick. */
   snapshotNotBefore = 0
