@@ -87,7 +87,7 @@ function maybeFinishTransfer(state: RaftState, { id: to, match }: Progress): voi
 
 function hearPeer(state: RaftState, progress: Progress): void {
   progress.lastContact = state.now
-  progress.hasAnswered = true
+  progress.hasResponded = true
 }
 
 function handleAck(state: RaftState, progress: Progress, message: MsgAppResp): void {

@@ -44,7 +44,7 @@ export class Progress {
   /** The tick of the last word from it, or of the begin of this leadership. */
   lastContact: number
   /** Whether it has answered this leader at all. */
-  hasAnswered = false
+  hasResponded = false
   /** The newest read-index round it has confirmed. */
   ackedRound = 0
 

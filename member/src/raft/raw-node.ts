@@ -326,7 +326,7 @@ export class RawNode {
       match: progress.match,
       next: progress.next,
       // Nobody has answered a new leader yet, whom it gives the benefit of the doubt for as long as that lasts.
-      recentlyActive: progress.hasAnswered && progress.lastContact > now - config.electionTicks,
+      recentlyActive: progress.hasResponded && progress.lastContact > now - config.electionTicks,
       learner: progress.isLearner,
       inflightMessages: progress.inflights.count,
     }))

@@ -134,7 +134,7 @@ function maybeOfferSnapshot(state: RaftState, progress: Progress): void {
   const { log, now } = state
   const { electionTicks } = state.config
   progress.mustSend = false
-  if (!progress.hasAnswered || progress.lastContact <= now - electionTicks) return
+  if (!progress.hasResponded || progress.lastContact <= now - electionTicks) return
   if (now < progress.snapshotNotBefore || log.applied === 0) return
   const index = log.applied
   const snapshot: SnapshotMeta = { index, term: log.term(index)!, confState: state.confState }

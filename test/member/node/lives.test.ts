@@ -100,7 +100,7 @@ test('a disk that fails is not taken for a full one', async () => {
   const fs = await blankDisk()
   const lives = await open(fs)
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
-  await expect(lives.storeIfRoom()).rejects.toMatchObject({ code: 'DISK_FAILED' })
+  await expect(lives.storeIfSpace()).rejects.toMatchObject({ code: 'DISK_FAILED' })
 })
 
 test('the disks of a thousand members are kept, and further ones push none of them out', async () => {

@@ -23,7 +23,7 @@ export class Lives {
   readonly #seen: Map<MemberId, Seen>
   readonly #log: Logger
   /** The log has been told that nothing can be written at present. */
-  #isTold = false
+  #hasWarned = false
   #own: string | undefined
   #isStored: boolean
   #writing: Promise<void> = Promise.resolve()
@@ -95,21 +95,21 @@ export class Lives {
 
   /** Takes down what is more than before of those whose life it has. Durable a moment later. */
   recall(all: Iterable<readonly [MemberId, Seen]>): void {
-    let isMore = false
+    let hasChanged = false
     for (const [member, { term, index }] of all) {
       const before = this.seenOf(member)
       if (!this.#met.has(member) || (term <= before.term && index <= before.index)) continue
       this.#seen.set(member, seenInAll(before, { term, index }))
-      isMore = true
+      hasChanged = true
     }
-    if (isMore) this.#storeSoon()
+    if (hasChanged) this.#storeSoon()
   }
 
   /**
    * A member of 0.1.0 that has no room for its life goes on without one, until its next start: nobody may be told what is not on the
    * disk. Durable otherwise. Rejects with DISK_FAILED.
    */
-  async storeIfRoom(): Promise<void> {
+  async storeIfSpace(): Promise<void> {
     try {
       await this.store()
     } catch (error) {
@@ -138,8 +138,8 @@ export class Lives {
   #storeSoon(): void {
     if (!this.#isStored) return
     void this.store().catch((err: unknown) => {
-      if (!this.#isTold) this.#log.warn({ err }, 'saving the data directory IDs of peers failed')
-      this.#isTold = true
+      if (!this.#hasWarned) this.#log.warn({ err }, 'saving the data directory IDs of peers failed')
+      this.#hasWarned = true
     })
   }
 
@@ -147,7 +147,7 @@ export class Lives {
     const [met, seen] = [Object.fromEntries(this.#met), Object.fromEntries(this.#seen)]
     await writeLives(this.#fs, this.#directory, { life: this.#own, met, seen })
     this.#isStored = true
-    this.#isTold = false
+    this.#hasWarned = false
   }
 }
 

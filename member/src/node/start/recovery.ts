@@ -176,7 +176,7 @@ export async function restoreState(
 
 /** Puts on the disk who the member is, before it says a word: the life first, since a directory with an identity is a used one. */
 export async function record(directory: DataDirectory, lives: Lives): Promise<void> {
-  if (directory.isInitialized) return lives.isStored ? undefined : lives.storeIfRoom()
+  if (directory.isInitialized) return lives.isStored ? undefined : lives.storeIfSpace()
   if (!lives.isStored) await lives.store()
   await directory.initialize()
 }
