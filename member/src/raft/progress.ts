@@ -46,7 +46,7 @@ export class Progress {
   /** Whether it has answered this leader at all. */
   hasResponded = false
   /** The newest read-index round it has confirmed. */
-  ackedRound = 0
+  acknowledgedRound = 0
 
   constructor(options: ProgressOptions) {
     this.id = options.id

@@ -50,8 +50,8 @@ export function maybeBeginRound(state: RaftState): void {
 export function handleRoundAck(state: RaftState, from: RaftState['id'], context: string): void {
   const progress = state.tracker.get(from)
   const number = roundNumber(state, context)
-  if (progress === undefined || number <= progress.ackedRound) return
-  progress.ackedRound = number
+  if (progress === undefined || number <= progress.acknowledgedRound) return
+  progress.acknowledgedRound = number
   confirmRounds(state)
 }
 

@@ -91,7 +91,7 @@ export class Tracker {
     if (id === this.#config.id) {
       // A leader always hears and believes itself; its entries count once durable.
       progress.lastContact = Infinity
-      progress.ackedRound = Infinity
+      progress.acknowledgedRound = Infinity
     }
     return progress
   }
@@ -102,7 +102,7 @@ function matchOf(progress: Progress): number {
 }
 
 function roundOf(progress: Progress): number {
-  return progress.ackedRound
+  return progress.acknowledgedRound
 }
 
 function contactOf(progress: Progress): number {

@@ -14,7 +14,7 @@ import { readLives, type StoredLives, writeLives } from '../../wal/metadata.ts'
 /** Far more than a cluster has members, those that were replaced included. */
 const LIVES_MAX = 1000
 
-const NOTHING: Seen = { term: 0, index: 0 }
+const NOTHING_SEEN: Seen = { term: 0, index: 0 }
 
 export class Lives {
   readonly #fs: FileSystem
@@ -90,7 +90,7 @@ export class Lives {
 
   /** What this directory recalls of that member's disk. */
   seenOf(member: MemberId): Seen {
-    return this.#seen.get(member) ?? NOTHING
+    return this.#seen.get(member) ?? NOTHING_SEEN
   }
 
   /** Takes down what is more than before of those whose life it has. Durable a moment later. */
