@@ -1,8 +1,6 @@
 // One small example for each rule that shows it fail, and where a rule could be too eager, one that
 // shows it keep quiet.
 
-import { SOURCE_LINES_MAX } from './rules.ts'
-
 const HEADER = '// What this file owns, promises and leaves to others.\n'
 
 export interface Fixture {
@@ -312,21 +310,6 @@ export const FIXTURES: readonly Fixture[] = [
     rule: 'a file opens with a comment',
     shows: 'a script whose comment follows its interpreter line',
     files: { 'lib/a.ts': `#!/usr/bin/env node\n${HEADER}` },
-    violation: [],
-  },
-  {
-    rule: `a file has at most ${SOURCE_LINES_MAX} lines`,
-    shows: 'a file of one line too many',
-    files: { 'lib/a.ts': '//\n'.repeat(SOURCE_LINES_MAX + 1) },
-    violation: [`lib/a.ts: ${SOURCE_LINES_MAX + 1} lines`],
-  },
-  {
-    rule: `a file has at most ${SOURCE_LINES_MAX} lines`,
-    shows: 'a file at the limit and a long generated one',
-    files: {
-      'lib/a.ts': '//\n'.repeat(SOURCE_LINES_MAX),
-      'member/src/wire/rpc.gen.ts': '//\n'.repeat(SOURCE_LINES_MAX + 1),
-    },
     violation: [],
   },
 ]

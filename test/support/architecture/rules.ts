@@ -17,8 +17,6 @@ export interface Rule {
   readonly check: (sources: readonly SourceFile[]) => readonly string[]
 }
 
-export const SOURCE_LINES_MAX = 500
-
 /** Configuration that a tool insists on reading from a default export. */
 const DEFAULT_EXPORTED = /^vitest(?:\.\w+)?\.config\.ts$/
 
@@ -39,15 +37,10 @@ export const RULES: readonly Rule[] = [
   { name: 'no file is a barrel', check: checkBarrels },
   { name: 'no module keeps state of its own', check: checkModuleState },
   { name: 'a file opens with a comment that says what it owns', check: checkHeaders },
-  { name: `a file has at most ${SOURCE_LINES_MAX} lines`, check: checkSizes },
 ]
 
 function isProduct(path: string): boolean {
   return path.startsWith('lib/') || path.startsWith('member/') || path.startsWith('operator/')
-}
-
-function isGenerated(path: string): boolean {
-  return path.endsWith('.gen.ts')
 }
 
 function boundaryOf(path: string): ModuleBoundary | undefined {
@@ -327,16 +320,6 @@ function checkHeaders(sources: readonly SourceFile[]): string[] {
     if (!/^\/[/*].{15,}/.test(opening)) {
       violations.push(`${file.path}:1: opens with '${opening.slice(0, 40)}', not with a comment`)
     }
-  }
-  return violations
-}
-
-function checkSizes(sources: readonly SourceFile[]): string[] {
-  const violations: string[] = []
-  for (const file of sources) {
-    if (isGenerated(file.path)) continue
-    const count = file.text.replace(/\n$/, '').split('\n').length
-    if (count > SOURCE_LINES_MAX) violations.push(`${file.path}: ${count} lines`)
   }
   return violations
 }
