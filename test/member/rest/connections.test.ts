@@ -2,13 +2,18 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { listen, metric, RawClient, testApp } from './support.ts'
 
 const PUT = 'PUT /v1/kv/k?timeout=1m HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\nab'
 
 test('a connection is closed when it has been silent for long after a put', async () => {
-  const client = new RawClient(await listen(testApp({ keepAliveTimeoutMs: 1 }).app))
+  const { app } = testApp({ keepAliveTimeoutMs: 1 })
+  // A real put waits for the disk. If the response leaves while Node.js 24.0 still parses the
+  // request, that version applies the longer idle timeout instead.
+  app.addHook('preHandler', () => setImmediate())
+  const client = new RawClient(await listen(app))
   expect(await client.send(PUT).untilClosed()).toMatch(/^HTTP\/1.1 200 /)
 })
 
