@@ -1,5 +1,5 @@
 // Writes the code that the npm package and the image run: the bundle in DIST/bundle, and the two
-// small programs in DIST/member/src that start it. docs/performance.md explains the choices.
+// small programs in DIST/member/src that start it. docs/runtimes.md explains the choices.
 //
 //   node member/package/bundle.ts DIST
 

@@ -13,7 +13,7 @@ import { type LogLine, parseLogLine } from '../output/log-line.ts'
 const LIFELINE_FD = 3
 
 /**
- * A member's process gets these flags here, in the launcher and in the image. docs/performance.md
+ * A member's process gets these flags here, in the launcher and in the image. docs/memory.md
  * says what each is for.
  */
 export const NODE_FLAGS = [

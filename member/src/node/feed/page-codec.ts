@@ -1,4 +1,4 @@
-// The bytes of a log page, as `GET /v1/log` sends them (docs/log-feed.md). Entries have the
+// The bytes of a log page, as `GET /v1/log` sends them (docs/rest.md#read-the-log). Entries have the
 // encoding of the WAL, so a member passes them on without decoding them.
 
 import { Buffer } from 'node:buffer'

@@ -41,6 +41,22 @@ const METHOD = `* **Clusters.** Each system runs three members on loopback, with
 * **Failover** is measured after a process crash, which closes the leader's connections. If the leader's machine goes
   silent instead, both systems wait for the election timeout.`
 
+const LIMITS = `## What limits throughput
+
+A member handles requests on one thread. Other threads do disk I/O, password hashing, garbage collection and
+compilation, so one core's speed bounds its throughput. All requests that arrive in one turn of the event loop share one fsync
+and one message per follower.
+
+| Load | Main cost | What helps |
+| --- | --- | --- |
+| Many small requests | Decoding, applying and the key index. No single function dominates. | Send many concurrent requests over few connections. Each connection costs a read and a write per turn. |
+| One request at a time | The fsync, and waking each member's event loop several times. V8 also needs thousands of requests to optimize the code. | Use a disk with low fsync latency. The fsync stays off the event loop, so that a slow disk cannot stop heartbeats. |
+| Large values | Checksums, page faults for new memory, and disk bandwidth. | Run with the [Node.js flags](memory.md#nodejs-flags), and compact regularly. |
+
+Under overload, a member applies backpressure. In \`make nightly-faults TESTS=overload\`, three members that can serve 290
+requests per second receive ten times as many for a minute. They keep their full rate and reject the rest, half of them
+within 0.13 s and 99% within 0.69 s.`
+
 const COMMANDS = `\`\`\`sh
 make bench                                    # every measure, in about 80 minutes
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
@@ -49,7 +65,11 @@ npx node test/bench/compare/main.ts --help    # lists the measures and the flags
 
 The benchmark needs Linux, and \`etcd\`, \`go\` and \`kube-apiserver\` on the PATH. \`ETCD\` can name another etcd binary;
 without any, raftbase is measured alone. \`TMPDIR\` must be on a disk. Allow 24 GiB of memory and 60 GiB of disk for the
-largest store.`
+largest store.
+
+\`make bench-parts\` measures individual parts, such as the log, the key space, peer links, an embedded member and the
+operator, and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on
+[codecs](decisions/network.md#0006) and [HTTP/2](decisions/network.md#0050) compare those parts with libraries.`
 
 const distinct = <T>(values: readonly T[]) => [...new Set(values)]
 const code = (name: string) => `\`${name}\``
@@ -123,7 +143,7 @@ export function page(rows: readonly Row[]): string {
 <!-- make bench generates this page from test/bench/compare/report/page.ts. -->
 
 This page compares raftbase with etcd on the same machine under the same loads, to help you choose between them. Rely on
-the ratios rather than the absolute figures. [Performance](performance.md) covers raftbase by itself.
+the ratios rather than the absolute figures.
 
 ![The ratios of the table below as a bar chart](benchmarks/chart.svg)
 
@@ -138,6 +158,8 @@ the commits, and each load's percentiles, CPU time, memory, disk writes and fsyn
 ${whereEtcdIsAhead(rows)}
 
 ${DESIGN_LIMITS}
+
+${LIMITS}
 
 ## Method
 
