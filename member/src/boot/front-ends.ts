@@ -96,7 +96,7 @@ function endCallsWhenParked(host: MemberHost, grpc: GrpcServer): void {
   host.onChange(() => {
     const hasGone = member !== undefined && member !== host.member
     member = host.member
-    if (hasGone) grpc.endLastingCalls()
+    if (hasGone) grpc.endLongLivedCalls()
   })
 }
 

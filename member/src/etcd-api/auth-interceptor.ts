@@ -30,8 +30,9 @@ export function interceptAuth(call: Call, options: AuthInterceptorOptions): Call
   const verification = member.access.verify(credentialsOf(call))
   if (!(verification instanceof Promise)) {
     call.verifiedToken = verification
-    const rights = new CallPermissions(call, member)
-    if (rights.refusalOfMethod() === undefined) return serveWithinShare(call, rights, options)
+    const permissions = new CallPermissions(call, member)
+    if (permissions.refusalOfMethod() === undefined)
+      return serveWithinShare(call, permissions, options)
   }
   return new WaitingCall(call, verification, options)
 }
@@ -127,9 +128,10 @@ class WaitingCall implements CallHandler {
       const isRefused = new CallPermissions(call, member).refusalOfMethod() !== undefined
       if (isRefused) await member.access.catchUp()
       if (this.#isOver) return
-      const rights = new CallPermissions(call, member)
-      const refusal = rights.refusalOfMethod()
-      if (refusal === undefined || METHOD_RULES.get(call.path)?.isPerMessage) this.#serve(rights)
+      const permissions = new CallPermissions(call, member)
+      const refusal = permissions.refusalOfMethod()
+      if (refusal === undefined || METHOD_RULES.get(call.path)?.isPerMessage)
+        this.#serve(permissions)
       else this.#end(refusalAt(call.path, refusal))
     } catch (error) {
       const status = failureStatus(error)
@@ -138,9 +140,9 @@ class WaitingCall implements CallHandler {
     }
   }
 
-  #serve(rights: CallPermissions): void {
+  #serve(permissions: CallPermissions): void {
     const messages = this.#takeMessages()
-    const handler = serveWithinShare(this.#call, rights, this.#options)
+    const handler = serveWithinShare(this.#call, permissions, this.#options)
     // The method may have ended the call at once.
     if (this.#isOver) {
       handler.closed()

@@ -26,7 +26,7 @@ const STREAMS: Readonly<Record<string, string>> = {
 }
 
 /** These calls wait or stay open by design, so they are never logged as slow. */
-const LASTING = /\/(Watch|LeaseKeepAlive|Snapshot|Observe|Lock|Campaign)$/
+const LONG_LIVED = /\/(Watch|LeaseKeepAlive|Snapshot|Observe|Lock|Campaign)$/
 
 interface Observers {
   /** Its histogram is told the milliseconds of each call that succeeds. */
@@ -78,14 +78,14 @@ export function registerCallMetrics(
   const versions = registerVersions(registry)
   const meterOf = ({ path, labels, endings }: (typeof methods)[number]): CallMeter => {
     const traffic = trafficOf?.(path)
-    const slow = LASTING.test(path) ? undefined : slowRequests
-    const begun = started.labelled(...labels)
+    const slow = LONG_LIVED.test(path) ? undefined : slowRequests
+    const startedCounter = started.labelled(...labels)
     const countVersion = versions[labels[0] === 'unary' ? 'unary' : 'stream']
     let duration: Histogram | undefined
     return {
       started(call) {
         countVersion(call.header('client-api-version') ?? 'unknown')
-        begun.increment()
+        startedCounter.increment()
         return clock.monotonicMs()
       },
       received: (bytes) => received.increment(bytes),

@@ -36,13 +36,14 @@ export class CallPermissions {
     if (!access.isEnabled) return undefined
     const call = this.#call
     if (call.isTrusted === true) this.#caller = OWN_WORK
-    const found = this.#caller ?? access.identify(credentialsOf(call), call.verifiedToken)
-    if (typeof found === 'string') return found
-    call.user = found.user
-    const refusal = access.refusalOf(found, need)
+    const identity = this.#caller ?? access.identify(credentialsOf(call), call.verifiedToken)
+    if (typeof identity === 'string') return identity
+    call.user = identity.user
+    const refusal = access.refusalOf(identity, need)
     // A JWT that was new enough to begin a read stays so for the rest of it.
-    const isBegun = refusal === undefined && need.type === 'read' && found.isPinned === true
-    this.#caller = isBegun ? { ...found, isPinned: false } : found
+    const isReadStarted =
+      refusal === undefined && need.type === 'read' && identity.isPinned === true
+    this.#caller = isReadStarted ? { ...identity, isPinned: false } : identity
     return refusal
   }
 }

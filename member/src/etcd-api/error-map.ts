@@ -118,7 +118,7 @@ const FAILURES: Partial<Record<ErrorCode, Status>> = {
 }
 
 /** Whose own words say what to do. */
-const HINTING: ReadonlySet<ErrorCode> = new Set(['NO_SPACE', 'REQUEST_TOO_LARGE'])
+const CODES_WITH_HINT: ReadonlySet<ErrorCode> = new Set(['NO_SPACE', 'REQUEST_TOO_LARGE'])
 
 /** Where the store stood when it refused. */
 export interface StoreRevisions {
@@ -129,8 +129,8 @@ export interface StoreRevisions {
 
 export function refusalStatus(reason: ApplyRefusal, at?: StoreRevisions): Status {
   const refusal = REFUSALS[reason]
-  const isOfRevision = reason === 'compacted' || reason === 'future'
-  return at === undefined || !isOfRevision ? refusal : withDetails(refusal, { ...at })
+  const isRevisionError = reason === 'compacted' || reason === 'future'
+  return at === undefined || !isRevisionError ? refusal : withDetails(refusal, { ...at })
 }
 
 /** As the method at `path` tells it: etcd's services for locks and elections give every refusal the code Unknown. */
@@ -140,19 +140,19 @@ export function refusalAt(path: string, reason: ApplyRefusal, at?: StoreRevision
 }
 
 /** Of those that errors of the REST API have too. */
-const TOLD = ['bytes', 'limitBytes', 'reason', 'revision', 'compactRevision'] as const
+const PUBLIC_DETAILS = ['bytes', 'limitBytes', 'reason', 'revision', 'compactRevision'] as const
 
 function withDetails(known: Status, details: Readonly<Record<string, unknown>>): Status {
-  const told: Record<string, string | number> = {}
-  for (const name of TOLD) {
+  const exposed: Record<string, string | number> = {}
+  for (const name of PUBLIC_DETAILS) {
     const value = details[name]
     // The store's word for "never".
     if (name === 'compactRevision' && value === -1) continue
-    if (typeof value === 'string' || typeof value === 'number') told[name] = value
+    if (typeof value === 'string' || typeof value === 'number') exposed[name] = value
   }
-  return Object.keys(told).length === 0
+  return Object.keys(exposed).length === 0
     ? known
-    : { ...known, details: told satisfies StatusDetails }
+    : { ...known, details: exposed satisfies StatusDetails }
 }
 
 /** Whether time was up: of a write nobody knows then whether it happens. */
@@ -179,5 +179,5 @@ export function failureStatus(error: unknown): Status | undefined {
   const known = FAILURES[error.code]
   if (known === undefined) return undefined
   const detailed = withDetails(known, error.details)
-  return HINTING.has(error.code) ? { ...detailed, hint: error.message } : detailed
+  return CODES_WITH_HINT.has(error.code) ? { ...detailed, hint: error.message } : detailed
 }

@@ -43,16 +43,16 @@ export interface Change {
   readonly record: KeyValue
 }
 
-type LineCall = Pick<
+type QueueCall = Pick<
   LongRequest<unknown>,
   'member' | 'signal' | 'timeoutMs' | 'caller' | 'mustHave'
 >
 
 export class LockQueue {
-  readonly #long: LineCall
+  readonly #long: QueueCall
   readonly #interval: Required<Interval>
 
-  constructor(long: LineCall, name: Uint8Array) {
+  constructor(long: QueueCall, name: Uint8Array) {
     this.#long = long
     const key = Buffer.concat([name, Buffer.of(SLASH)])
     this.#interval = { key, rangeEnd: Buffer.concat([name, Buffer.of(SLASH + 1)]) }
@@ -82,14 +82,14 @@ export class LockQueue {
   }
 
   /** Resolves once nobody stands in front. Gives up the place when that fails: a client that is told so does not hold on to it. */
-  async reachFront(place: QueueEntry): Promise<void> {
+  async reachFront(entry: QueueEntry): Promise<void> {
     try {
       for (;;) {
         const older = await this.read({
           sortTarget: 'create',
           sortOrder: 'descend',
           limit: 1,
-          maxCreateRevision: place.revision - 1,
+          maxCreateRevision: entry.revision - 1,
         })
         if (older.kvs.length === 0) break
         const { key } = older.kvs.at(0)
@@ -97,11 +97,11 @@ export class LockQueue {
       }
     } catch (error) {
       // Where this fails too, the place goes with its lease, and what failed first is told.
-      await this.leave(place).catch(() => undefined)
+      await this.leave(entry).catch(() => undefined)
       throw error
     }
     const { member } = this.#long
-    if (member.stateMachine.store.get(place.key)?.createRevision !== place.revision) {
+    if (member.stateMachine.store.get(entry.key)?.createRevision !== entry.revision) {
       throw new Ended(EXPIRED)
     }
   }
@@ -148,13 +148,13 @@ export class LockQueue {
   next(
     interval: Interval | undefined,
     revision: number,
-    isIt: (change: Change) => boolean,
+    matches: (change: Change) => boolean,
   ): Promise<Change | undefined> {
     const { member, signal } = this.#long
     return new Promise((resolve, reject) => {
       this.#mustRead()
       const leave = (): void => {
-        signal.removeEventListener('abort', gone)
+        signal.removeEventListener('abort', onAbort)
         unsubscribe()
         member.watching.cancel(watcher)
       }
@@ -162,7 +162,7 @@ export class LockQueue {
         leave()
         resolve(change)
       }
-      const gone = (): void => {
+      const onAbort = (): void => {
         leave()
         reject(new Ended(CANCELED))
       }
@@ -181,15 +181,15 @@ export class LockQueue {
           tell: ({ records, rows }: Told) => {
             for (const row of rows) {
               const change = { isDelete: records.isTombstone(row), record: records.at(row) }
-              if (isIt(change)) return done(change)
+              if (matches(change)) return done(change)
             }
           },
           // What was missed is read anew.
           compacted: () => done(undefined),
         },
       )
-      signal.addEventListener('abort', gone, { once: true })
-      if (signal.aborted) gone()
+      signal.addEventListener('abort', onAbort, { once: true })
+      if (signal.aborted) onAbort()
     })
   }
 

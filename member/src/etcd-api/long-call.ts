@@ -11,7 +11,7 @@ import { CallPermissions } from './call-permissions.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalAt } from './error-map.ts'
 import { PinnedRows } from './pinned-rows.ts'
-import type { LastingCall, Method, Services } from './service-context.ts'
+import type { LongLivedCall, Method, Services } from './service-context.ts'
 import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { newMessage } from './unary.ts'
 
@@ -68,18 +68,18 @@ export interface LongRequest<Request> {
 interface LongMethod<Request> {
   readonly isForLearners?: true
   /** How long a message may wait for the client to read on, and how long the whole call may take. */
-  readonly patience?: { readonly stallMs: number; readonly totalMs: number }
+  readonly timeouts?: { readonly stallMs: number; readonly totalMs: number }
   /** Throws WIRE_MALFORMED. */
   decode(bytes: Uint8Array): Request
   /** Resolves with the last message, if there is one. */
-  answer(long: LongRequest<Request>): Promise<Writer | undefined>
+  respond(long: LongRequest<Request>): Promise<Writer | undefined>
 }
 
 export function long<Request>(method: LongMethod<Request>): Method {
   return (call, services) => new LongCall(call, method, services)
 }
 
-class LongCall<Request> implements CallHandler, LastingCall {
+class LongCall<Request> implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #method: LongMethod<Request>
   readonly #services: Services
@@ -101,7 +101,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
       this.#end(TOO_MANY_REQUESTS)
       return
     }
-    services.lasting.add(this)
+    services.longLived.add(this)
     services.longCalls++
     services.longCallShares.add(call.share?.user, 1)
   }
@@ -117,7 +117,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
       return
     }
     this.#hasRequest = true
-    void this.#answer(bytes)
+    void this.#respond(bytes)
   }
 
   halfClosed(): void {
@@ -136,10 +136,10 @@ class LongCall<Request> implements CallHandler, LastingCall {
     this.#end(ending)
   }
 
-  tellPeriodically(): void {}
+  notifyProgress(): void {}
 
-  async #answer(bytes: Uint8Array): Promise<void> {
-    const deadline = this.#endAfter(this.#method.patience?.totalMs)
+  async #respond(bytes: Uint8Array): Promise<void> {
+    const deadline = this.#endAfter(this.#method.timeouts?.totalMs)
     const { share } = this.#call
     try {
       if (!this.#services.budget.hold(0, bytes.length, share)) throw new Ended(TOO_MANY_REQUESTS)
@@ -147,18 +147,18 @@ class LongCall<Request> implements CallHandler, LastingCall {
       const { member } = this.#services
       if (member === undefined) throw new Ended(NO_LEADER)
       if (member.isLearner && this.#method.isForLearners !== true) throw new Ended(NOT_FOR_LEARNERS)
-      const rights = new CallPermissions(this.#call, member)
-      this.#mustPass(rights.refusalOfMethod())
+      const permissions = new CallPermissions(this.#call, member)
+      this.#throwIfRefused(permissions.refusalOfMethod())
       const header = this.#services.headerOf(member)
-      const last = await this.#method.answer({
+      const last = await this.#method.respond({
         request,
         member,
         signal: this.#aborter.signal,
         timeoutMs: this.#services.requestTimeoutMs,
         get caller() {
-          return rights.caller
+          return permissions.caller
         },
-        mustHave: (need) => this.#mustPass(rights.refusalOf(need)),
+        mustHave: (need) => this.#throwIfRefused(permissions.refusalOf(need)),
         inSlices: (work) =>
           this.#services.costlyReads.resultOf(work, this.#aborter.signal, share?.user),
         begun: (revision) => {
@@ -168,12 +168,12 @@ class LongCall<Request> implements CallHandler, LastingCall {
         },
         writeHeader: (w, revision) => header.write(w, revision),
         send: (message) => this.#send(message),
-        sendWithRoom: (bytes, encode) => this.#sendWithRoom(bytes, encode),
+        sendWithRoom: (bytes, encode) => this.#sendWithinBudget(bytes, encode),
         mustReserve: (sizes) => this.#mustReserve(sizes, member),
       })
       this.#end(OK, last?.finish())
     } catch (error) {
-      if (!this.#isOver) this.#end(this.#endingOf(error))
+      if (!this.#isOver) this.#end(this.#statusOf(error))
     } finally {
       this.#services.budget.hold(bytes.length, 0, share)
       this.#pinned?.close()
@@ -192,7 +192,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
     this.#pinned = new PinnedRows({ account, stateMachine, timers, bytes: pinnedBytes })
   }
 
-  #mustPass(refusal: AuthRefusal | undefined): void {
+  #throwIfRefused(refusal: AuthRefusal | undefined): void {
     if (refusal !== undefined) throw new Ended(refusalAt(this.#call.path, refusal))
   }
 
@@ -200,7 +200,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
     return ms === undefined ? undefined : this.#services.timers.after(ms, () => this.#end(TOO_SLOW))
   }
 
-  #endingOf(error: unknown): Status {
+  #statusOf(error: unknown): Status {
     if (error instanceof Ended) return error.status
     const known = failureStatus(error)
     if (known !== undefined) return known
@@ -208,7 +208,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
     return FAILURE
   }
 
-  async #sendWithRoom(bytes: number, encode: () => Writer): Promise<void> {
+  async #sendWithinBudget(bytes: number, encode: () => Writer): Promise<void> {
     const { account } = this.#call
     while (!this.#isOver && account?.admit(bytes) === false) {
       await new Promise<void>((resolve) => {
@@ -224,7 +224,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
   async #send(message: Writer): Promise<void> {
     this.#pinned?.progressed()
     if (!this.#isOver && !this.#call.send(message.finish())) {
-      const deadline = this.#endAfter(this.#method.patience?.stallMs)
+      const deadline = this.#endAfter(this.#method.timeouts?.stallMs)
       await new Promise<void>((resolve) => {
         this.#onReady = resolve
       })
@@ -241,7 +241,7 @@ class LongCall<Request> implements CallHandler, LastingCall {
 
   #leave(): void {
     this.#isOver = true
-    if (this.#services.lasting.delete(this)) {
+    if (this.#services.longLived.delete(this)) {
       this.#services.longCalls--
       this.#services.longCallShares.add(this.#call.share?.user, -1)
     }

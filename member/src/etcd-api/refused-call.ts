@@ -3,7 +3,7 @@
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import type { Status } from '../grpc/status.ts'
 
-const NOBODY: CallHandler = {
+const NOOP_HANDLER: CallHandler = {
   needsMessage: false,
   message() {},
   halfClosed() {},
@@ -13,5 +13,5 @@ const NOBODY: CallHandler = {
 
 export function refused(call: Call, ending: Status): CallHandler {
   call.end(ending)
-  return NOBODY
+  return NOOP_HANDLER
 }

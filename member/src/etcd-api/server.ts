@@ -40,10 +40,10 @@ const PLAIN = /^[ -~]*$/
 /** Beside the largest request: what etcd's clients may put around it. */
 const MESSAGE_OVERHEAD_BYTES = 512 * 1024
 /** So many looks in a row without a leader, and clients that need one are sent elsewhere. */
-const LEADERLESS_LOOKS_MAX = 3
+const LEADERLESS_CHECKS_MAX = 3
 
 /** How often connections are looked at: a message may take so long from its first byte to its last, at most twice as long. */
-const LOOK_EVERY_MS = 10_000
+const CHECK_INTERVAL_MS = 10_000
 
 const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
 
@@ -73,7 +73,7 @@ export class GrpcServer {
   readonly #limits: ConnectionLimits
   readonly #connections = new Map<NodeConnection | OwnConnection, Pings>()
   #timers: readonly TimerHandle[] = []
-  #leaderlessLooks = 0
+  #leaderlessChecks = 0
   #onAllClosed: (() => void) | undefined
   #isStopping = false
 
@@ -109,13 +109,13 @@ export class GrpcServer {
   start(): void {
     const { timers, electionMs, progressMs } = this.#options
     const { intervalMs, timeoutMs } = this.#options.pings ?? NO_PINGS
-    const tickMs = Math.min(LOOK_EVERY_MS, intervalMs / 2, timeoutMs / 2)
+    const tickMs = Math.min(CHECK_INTERVAL_MS, intervalMs / 2, timeoutMs / 2)
     this.#timers = [
-      timers.every(electionMs, () => this.#lookForLeader()),
+      timers.every(electionMs, () => this.#checkLeader()),
       timers.every(progressMs, () => {
-        for (const call of this.#services.lasting) call.tellPeriodically()
+        for (const call of this.#services.longLived) call.notifyProgress()
       }),
-      timers.every(LOOK_EVERY_MS, () => {
+      timers.every(CHECK_INTERVAL_MS, () => {
         for (const [connection, pings] of this.#connections) {
           connection.look()
           pings.look()
@@ -153,7 +153,7 @@ export class GrpcServer {
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
     for (const timer of this.#timers) timer.cancel()
-    this.endLastingCalls()
+    this.endLongLivedCalls()
     for (const connection of this.#connections.keys()) connection.close()
     if (this.#connections.size === 0) return
     await new Promise<void>((resolve) => {
@@ -166,8 +166,8 @@ export class GrpcServer {
   }
 
   /** Ends watches and other streams with a status after which their clients open them again. */
-  endLastingCalls(): void {
-    for (const call of this.#services.lasting) call.stop(STOPPED)
+  endLongLivedCalls(): void {
+    for (const call of this.#services.longLived) call.stop(STOPPED)
   }
 
   /** What serves a call, over gRPC or as JSON. */
@@ -209,12 +209,12 @@ export class GrpcServer {
   }
 
   /** An election takes a moment; a member that is cut off does not come back by itself. */
-  #lookForLeader(): void {
-    const { member, lasting } = this.#services
+  #checkLeader(): void {
+    const { member, longLived } = this.#services
     const isExpected = expectsLeader(member, this.#options.electionMs)
-    this.#leaderlessLooks = isExpected ? 0 : this.#leaderlessLooks + 1
-    if (this.#leaderlessLooks < LEADERLESS_LOOKS_MAX) return
-    for (const call of lasting) if (call.needsLeader) call.stop(NO_LEADER)
+    this.#leaderlessChecks = isExpected ? 0 : this.#leaderlessChecks + 1
+    if (this.#leaderlessChecks < LEADERLESS_CHECKS_MAX) return
+    for (const call of longLived) if (call.needsLeader) call.stop(NO_LEADER)
   }
 }
 

@@ -29,11 +29,11 @@ export interface ServicesOptions {
 }
 
 /** A call that lasts until somebody ends it. */
-export interface LastingCall {
+export interface LongLivedCall {
   /** Its client goes on elsewhere, and is told why. */
   stop(ending: Status): void
   /** Now and then, for clients that asked to hear how far they are. */
-  tellPeriodically(): void
+  notifyProgress(): void
   /** Whether its client would rather be elsewhere while this member knows no leader. */
   readonly needsLeader: boolean
 }
@@ -51,7 +51,7 @@ export class Services {
   readonly txnOpsMax: number
   readonly costlyReads: CostlyReads
   readonly lastEvents = new LastEvents()
-  readonly lasting = new Set<LastingCall>()
+  readonly longLived = new Set<LongLivedCall>()
   /** Of these, how many may wait for others (long-call.ts). */
   longCalls = 0
   readonly longCallShares = new UserShares()

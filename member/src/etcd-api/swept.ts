@@ -11,7 +11,7 @@ export function onceSwept<Request>(
   call: UnaryCall<Request>,
   member: ServingMember,
   revision: number,
-  answer: () => void,
+  respond: () => void,
 ): void {
   const deadlineMs = call.clock.monotonicMs() + WAIT_MS
   const timer = call.timers.every(POLL_MS, () => {
@@ -19,7 +19,7 @@ export function onceSwept<Request>(
     const isSwept = member.stateMachine.store.sweptRevision >= revision
     if (!isSwept && !call.isAborted && call.clock.monotonicMs() < deadlineMs) return
     timer.cancel()
-    if (isSwept) answer()
+    if (isSwept) respond()
     else call.failed(new RaftbaseError('OUTCOME_UNKNOWN', 'old versions were not removed in time'))
   })
 }

@@ -52,7 +52,7 @@ export interface UnaryMethod<Request> {
 }
 
 /** As etcd has it: no client takes more. */
-const ANSWER_BYTES_MAX = 2 ** 31 - 1
+const RESPONSE_BYTES_MAX = 2 ** 31 - 1
 /** A costly read may well have a short answer, which leaves in one go. */
 const SHORT_BYTES = 16 * 1024
 /** Preparing a long answer holds the event loop for this long at a time. */
@@ -82,9 +82,9 @@ export class UnaryCall<Request>
   #request: Request | undefined
   #member: ServingMember | undefined
   /** Only while authentication is on. */
-  #rights: CallPermissions | undefined
+  #permissions: CallPermissions | undefined
   /** Whether a place has to be given back. */
-  #hasPlace = false
+  #hasSlot = false
   #isOver = false
   /** What is left of a long answer. */
   #pieces: Iterator<Uint8Array, void> | undefined
@@ -127,7 +127,7 @@ export class UnaryCall<Request>
 
   /** Undefined while authentication is off. */
   get caller(): Caller | undefined {
-    return this.#rights?.caller
+    return this.#permissions?.caller
   }
 
   get confinedUser(): string | undefined {
@@ -148,8 +148,8 @@ export class UnaryCall<Request>
 
   /** `work` ends the call. Costly reads have a line of their own, so that they keep no other request from its place. */
   inSlices(work: Slices<void>): void {
-    this.#services.costlyReads.add(this.#withRoom(work), this)
-    this.#givePlaceBack()
+    this.#services.costlyReads.add(this.#withinBudget(work), this)
+    this.#releaseSlot()
   }
 
   /** As `inSlices`, for a result that exists already. A write must not be refused at that point. */
@@ -167,9 +167,9 @@ export class UnaryCall<Request>
   }
 
   /** Whether the caller has what is needed, by the state here. If not, the call has ended. */
-  has(need: Need): boolean {
+  authorize(need: Need): boolean {
     if (!this.#member!.access.isEnabled) return true
-    return this.#passes(this.#ownRights.refusalOf(need))
+    return this.#passes(this.#ownPermissions.refusalOf(need))
   }
 
   /** Proposes it; `applied` of the method follows. */
@@ -185,27 +185,27 @@ export class UnaryCall<Request>
   }
 
   /** Begins an answer with its header. */
-  begun(revision: number, capacity?: number): Writer {
+  newResponse(revision: number, capacity?: number): Writer {
     const w = newMessage(capacity)
     this.#services.headerOf(this.#member!).write(w, revision)
     return w
   }
 
-  answer(message: Writer): void {
+  respond(message: Writer): void {
     if (message.length > TINY_BYTES && this.#maybePostpone(message.length)) return
     this.#finish(OK, message.finish())
   }
 
   /** `parts` follow the header. The call gives its place back at once, however slowly its client reads. */
-  answerLong(revision: number, parts: readonly Part[]): void {
-    const head = this.begun(revision).finish()
+  respondLong(revision: number, parts: readonly Part[]): void {
+    const head = this.newResponse(revision).finish()
     const length = head.length - PREFIX_BYTES + lengthOf(parts)
-    if (length > ANSWER_BYTES_MAX) {
-      const message = `grpc: trying to send message larger than max (${length} vs. ${ANSWER_BYTES_MAX})`
+    if (length > RESPONSE_BYTES_MAX) {
+      const message = `grpc: trying to send message larger than max (${length} vs. ${RESPONSE_BYTES_MAX})`
       this.#finish(status('resourceExhausted', message))
-    } else if (length <= SHORT_BYTES) atOnce(this.#answerWhole(revision, parts, length))
+    } else if (length <= SHORT_BYTES) atOnce(this.#respondWhole(revision, parts, length))
     else if (this.#call.sendPiece === undefined) {
-      this.finishInSlices(this.#answerWhole(revision, parts, length))
+      this.finishInSlices(this.#respondWhole(revision, parts, length))
     } else {
       const bytes = sendingBytes(parts)
       if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave()) return
@@ -222,7 +222,7 @@ export class UnaryCall<Request>
   }
 
   /** The key space refuses it. */
-  turnDown(reason: ApplyRefusal, at?: StoreRevisions): void {
+  reject(reason: ApplyRefusal, at?: StoreRevisions): void {
     this.#finish(refusalAt(this.#call.path, reason, at))
   }
 
@@ -276,13 +276,13 @@ export class UnaryCall<Request>
     this.#call.account?.cancel(this)
     this.#dropPieces()
     // What was sent to the log runs its course and gives its place back then.
-    if (this.#hasPlace && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
+    if (this.#hasSlot && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
   }
 
   // Waiter
 
   begin(): void {
-    this.#hasPlace = true
+    this.#hasSlot = true
     const { member } = this.#services
     if (member === undefined) {
       this.#finish(NO_LEADER)
@@ -312,7 +312,7 @@ export class UnaryCall<Request>
 
   applied({ outcome }: Pick<ApplyResult, 'outcome'>): void {
     if (outcome.type === 'refused') {
-      this.turnDown(outcome.reason, outcome)
+      this.reject(outcome.reason, outcome)
       return
     }
     this.#outcome = outcome
@@ -339,17 +339,17 @@ export class UnaryCall<Request>
     this.#finish({ ...known, code, message })
   }
 
-  get #ownRights(): CallPermissions {
-    return (this.#rights ??= new CallPermissions(this.#call, this.#member!))
+  get #ownPermissions(): CallPermissions {
+    return (this.#permissions ??= new CallPermissions(this.#call, this.#member!))
   }
 
   /** Asked again after each wait: the rights may be others by then. */
   #mayCall(): boolean {
-    return !this.#member!.access.isEnabled || this.#passes(this.#ownRights.refusalOfMethod())
+    return !this.#member!.access.isEnabled || this.#passes(this.#ownPermissions.refusalOfMethod())
   }
 
   #passes(refusal: ApplyRefusal | undefined): boolean {
-    if (refusal !== undefined) this.turnDown(refusal)
+    if (refusal !== undefined) this.reject(refusal)
     return refusal === undefined
   }
 
@@ -359,16 +359,16 @@ export class UnaryCall<Request>
     return this.#services.budget.hold(before, bytes, this.#call.share)
   }
 
-  *#answerWhole(revision: number, parts: readonly Part[], length: number): Slices<void> {
-    const w = this.begun(revision, length)
+  *#respondWhole(revision: number, parts: readonly Part[], length: number): Slices<void> {
+    const w = this.newResponse(revision, length)
     for (const piece of piecesOf(parts, Math.min(length, PIECE_BYTES))) {
       w.raw(piece)
       yield
     }
-    this.answer(w)
+    this.respond(w)
   }
 
-  *#withRoom(work: Slices<void>): Slices<void> {
+  *#withinBudget(work: Slices<void>): Slices<void> {
     const { account } = this.#call
     this.#isAdmitted = account?.admit(PIECE_BYTES) ?? true
     if (this.#isAdmitted) yield* work
@@ -382,7 +382,7 @@ export class UnaryCall<Request>
     if (account === undefined || this.#isAdmitted || this.#isOver || this.isAborted) return false
     const isRepeatable = outcome !== undefined || this.#method.confirmed !== undefined
     if (!isRepeatable || account.admit(bytes)) return false
-    this.#givePlaceBack()
+    this.#releaseSlot()
     if (outcome === undefined) account.wait(this, bytes, () => this.confirmed())
     else if (outcomeBytes <= this.#heldBytes || this.#hold(outcomeBytes)) {
       account.wait(this, bytes, () => this.applied({ outcome }))
@@ -417,9 +417,9 @@ export class UnaryCall<Request>
     }
   }
 
-  #givePlaceBack(): void {
-    if (!this.#hasPlace) return
-    this.#hasPlace = false
+  #releaseSlot(): void {
+    if (!this.#hasSlot) return
+    this.#hasSlot = false
     this.#services.admission.leave()
   }
 
@@ -433,7 +433,7 @@ export class UnaryCall<Request>
     this.#isOver = true
     this.#outcome = undefined
     this.#hold(0)
-    this.#givePlaceBack()
+    this.#releaseSlot()
     return !this.isAborted
   }
 }

@@ -21,11 +21,11 @@ const COPIED_BYTES_MAX = 4096
 /** As JSON a message can be this many times as long. */
 const JSON_GROWTH = 4
 
-interface Audience extends EventFormat {
+interface Recipient extends EventFormat {
   readonly id: bigint
 }
 
-export class WatchAnswers {
+export class WatchResponses {
   readonly #call: Call
   readonly #services: Services
   readonly #member: ServingMember
@@ -37,7 +37,7 @@ export class WatchAnswers {
   }
 
   /** Begins an answer with its header and watch id, and room for `bytes` of keys and values. */
-  begun(revision: number, id: bigint, bytes = 0): Writer {
+  newResponse(revision: number, id: bigint, bytes = 0): Writer {
     const w = newMessage(2 * RECORD_OVERHEAD_BYTES + bytes)
     this.#services.headerOf(this.#member).write(w, revision)
     if (id !== 0n) {
@@ -61,38 +61,41 @@ export class WatchAnswers {
 
   /** Encodes a large revision ahead of `sendEvents`, unless `admit` refuses its size. */
   *prepare(
-    told: Told,
+    batch: Told,
     options: {
       bytes: number
       revision: number
-      audience: Audience
+      audience: Recipient
       admit: (bytes: number) => boolean
     },
   ): Slices<boolean> {
-    const { records, rows } = told
-    const { revision, audience, admit } = options
-    const shared = this.#services.lastEvents.find(told, audience)
+    const { records, rows } = batch
+    const { revision, audience: recipient, admit } = options
+    const shared = this.#services.lastEvents.find(batch, recipient)
     if (shared !== undefined) return admit(shared.messages.reduce(addLength, 0))
     const budget = new SliceBudget(SLICE_KEYS)
     let { bytes } = options
-    for (const row of audience.prevKv ? rows : []) {
+    for (const row of recipient.prevKv ? rows : []) {
       const before = this.#member.watching.before(records.key(row), records.modRevision(row))
       bytes += RECORD_OVERHEAD_BYTES + records.keyLength(row) + (before?.value.length ?? 0)
       if (budget.spend()) yield
     }
     if (!admit(bytes)) return false
     // A message that had to grow would be copied in one go.
-    yield* this.#encode(told, revision, audience, { budget, bytes: audience.fragment ? 0 : bytes })
+    yield* this.#encode(batch, revision, recipient, {
+      budget,
+      bytes: recipient.fragment ? 0 : bytes,
+    })
     return true
   }
 
   /** Returns whether the client keeps up. */
-  sendEvents(told: Told, revision: number, audience: Audience): boolean {
+  sendEvents(batch: Told, revision: number, recipient: Recipient): boolean {
     const encoded =
-      this.#services.lastEvents.find(told, audience) ??
-      atOnce(this.#encode(told, revision, audience))
+      this.#services.lastEvents.find(batch, recipient) ??
+      atOnce(this.#encode(batch, revision, recipient))
     const { messages, headBytes } = encoded
-    const hasSameHead = encoded.id === audience.id && encoded.revision === revision
+    const hasSameHead = encoded.id === recipient.id && encoded.revision === revision
     // Fragments leave together, so the budget has to take them for one answer.
     const reservedBytes = messages.length === 1 ? 0 : JSON_GROWTH * messages.reduce(addLength, 0)
     if (reservedBytes > 0) this.#call.account?.reserve(reservedBytes)
@@ -100,7 +103,7 @@ export class WatchAnswers {
     for (const message of messages) {
       keepsUp = hasSameHead
         ? this.#call.send(message)
-        : this.#sendWithHead(message.subarray(headBytes), revision, audience.id)
+        : this.#sendWithHead(message.subarray(headBytes), revision, recipient.id)
     }
     if (reservedBytes > 0) this.#call.account?.release(reservedBytes)
     return keepsUp
@@ -111,27 +114,27 @@ export class WatchAnswers {
     // The gateway, which sets `pieceBytes`, takes pieces only of a call's single answer.
     const takesPieces = call.sendPiece !== undefined && call.pieceBytes === undefined
     if (takesPieces && events.length > COPIED_BYTES_MAX) {
-      const head = this.begun(revision, id).finish()
+      const head = this.newResponse(revision, id).finish()
       call.sendPiece!(prefixed(head, head.length - PREFIX_BYTES + events.length))
       return call.sendPiece!(events)
     }
-    const w = this.begun(revision, id, events.length)
+    const w = this.newResponse(revision, id, events.length)
     w.raw(events)
     return call.send(w.finish())
   }
 
   *#encode(
-    told: Told,
+    batch: Told,
     revision: number,
-    audience: Audience,
+    recipient: Recipient,
     large?: { readonly budget: SliceBudget; readonly bytes: number },
   ): Slices<EncodedEvents> {
-    const { records, rows } = told
-    const { id, prevKv, fragment } = audience
+    const { records, rows } = batch
+    const { id, prevKv, fragment } = recipient
     const { watching } = this.#member
     const messages: Uint8Array[] = []
     const capacity = large?.bytes ?? records.keyLength(rows[0]!) + records.valueLength(rows[0]!)
-    let w = this.begun(revision, id, capacity)
+    let w = this.newResponse(revision, id, capacity)
     const headBytes = w.length
     for (const row of rows) {
       const main = records.modRevision(row)
@@ -141,7 +144,7 @@ export class WatchAnswers {
       if (fragment && w.length > headBytes && w.length + bytes > this.#services.messageBytesMax) {
         writeFlag(w, FRAGMENT)
         messages.push(w.finish())
-        w = this.begun(revision, id, bytes)
+        w = this.newResponse(revision, id, bytes)
       }
       w.byte(EVENTS)
       const mark = w.begin()
@@ -151,7 +154,7 @@ export class WatchAnswers {
     }
     messages.push(w.finish())
     const encoded = { rows, id, revision, headBytes, messages }
-    this.#services.lastEvents.keep(told, audience, encoded)
+    this.#services.lastEvents.keep(batch, recipient, encoded)
     return encoded
   }
 }

@@ -11,12 +11,12 @@ import { verifiedCommonName } from '../tls/common-name.ts'
 import { type AuthNode, type Caller, type Need, OWN_WORK, ROOT, USER } from '../node/auth-node.ts'
 import type { CallOptions } from '../node/types.ts'
 import { parseAuthorization } from './authorization.ts'
-import { hasOperator, showsOperatorCertificate } from './operator-certificate.ts'
+import { hasOperator, presentsOperatorCertificate } from './operator-certificate.ts'
 import { percentDecode } from './target.ts'
 
 const FIRST_KEY = new Uint8Array(1)
 
-interface Asked {
+interface AccessRequest {
   readonly rule: AccessRule
   readonly request: IncomingMessage
   /** The key in the path, still percent-encoded. It is empty for a route without one. */
@@ -28,18 +28,18 @@ interface Asked {
 /** Who sent a request, and whether that user may have it carried out. */
 export class RequestAccess {
   readonly #node: MemberNode
-  readonly #asked: Asked
+  readonly #target: AccessRequest
   /** Undefined until it is admitted, and while authentication is off. */
   caller: Caller | undefined
 
-  constructor(node: MemberNode, asked: Asked) {
+  constructor(node: MemberNode, target: AccessRequest) {
     this.#node = node
-    this.#asked = asked
+    this.#target = target
   }
 
   /** A member that has not read its log knows no users. It has no keys and no membership to give away either. */
-  get isJudged(): boolean {
-    return this.#asked.rule.needs !== 'nothing' && this.#node.access?.isEnabled === true
+  get needsAuthorization(): boolean {
+    return this.#target.rule.needs !== 'nothing' && this.#node.access?.isEnabled === true
   }
 
   /** To be called while `isJudged`. Rejects with UNAUTHENTICATED and PERMISSION_DENIED, also with OVERLOADED and TIMEOUT. */
@@ -49,15 +49,18 @@ export class RequestAccess {
 
   /** By the users as they are now: for a request that has waited for its body, or whose answer lasts. */
   refusal(): RaftbaseError | undefined {
-    if (!this.isJudged || this.#isOperator()) return undefined
+    if (!this.needsAuthorization || this.#isOperator()) return undefined
     const caller = this.caller === undefined ? undefined : { ...this.caller, isPinned: false }
-    return this.#node.access!.errorOf(caller, needOf(this.#asked))
+    return this.#node.access!.errorOf(caller, needOf(this.#target))
   }
 
   /** Whether `error` may only mean that the users have changed since the request was admitted. Nothing was done then. */
   isOutdated(error: unknown): boolean {
     if (!(error instanceof RaftbaseError) || error.code !== 'UNAUTHENTICATED') return false
-    return this.isJudged && (this.caller === undefined || error.details['reason'] === 'oldRevision')
+    return (
+      this.needsAuthorization &&
+      (this.caller === undefined || error.details['reason'] === 'oldRevision')
+    )
   }
 
   /** A refusal in words that say what to send instead; any other error as it is. */
@@ -67,26 +70,26 @@ export class RequestAccess {
     if (code !== 'UNAUTHENTICATED' && code !== 'PERMISSION_DENIED') return error
     const message =
       MESSAGES.get(details['reason']) ??
-      (code === 'PERMISSION_DENIED' ? LACKS[this.#asked.rule.needs] : error.message)
+      (code === 'PERMISSION_DENIED' ? DENIAL_MESSAGES[this.#target.rule.needs] : error.message)
     return new RaftbaseError(code, message, { details, cause: error })
   }
 
   #isOperator(): boolean {
-    const { rule, request } = this.#asked
+    const { rule, request } = this.#target
     if (rule.operatorShows === undefined || !hasOperator(this.#node)) return false
-    return rule.operatorShows === 'nothing' || showsOperatorCertificate(request.socket)
+    return rule.operatorShows === 'nothing' || presentsOperatorCertificate(request.socket)
   }
 
   #identify(access: AuthNode, options: CallOptions): Promise<Caller | undefined> {
-    const { headers, socket } = this.#asked.request
+    const { headers, socket } = this.#target.request
     const given = parseAuthorization(headers.authorization)
-    const need = needOf(this.#asked)
+    const need = needOf(this.#target)
     if (given?.type === 'password') return access.admitByPassword(given, need, options)
     return access.admit({ token: given?.token, commonName: verifiedCommonName(socket) }, need)
   }
 }
 
-function needOf({ rule, encodedKey, query }: Asked): Need {
+function needOf({ rule, encodedKey, query }: AccessRequest): Need {
   const { needs } = rule
   if (needs === 'root') return ROOT
   if (needs === 'user' || needs === 'nothing') return USER
@@ -118,7 +121,7 @@ const MESSAGES: ReadonlyMap<unknown, string> = new Map([
 
 const NO_ROLE = 'no role of the user allows this'
 
-const LACKS: Readonly<Record<AccessRule['needs'], string>> = {
+const DENIAL_MESSAGES: Readonly<Record<AccessRule['needs'], string>> = {
   nothing: NO_ROLE,
   user: NO_ROLE,
   root: 'only a user with the role root may do this',

@@ -11,7 +11,7 @@ import { addAuthHooks } from './auth-hooks.ts'
 import { clientErrorText } from './client-error.ts'
 import { clusterRoutes } from './routes/cluster.ts'
 import { consoleRoutes, withoutBasicChallenge } from './routes/console.ts'
-import { isFault, problemAnswer, sendAnswer } from './errors.ts'
+import { isFault, problemResponse, sendResponse } from './errors.ts'
 import { Gate } from './gate.ts'
 import { healthRoutes } from './routes/health.ts'
 import { historyRoutes } from './routes/history.ts'
@@ -51,10 +51,10 @@ const ROUTE_PLUGINS = [
 ]
 
 /** These statuses mean that a read or a write was carried out, whatever it found. */
-const CARRIED_OUT: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
+const EXECUTED_STATUSES: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
 
 /** These operations stream or wait by design, so they are never logged as slow. */
-const LASTING: ReadonlySet<string> = new Set([
+const LONG_LIVED: ReadonlySet<string> = new Set([
   'watchKeys',
   'watchStatus',
   'getSnapshot',
@@ -91,7 +91,8 @@ export function createRestApp(options: RestAppOptions): RestApp {
         durationMs,
       }
       meters.count(ended)
-      if (CARRIED_OUT.has(status)) view?.traffic.of(schema?.operationId ?? '')?.observe(durationMs)
+      if (EXECUTED_STATUSES.has(status))
+        view?.traffic.of(schema?.operationId ?? '')?.observe(durationMs)
       if (slowRequests?.isSlow(durationMs)) reportSlow(slowRequests, scope, ended)
       log.debug(ended, 'request ended')
     },
@@ -111,8 +112,8 @@ export function createRestApp(options: RestAppOptions): RestApp {
   app.setErrorHandler((err, { method, routeOptions, access, headers }, reply) => {
     const route = routeOptions.config.template
     if (isFault(err)) log.error({ method, route, err }, 'request failed')
-    const problem = problemAnswer(access?.explained(err) ?? err)
-    sendAnswer(reply, withoutBasicChallenge(problem, headers))
+    const problem = problemResponse(access?.explained(err) ?? err)
+    sendResponse(reply, withoutBasicChallenge(problem, headers))
   })
   handleNotFound(app)
   registerOpenApi(app)
@@ -126,7 +127,7 @@ function reportSlow(
   { status, durationMs }: { readonly status: number | undefined; readonly durationMs: number },
 ): void {
   const operation = route.schema?.operationId
-  if (operation === undefined || LASTING.has(operation)) return
+  if (operation === undefined || LONG_LIVED.has(operation)) return
   // Probes and the status wait for nothing, and tools poll them all the time.
   if (route.config.isProbe === true) return
   slowRequests.report({
@@ -160,7 +161,7 @@ function createServer({ limits, ledger }: Services, meters: RestMetrics): Fastif
     clientErrorHandler({ code }, socket) {
       if (code !== 'ECONNRESET') {
         meters.malformedRequests.increment()
-        if (socket.writable && ledger.maySpeakFor(socket)) socket.write(clientErrorText(code))
+        if (socket.writable && ledger.mayWriteRawError(socket)) socket.write(clientErrorText(code))
       }
       socket.destroy()
     },

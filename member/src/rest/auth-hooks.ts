@@ -32,7 +32,7 @@ export function addAuthHooks(app: FastifyInstance, services: Services): void {
       encodedKey: (request.params as { '*'?: string })['*'] ?? '',
       query: () => validatedQuery(request),
     })
-    if (!request.access.isJudged) return done()
+    if (!request.access.needsAuthorization) return done()
     // oxlint-disable-next-line promise/no-callback-in-promise -- Most requests need no promise.
     authenticate(request, services).then(() => admitUser(request, services, done), done)
   })
@@ -46,7 +46,7 @@ function admitUser(
 ): void {
   const refusal = gate.assign(scope, node.access?.confinedUser(access.caller))
   if (refusal !== undefined) done(refusal)
-  else if (scope.route.config.isQueued === true && !scope.hasPlace) gate.pass(scope, done)
+  else if (scope.route.config.isQueued === true && !scope.hasSlot) gate.pass(scope, done)
   else done()
 }
 

@@ -79,7 +79,7 @@ async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undef
   // Node.js tells of a request before it has looked behind the headers.
   await Promise.resolve()
   scope.isReading = false
-  if (isCutOff(request)) throw breaksOff()
+  if (isDisconnected(request)) throw truncated()
   if (request.readableLength !== bytes) return undefined
   // Without a size, Node.js 26 gives only the first chunk.
   const body = request.read(bytes) as Uint8Array
@@ -106,7 +106,7 @@ async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
   options.scope.isReading = true
   try {
     const bytes = await collect(options, body)
-    if (isCutOff(request)) throw breaksOff()
+    if (isDisconnected(request)) throw truncated()
     return bytes
   } finally {
     options.scope.isReading = false
@@ -135,7 +135,7 @@ function collect(options: ReadBodyOptions, body: GrowingBody): Promise<Uint8Arra
       request.resume()
     }
     const onEnd = () => finish(() => resolve(body.bytes()))
-    const onClose = () => finish(() => reject(breaksOff()))
+    const onClose = () => finish(() => reject(truncated()))
     request.on('data', onData)
     request.on('end', onEnd)
     request.on('close', onClose)
@@ -185,11 +185,11 @@ class GrowingBody {
 }
 
 /** For what stood behind the body, its client may have been told that nothing was done (app.ts). */
-function isCutOff({ socket }: IncomingMessage): boolean {
+function isDisconnected({ socket }: IncomingMessage): boolean {
   return socket.destroyed
 }
 
-function breaksOff(): RaftbaseError {
+function truncated(): RaftbaseError {
   return new RaftbaseError('INVALID_ARGUMENT', 'request body is truncated')
 }
 

@@ -3,11 +3,11 @@
 import { Buffer } from 'node:buffer'
 import { STATUS_CODES } from 'node:http'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { type Answer, problemAnswer } from './errors.ts'
+import { type BufferedResponse, problemResponse } from './errors.ts'
 
 /** A whole HTTP/1.1 response for one of Node.js' parser errors; anything unknown is a malformed request. */
 export function clientErrorText(code: string | undefined): string {
-  const { status, headers, body } = clientErrorAnswer(code)
+  const { status, headers, body } = clientErrorResponse(code)
   const text = String(body)
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
   const length = `content-length: ${Buffer.byteLength(text)}\r\n`
@@ -15,24 +15,26 @@ export function clientErrorText(code: string | undefined): string {
   return `${statusLine}${lines.join('')}${length}connection: close\r\n\r\n${text}`
 }
 
-function clientErrorAnswer(code: string | undefined): Answer {
+function clientErrorResponse(code: string | undefined): BufferedResponse {
   switch (code) {
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return problemAnswer(new RaftbaseError('TIMEOUT', 'request did not arrive in time'), {
+      return problemResponse(new RaftbaseError('TIMEOUT', 'request did not arrive in time'), {
         status: 408,
       })
     case 'HPE_HEADER_OVERFLOW':
-      return problemAnswer(new RaftbaseError('REQUEST_TOO_LARGE', 'headers exceed the limit'), {
+      return problemResponse(new RaftbaseError('REQUEST_TOO_LARGE', 'headers exceed the limit'), {
         status: 431,
       })
     case 'HPE_CHUNK_EXTENSIONS_OVERFLOW':
-      return problemAnswer(new RaftbaseError('REQUEST_TOO_LARGE', 'chunk extensions are too long'))
+      return problemResponse(
+        new RaftbaseError('REQUEST_TOO_LARGE', 'chunk extensions are too long'),
+      )
     case 'HPE_PAUSED_H2_UPGRADE': {
       const message =
         'this port speaks HTTP/1.1, not HTTP/2; clients of etcd are served at -client-url (port 2379)'
-      return problemAnswer(new RaftbaseError('INVALID_ARGUMENT', message))
+      return problemResponse(new RaftbaseError('INVALID_ARGUMENT', message))
     }
     default:
-      return problemAnswer(new RaftbaseError('INVALID_ARGUMENT', 'the request is not HTTP/1.1'))
+      return problemResponse(new RaftbaseError('INVALID_ARGUMENT', 'the request is not HTTP/1.1'))
   }
 }

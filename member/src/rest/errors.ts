@@ -8,7 +8,7 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Problem } from './contract.ts'
 
 /** A whole response, which Fastify, the probe listener or a bare socket can send. */
-export interface Answer {
+export interface BufferedResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string | Uint8Array
@@ -115,21 +115,21 @@ interface ProblemOptions {
 }
 
 /** The answer to a request that ends with `error`. Anything but a RaftbaseError becomes INTERNAL, its text kept back. */
-export function problemAnswer(error: unknown, options: ProblemOptions = {}): Answer {
+export function problemResponse(error: unknown, options: ProblemOptions = {}): BufferedResponse {
   const known =
     error instanceof RaftbaseError ? error : new RaftbaseError('INTERNAL', 'internal error')
   const meaning: Meaning = MEANINGS[known.code]
   const status = options.status ?? meaning.status
-  const isOurs = meaning === BROKEN || known.code === 'INTERNAL'
+  const isInternal = meaning === BROKEN || known.code === 'INTERNAL'
   const problem: Problem = {
     type: `urn:raftbase:error:${known.code}`,
     title: meaning.title,
     status,
-    detail: isOurs ? 'internal error in the member; see its log' : known.message,
+    detail: isInternal ? 'internal error in the member; see its log' : known.message,
     code: known.code,
     see: `${DOCS_URL}/errors.md#${known.code.toLowerCase()}`,
     ...(meaning.outcome === undefined ? {} : { outcome: meaning.outcome }),
-    ...(isOurs ? {} : publicDetails(known.details)),
+    ...(isInternal ? {} : publicDetails(known.details)),
   }
   const headers: Record<string, string> = { 'content-type': 'application/problem+json' }
   if (meaning.retryAfterSeconds !== undefined) {
@@ -145,12 +145,18 @@ export function isFault(error: unknown): boolean {
   return error.code === 'INTERNAL' || MEANINGS[error.code] === BROKEN
 }
 
-export function sendAnswer(reply: FastifyReply, { status, headers, body }: Answer): void {
+export function sendResponse(
+  reply: FastifyReply,
+  { status, headers, body }: BufferedResponse,
+): void {
   // Fastify would add a charset to the media type of a string.
   reply.code(status).headers(headers).send(Buffer.from(body))
 }
 
-export function textAnswer(text: string, contentType = 'text/plain; charset=utf-8'): Answer {
+export function textResponse(
+  text: string,
+  contentType = 'text/plain; charset=utf-8',
+): BufferedResponse {
   return { status: 200, headers: { 'content-type': contentType }, body: text }
 }
 

@@ -68,7 +68,7 @@ export class Gate {
    * TIMEOUT as that wait ends.
    */
   async receive<T>(scope: RequestScope, read: () => Promise<T>): Promise<T> {
-    if (!scope.hasPlace) return read()
+    if (!scope.hasSlot) return read()
     const late = this.#options.timers.after(BODY_MS_MAX, () => this.leave(scope))
     let body: T
     try {
@@ -76,7 +76,7 @@ export class Gate {
     } finally {
       late.cancel()
     }
-    if (!scope.hasPlace) await this.#enterAgain(scope)
+    if (!scope.hasSlot) await this.#reenter(scope)
     return body
   }
 
@@ -85,7 +85,7 @@ export class Gate {
    * back meanwhile: a storm of logins keeps nobody out who is known already. Rejects as `receive` does.
    */
   async identify(scope: RequestScope, admit: () => Promise<void>): Promise<void> {
-    if (!scope.hasPlace) return admit()
+    if (!scope.hasSlot) return admit()
     let isWaiting = true
     this.#options.timers.endOfTurn(() => {
       if (isWaiting) this.leave(scope)
@@ -95,22 +95,22 @@ export class Gate {
     } finally {
       isWaiting = false
     }
-    if (!scope.hasPlace) await this.#enterAgain(scope)
+    if (!scope.hasSlot) await this.#reenter(scope)
   }
 
   /** The request is over, or what is left of it is up to its client. To be called once at least. */
   leave(scope: RequestScope): void {
-    if (!scope.hasPlace) return
-    scope.hasPlace = false
+    if (!scope.hasSlot) return
+    scope.hasSlot = false
     this.#options.admission.leave()
   }
 
   #maybeEnter(scope: RequestScope): boolean {
-    scope.hasPlace = this.#options.admission.maybeEnter()
-    return scope.hasPlace
+    scope.hasSlot = this.#options.admission.maybeEnter()
+    return scope.hasSlot
   }
 
-  async #enterAgain(scope: RequestScope): Promise<void> {
+  async #reenter(scope: RequestScope): Promise<void> {
     if (scope.isAborted) throw this.#refusals.gone
     if (this.#maybeEnter(scope)) return
     await new Promise((resolve, reject) => {
@@ -135,7 +135,7 @@ export class Gate {
       },
       begin(waitedMs) {
         scope.isReading = false
-        scope.hasPlace = true
+        scope.hasSlot = true
         begin(waitedMs)
       },
       refuse: (reason) => refuse(this.#refusals[reason]),

@@ -26,10 +26,10 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
   app.addHook('onRequest', (request, reply, done) => {
     const scope = ledger.enter(reply, clock.monotonicMs())
     request.scope = scope
-    if (scope.standing === 'ignored') {
+    if (scope.disposition === 'ignored') {
       // The connection closes before this request's turn to be answered.
       reply.hijack()
-    } else if (scope.standing === 'last') {
+    } else if (scope.disposition === 'last') {
       reply.header('connection', 'close')
       throw new RaftbaseError('OVERLOADED', 'too many requests on one connection')
     } else if (scope.route.config.isQueued === true) {

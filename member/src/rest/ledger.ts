@@ -35,11 +35,11 @@ export class RequestScope {
   /** The budget keeps this much room for its answer. */
   reservedBytes = 0
   /** Among those that are carried out; to be given back, see gate.ts. */
-  hasPlace = false
+  hasSlot = false
   /** How long it waited before it began. */
   waitedMs = 0
   /** What the connection may still expect: its answer, the last one of the connection, or none. */
-  standing: 'answered' | 'last' | 'ignored' = 'answered'
+  disposition: 'answered' | 'last' | 'ignored' = 'answered'
   /** While true nothing has been asked of the cluster: whatever ends the request now, it was not applied. */
   isReading = false
   #onAbort: (() => void)[] | undefined
@@ -108,10 +108,10 @@ export class RequestLedger {
   enter(reply: FastifyReply, nowMs: number): RequestScope {
     const scope = new RequestScope(reply, nowMs)
     const connection = this.#connectionOf(scope.request)
-    if (connection.isOver) scope.standing = 'ignored'
+    if (connection.isOver) scope.disposition = 'ignored'
     else if (connection.active.length >= this.#pipelinedMax) {
       connection.isOver = true
-      scope.standing = 'last'
+      scope.disposition = 'last'
       scope.request.socket.pause()
     }
     connection.active.push(scope)
@@ -165,7 +165,7 @@ export class RequestLedger {
    * Whether an answer written to the bare socket now would certainly be read as the answer to what is being received,
    * and would certainly be true. Otherwise it could be taken for the answer to a write that is still under way.
    */
-  maySpeakFor(socket: Socket): boolean {
+  mayWriteRawError(socket: Socket): boolean {
     const connection = this.#connections.get(socket)
     if (connection === undefined) return true
     const { active, newest } = connection

@@ -15,18 +15,19 @@ export function hasOperator(node: Pick<MemberNode, 'status'>): boolean {
 }
 
 /** An operator that is given certificates and no authority has none of its own: it shows the members'. */
-export function showsOperatorCertificate(socket: Socket): boolean {
-  return verifiedCommonName(socket) === OPERATOR_COMMON_NAME || showsOurCertificate(socket)
+export function presentsOperatorCertificate(socket: Socket): boolean {
+  return verifiedCommonName(socket) === OPERATOR_COMMON_NAME || presentsOurCertificate(socket)
 }
 
 /** Also a renewed one with more or fewer names: operator and member do not get it at the same moment. */
-function showsOurCertificate(socket: Socket): boolean {
-  const shown = verifiedNames(socket)
+function presentsOurCertificate(socket: Socket): boolean {
+  const presented = verifiedNames(socket)
   // Undefined as well once the connection has closed.
-  const ours = shown === undefined ? undefined : (socket as TLSSocket).getX509Certificate()
-  if (shown === undefined || ours === undefined || shown.subject !== ours.subject) return false
+  const ours = presented === undefined ? undefined : (socket as TLSSocket).getX509Certificate()
+  if (presented === undefined || ours === undefined || presented.subject !== ours.subject)
+    return false
   const names = new Set(hostNamesOf(ours))
-  return hostNamesOf(shown).some((name) => names.has(name))
+  return hostNamesOf(presented).some((name) => names.has(name))
 }
 
 /** Node.js escapes a comma inside a name, so none can pass for two. Any certificate may be valid for localhost. */

@@ -12,7 +12,7 @@ import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'
 import type { MemberNode } from '../node/facade.ts'
 import type { Application } from './application.ts'
-import { type Answer, problemAnswer } from './errors.ts'
+import { type BufferedResponse, problemResponse } from './errors.ts'
 import {
   getApplicationReadiness,
   getHealth,
@@ -52,9 +52,9 @@ export function createProbeServer(options: {
   const { node, application, metrics, log } = options
   const services = { node, application, metrics, timers: systemTimers }
   return answeringServer({
-    answer: (question) => answerTo(question, services),
+    answer: (request) => respondTo(request, services),
     onAnswered: (response) => chargeResponse(options.budget, response),
-    failure: problemAnswer(undefined),
+    failure: problemResponse(undefined),
     log,
     connectionsMax: CONNECTIONS_MAX,
     headerBytesMax: HEADER_BYTES_MAX,
@@ -63,19 +63,22 @@ export function createProbeServer(options: {
   })
 }
 
-function answerTo({ method, path }: Question, services: ProbeServices): Answer | Promise<Answer> {
+function respondTo(
+  { method, path }: Question,
+  services: ProbeServices,
+): BufferedResponse | Promise<BufferedResponse> {
   const probe = PROBES.get(path)
   if (probe === undefined) {
     const details = { accepted: [...PROBES.keys()].join(', ') }
     const message = 'this port serves probes and metrics only; the REST API is at -api-addr'
-    return problemAnswer(new RaftbaseError('ROUTE_NOT_FOUND', message, { details }))
+    return problemResponse(new RaftbaseError('ROUTE_NOT_FOUND', message, { details }))
   }
   if (method !== 'GET' && method !== 'HEAD') {
     const details = { accepted: 'GET, HEAD' }
     const error = new RaftbaseError('METHOD_NOT_ALLOWED', `${method} is not served here`, {
       details,
     })
-    return problemAnswer(error, { headers: { allow: 'GET, HEAD' } })
+    return problemResponse(error, { headers: { allow: 'GET, HEAD' } })
   }
   return probe(services)
 }

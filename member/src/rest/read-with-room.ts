@@ -13,7 +13,7 @@ interface SizedRead<Result> {
 }
 
 /** The room stays reserved until the answer is written. Rejects if the client goes away. */
-export async function readWithRoom<Result>(
+export async function readWithinBudget<Result>(
   scope: RequestScope,
   { budget, ledger, gate }: Services,
   { read, bytesOf }: SizedRead<Result>,

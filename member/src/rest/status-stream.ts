@@ -38,7 +38,7 @@ export class StatusStreams {
   #heartbeat: TimerHandle | undefined
   #number = 0
   #newest = ''
-  #isTelling = false
+  #isBroadcastDue = false
 
   constructor(options: StatusStreamsOptions) {
     this.#options = options
@@ -62,7 +62,7 @@ export class StatusStreams {
 
   /** Tells every watcher how it is a last time, and ends the streams. */
   close(): void {
-    this.#tell()
+    this.#broadcast()
     for (const { stream } of this.#watchers) stream.end()
   }
 
@@ -75,24 +75,24 @@ export class StatusStreams {
     const watcher: Watcher = { ...reader, stream, pending: undefined }
     this.#shares.add(watcher.confinedUser, 1)
     this.#watchers.add(watcher)
-    this.#unsubscribe ??= this.#options.node.onChange(() => this.#tellSoon())
+    this.#unsubscribe ??= this.#options.node.onChange(() => this.#broadcastSoon())
     this.#heartbeat ??= this.#options.timers.every(HEARTBEAT_MS, () => this.#beat())
     const data = JSON.stringify(statusEvent(this.#options))
     if (data === this.#newest) this.#send(watcher, formatEvent('status', data, this.#number))
-    else this.#tell()
+    else this.#broadcast()
   }
 
   /** What changes in one turn is one event. */
-  #tellSoon(): void {
-    if (this.#isTelling) return
-    this.#isTelling = true
+  #broadcastSoon(): void {
+    if (this.#isBroadcastDue) return
+    this.#isBroadcastDue = true
     this.#options.timers.endOfTurn(() => {
-      this.#isTelling = false
-      this.#tell()
+      this.#isBroadcastDue = false
+      this.#broadcast()
     })
   }
 
-  #tell(): void {
+  #broadcast(): void {
     if (this.#watchers.size === 0) return
     const data = JSON.stringify(statusEvent(this.#options))
     if (data === this.#newest) return
@@ -103,7 +103,7 @@ export class StatusStreams {
   }
 
   #send(watcher: Watcher, event: string): void {
-    if (!watcher.isAllowed()) this.#turnAway(watcher)
+    if (!watcher.isAllowed()) this.#disconnect(watcher)
     else if (watcher.stream.isBlocked) watcher.pending = event
     else watcher.stream.write(event)
   }
@@ -117,12 +117,12 @@ export class StatusStreams {
   #beat(): void {
     for (const watcher of this.#watchers) {
       if (watcher.isAllowed()) watcher.stream.beat()
-      else this.#turnAway(watcher)
+      else this.#disconnect(watcher)
     }
   }
 
   /** The reader learns why when it comes back. */
-  #turnAway(watcher: Watcher): void {
+  #disconnect(watcher: Watcher): void {
     watcher.pending = undefined
     watcher.stream.end()
     this.#leave(watcher)

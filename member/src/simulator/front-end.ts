@@ -123,9 +123,9 @@ export class FrontEnd {
     })
     this.#services.set(process, services)
     const tell = (): void => {
-      for (const call of services.lasting) {
+      for (const call of services.longLived) {
         if (via.member === undefined) call.stop(STOPPED)
-        else call.tellPeriodically()
+        else call.notifyProgress()
       }
       process.after(PROGRESS_MS, tell)
     }

@@ -73,7 +73,7 @@ const WAYS: readonly (readonly [string, (scene: Scene) => void, readonly Status[
   [
     'the member sends it elsewhere',
     ({ services }) => {
-      for (const lasting of services.lasting) lasting.stop(STOPPED)
+      for (const lasting of services.longLived) lasting.stop(STOPPED)
     },
     [STOPPED],
   ],
@@ -90,16 +90,20 @@ describe.each([
     const { handler, member, services, questions, endings } = made
     for (let i = 0; i < 3; i++) if (i === 0 || path !== OBSERVE) handler.message(request)
     await setImmediate()
-    expect(services.lasting.size).toBe(1)
+    expect(services.longLived.size).toBe(1)
     end(made)
     await setImmediate()
     const { count } = member.watching as unknown as { readonly count: number }
-    expect([services.lasting.size, count, questions.size]).toEqual([0, 0, 0])
+    expect([services.longLived.size, count, questions.size]).toEqual([0, 0, 0])
     expect(endings).toEqual(expected)
     // What was on its way is passed over.
     handler.message(request)
     await setImmediate()
-    expect([services.lasting.size, questions.size, endings.length]).toEqual([0, 0, expected.length])
+    expect([services.longLived.size, questions.size, endings.length]).toEqual([
+      0,
+      0,
+      expected.length,
+    ])
   })
 })
 
@@ -282,7 +286,7 @@ test.each<[string, (handler: CallHandler) => void, string]>([
   expect(handler.needsMessage).toBe(true)
   send(handler)
   expect(endings).toEqual([status('internal', message)])
-  expect([handler.needsMessage, services.lasting.size]).toEqual([false, 0])
+  expect([handler.needsMessage, services.longLived.size]).toEqual([false, 0])
 })
 
 test('there are only so many at a time of those that may wait for ever', () => {

@@ -13,7 +13,7 @@ import { timeoutOf } from '../../../member/src/grpc/timeout.ts'
 import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
-import { problemAnswer } from '../../../member/src/rest/errors.ts'
+import { problemResponse } from '../../../member/src/rest/errors.ts'
 import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/wire/watch.gen.ts'
 import {
   END_HEADERS,
@@ -205,7 +205,7 @@ test.each([
 test('nothing is called undone over gRPC that may have happened, as over REST (promise 4)', () => {
   const undone = ERROR_CODES.filter((code) => {
     const error = new RaftbaseError(code, 'x')
-    const { outcome } = JSON.parse(String(problemAnswer(error).body)) as { outcome?: string }
+    const { outcome } = JSON.parse(String(problemResponse(error).body)) as { outcome?: string }
     const isUndone = failureStatus(error)?.isUndone === true
     expect([code, isUndone && outcome !== 'notApplied']).toEqual([code, false])
     return isUndone

@@ -25,7 +25,7 @@ test('progress is told once the watcher has heard everything before it', async (
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
   const { services } = loneMember(store)
   const tellPeriodically = (): void => {
-    for (const lasting of services.lasting) lasting.tellPeriodically()
+    for (const lasting of services.longLived) lasting.notifyProgress()
   }
   const answers: WatchResponse[] = []
   const call: Call = {
@@ -95,7 +95,7 @@ test('a client that asks and does not read is told its progress once, and sent a
   expect(answers.splice(0)).toMatchObject([{ created: true }])
   for (let i = 0; i < 10; i++) {
     handler.message(PROGRESS)
-    for (const lasting of services.lasting) lasting.tellPeriodically()
+    for (const lasting of services.longLived) lasting.notifyProgress()
   }
   expect(answers).toEqual([])
   handler.ready()

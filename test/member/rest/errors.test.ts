@@ -4,10 +4,10 @@ import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
 import { ERROR_CODES, RaftbaseError } from '../../../lib/errors.ts'
 import { ProblemSchema } from '../../../member/src/rest/contract.ts'
-import { isFault, problemAnswer } from '../../../member/src/rest/errors.ts'
+import { isFault, problemResponse } from '../../../member/src/rest/errors.ts'
 
 function problem(error: unknown) {
-  const answer = problemAnswer(error)
+  const answer = problemResponse(error)
   return { ...answer, json: JSON.parse(String(answer.body)) as Record<string, unknown> }
 }
 

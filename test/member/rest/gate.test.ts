@@ -308,7 +308,7 @@ test('nobody waits on for a client that goes while its slow body waits in line',
   const { admission, gate, scope } = fullGate()
   admission.leave()
   expect(admission.maybeEnter()).toBe(true)
-  scope.hasPlace = true
+  scope.hasSlot = true
   const received = gate.receive(scope, async () => {
     gate.leave(scope)
     expect(admission.maybeEnter()).toBe(true)

@@ -42,19 +42,19 @@ export const alarm = unary<AlarmRequest>({
   },
   confirmed(call, member) {
     const { action, memberID } = call.request
-    if (action !== Action.GET && !call.has(ROOT)) return
+    if (action !== Action.GET && !call.authorize(ROOT)) return
     const name = NAMES.find((one) => AlarmType[one] === call.request.alarm)
     const memberId = memberID.toString(16).padStart(16, '0') as RaisedAlarm['memberId']
     if (action === Action.GET) {
       const listed = alarmsOf(member).filter((one) => name === undefined || one.alarm === name)
-      answer(call, member, listed)
-    } else if (name === undefined) answer(call, member, [])
+      respond(call, member, listed)
+    } else if (name === undefined) respond(call, member, [])
     else if (action === Action.ACTIVATE) raise(call, member, { memberId, alarm: name })
-    else end(call, member, { memberId, alarm: name })
+    else disarm(call, member, { memberId, alarm: name })
   },
   applied(call, member, outcome) {
     invariant(outcome.type === 'alarm', 'an alarm was answered as something else')
-    answer(call, member, outcome.alarms)
+    respond(call, member, outcome.alarms)
   },
 })
 
@@ -72,21 +72,21 @@ function raise(call: AlarmCall, member: ServingMember, one: RaisedAlarm): void {
   })
 }
 
-function end(call: AlarmCall, member: ServingMember, one: RaisedAlarm): void {
-  const isIt = (other: RaisedAlarm): boolean =>
+function disarm(call: AlarmCall, member: ServingMember, one: RaisedAlarm): void {
+  const matches = (other: RaisedAlarm): boolean =>
     other.memberId === one.memberId && other.alarm === one.alarm
-  if (member.stateMachine.alarms.all.some(isIt))
+  if (member.stateMachine.alarms.all.some(matches))
     call.write({ type: 'alarm', action: 'end', ...one })
-  else if (alarmsOf(member).some(isIt)) call.end(STILL_FULL)
-  else answer(call, member, [])
+  else if (alarmsOf(member).some(matches)) call.end(STILL_FULL)
+  else respond(call, member, [])
 }
 
-function answer(call: AlarmCall, member: ServingMember, told: readonly RaisedAlarm[]): void {
-  const alarms = told.map((one) => ({
+function respond(call: AlarmCall, member: ServingMember, raised: readonly RaisedAlarm[]): void {
+  const alarms = raised.map((one) => ({
     memberID: idNumber(one.memberId),
     alarm: AlarmType[one.alarm],
   }))
-  const w = call.begun(member.stateMachine.store.revision)
+  const w = call.newResponse(member.stateMachine.store.revision)
   writeAlarmResponse(w, { header: undefined, alarms })
-  call.answer(w)
+  call.respond(w)
 }

@@ -30,19 +30,19 @@ const NEEDS_LEVEL = status(
 
 const authenticate = long<wire.AuthenticateRequest>({
   decode: wire.decodeAuthenticateRequest,
-  async answer(call) {
+  async respond(call) {
     const token = await call.member.access.logIn(call.request, { timeoutMs: call.timeoutMs })
-    const w = begun(call)
+    const w = newResponse(call)
     wire.writeAuthenticateResponse(w, { header: undefined, token })
     return w
   },
 })
 
-const authStatus = reading(wire.decodeAuthStatusRequest, (w, { isEnabled, revision }) => {
+const authStatus = readMethod(wire.decodeAuthStatusRequest, (w, { isEnabled, revision }) => {
   wire.writeAuthStatusResponse(w, { header: undefined, enabled: isEnabled, authRevision: revision })
 })
 
-const userGet = reading(wire.decodeAuthUserGetRequest, (w, { users }, call) => {
+const userGet = readMethod(wire.decodeAuthUserGetRequest, (w, { users }, call) => {
   const { name } = call.request
   call.mustHave(USER)
   if (call.caller?.user !== name) call.mustHave(ROOT)
@@ -51,12 +51,12 @@ const userGet = reading(wire.decodeAuthUserGetRequest, (w, { users }, call) => {
   wire.writeAuthUserGetResponse(w, { header: undefined, roles: user.roles })
 })
 
-const userList = reading(wire.decodeAuthUserListRequest, (w, { users }, call) => {
+const userList = readMethod(wire.decodeAuthUserListRequest, (w, { users }, call) => {
   call.mustHave(ROOT)
   wire.writeAuthUserListResponse(w, { header: undefined, users: sorted(users.keys()) })
 })
 
-const roleGet = reading(wire.decodeAuthRoleGetRequest, (w, { users, roles }, call) => {
+const roleGet = readMethod(wire.decodeAuthRoleGetRequest, (w, { users, roles }, call) => {
   const { role: name } = call.request
   call.mustHave(USER)
   if (users.get(call.caller?.user ?? '')?.roles.includes(name) !== true) call.mustHave(ROOT)
@@ -66,18 +66,18 @@ const roleGet = reading(wire.decodeAuthRoleGetRequest, (w, { users, roles }, cal
   wire.writeAuthRoleGetResponse(w, { header: undefined, perm: permissions.map(fromPermission) })
 })
 
-const roleList = reading(wire.decodeAuthRoleListRequest, (w, { roles }, call) => {
+const roleList = readMethod(wire.decodeAuthRoleListRequest, (w, { roles }, call) => {
   call.mustHave(ROOT)
   wire.writeAuthRoleListResponse(w, { header: undefined, roles: sorted(roles.keys()) })
 })
 
-const userAdd = changing(wire.decodeAuthUserAddRequest, async (request, call) => {
+const userAdd = changeMethod(wire.decodeAuthUserAddRequest, async (request, call) => {
   const hasNoPassword = request.options?.noPassword === true
   const passwordHash = hasNoPassword ? EMPTY_BYTES : await hashed(call, request.password)
   return { action: 'addUser', user: request.name, passwordHash, hasNoPassword }
 })
 
-const userChangePassword = changing(
+const userChangePassword = changeMethod(
   wire.decodeAuthUserChangePasswordRequest,
   async ({ name, password, hashedPassword }, call) => {
     const passwordHash = password === '' ? givenHash(hashedPassword) : await hashed(call, password)
@@ -85,14 +85,14 @@ const userChangePassword = changing(
   },
 )
 
-const roleGrantPermission = changing(wire.decodeAuthRoleGrantPermissionRequest, (request) => {
+const roleGrantPermission = changeMethod(wire.decodeAuthRoleGrantPermissionRequest, (request) => {
   if (request.perm === undefined) throw new Ended(NO_PERMISSION)
   const permission = toPermission(request.perm)
   if (permission === undefined) throw new Ended(refusalStatus('invalidAuthChange'))
   return { action: 'grantPermission', role: request.name, permission }
 })
 
-const roleRevokePermission = changing(
+const roleRevokePermission = changeMethod(
   wire.decodeAuthRoleRevokePermissionRequest,
   ({ role, key, rangeEnd }) => {
     return { action: 'revokePermission', role, permission: { type: 'read', key, rangeEnd } }
@@ -101,29 +101,29 @@ const roleRevokePermission = changing(
 
 /** By the name of the method. */
 export const AUTH_METHODS: Readonly<Record<string, Method>> = {
-  AuthEnable: changing(wire.decodeAuthEnableRequest, () => ({ action: 'enable' })),
-  AuthDisable: changing(wire.decodeAuthDisableRequest, () => ({ action: 'disable' })),
+  AuthEnable: changeMethod(wire.decodeAuthEnableRequest, () => ({ action: 'enable' })),
+  AuthDisable: changeMethod(wire.decodeAuthDisableRequest, () => ({ action: 'disable' })),
   AuthStatus: authStatus,
   Authenticate: authenticate,
   UserAdd: userAdd,
   UserGet: userGet,
   UserList: userList,
-  UserDelete: changing(wire.decodeAuthUserDeleteRequest, ({ name }) => {
+  UserDelete: changeMethod(wire.decodeAuthUserDeleteRequest, ({ name }) => {
     return { action: 'deleteUser', user: name }
   }),
   UserChangePassword: userChangePassword,
-  UserGrantRole: changing(wire.decodeAuthUserGrantRoleRequest, ({ user, role }) => {
+  UserGrantRole: changeMethod(wire.decodeAuthUserGrantRoleRequest, ({ user, role }) => {
     return { action: 'grantRole', user, role }
   }),
-  UserRevokeRole: changing(wire.decodeAuthUserRevokeRoleRequest, ({ name, role }) => {
+  UserRevokeRole: changeMethod(wire.decodeAuthUserRevokeRoleRequest, ({ name, role }) => {
     return { action: 'revokeRole', user: name, role }
   }),
-  RoleAdd: changing(wire.decodeAuthRoleAddRequest, ({ name }) => {
+  RoleAdd: changeMethod(wire.decodeAuthRoleAddRequest, ({ name }) => {
     return { action: 'addRole', role: name }
   }),
   RoleGet: roleGet,
   RoleList: roleList,
-  RoleDelete: changing(wire.decodeAuthRoleDeleteRequest, ({ role }) => {
+  RoleDelete: changeMethod(wire.decodeAuthRoleDeleteRequest, ({ role }) => {
     return { action: 'deleteRole', role }
   }),
   RoleGrantPermission: roleGrantPermission,
@@ -131,29 +131,29 @@ export const AUTH_METHODS: Readonly<Record<string, Method>> = {
 }
 
 /** `write` puts the answer behind its header, from a state that has everything acknowledged before the call. */
-function reading<Request>(
+function readMethod<Request>(
   decode: (bytes: Uint8Array) => Request,
   write: (w: Writer, auth: JudgedState['auth'], call: LongRequest<Request>) => void,
 ): Method {
   return long<Request>({
     decode,
-    async answer(call) {
+    async respond(call) {
       const { member, timeoutMs } = call
       await member.requests.confirm('linearizable', { timeoutMs })
-      const w = begun(call)
+      const w = newResponse(call)
       write(w, member.stateMachine.auth, call)
       return w
     },
   })
 }
 
-function changing<Request>(
+function changeMethod<Request>(
   decode: (bytes: Uint8Array) => Request,
   changeOf: (request: Request, call: LongRequest<Request>) => AuthChange | Promise<AuthChange>,
 ): Method {
   return long<Request>({
     decode,
-    async answer(call) {
+    async respond(call) {
       const { member, timeoutMs, signal } = call
       await new Promise<void>((resolve) => member.firstLevel.wait(resolve))
       if (member.stateMachine.level < AUTH_LEVEL) throw new Ended(NEEDS_LEVEL)
@@ -162,12 +162,12 @@ function changing<Request>(
       await member.requests.propose({ type: 'auth', change }, options, ({ outcome }) => {
         if (outcome.type === 'refused') throw new Ended(refusalStatus(outcome.reason))
       })
-      return begun(call)
+      return newResponse(call)
     },
   })
 }
 
-function begun(call: LongRequest<unknown>): Writer {
+function newResponse(call: LongRequest<unknown>): Writer {
   return call.begun(call.member.stateMachine.store.revision)
 }
 

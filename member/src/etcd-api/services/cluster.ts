@@ -61,12 +61,12 @@ export const memberList = unary<wire.MemberListRequest>({
   begin(call, member) {
     if (call.request.linearizable) call.read()
     else if (member.isLearner) call.end(NOT_FOR_LEARNERS)
-    else answerList(call, member)
+    else respondWithList(call, member)
   },
-  confirmed: answerList,
+  confirmed: respondWithList,
 })
 
-export const memberAdd = changing({
+export const memberAdd = changeMethod({
   decode: wire.decodeMemberAddRequest,
   read({ peerURLs, isLearner }) {
     const peerUrls = readPeerUrls(peerURLs)
@@ -75,7 +75,7 @@ export const memberAdd = changing({
   write: wire.writeMemberAddResponse,
 })
 
-export const memberUpdate = changing({
+export const memberUpdate = changeMethod({
   decode: wire.decodeMemberUpdateRequest,
   read({ ID, peerURLs }) {
     const peerUrls = readPeerUrls(peerURLs)
@@ -84,13 +84,13 @@ export const memberUpdate = changing({
   write: wire.writeMemberUpdateResponse,
 })
 
-export const memberPromote = changing({
+export const memberPromote = changeMethod({
   decode: wire.decodeMemberPromoteRequest,
   read: ({ ID }) => ({ action: 'promote', id: idText(ID) }),
   write: wire.writeMemberPromoteResponse,
 })
 
-export const memberRemove = changing({
+export const memberRemove = changeMethod({
   decode: wire.decodeMemberRemoveRequest,
   read: ({ ID }) => ({ action: 'remove', id: idText(ID) }),
   write: wire.writeMemberRemoveResponse,
@@ -105,22 +105,22 @@ function idText(id: bigint): MemberId {
   return id.toString(16).padStart(16, '0') as MemberId
 }
 
-function answerList(call: UnaryCall<wire.MemberListRequest>, member: ServingMember): void {
-  const w = call.begun(NO_REVISION)
+function respondWithList(call: UnaryCall<wire.MemberListRequest>, member: ServingMember): void {
+  const w = call.newResponse(NO_REVISION)
   const members = member.clusterChanges.members().map(toMember)
   wire.writeMemberListResponse(w, { header: undefined, members })
-  call.answer(w)
+  call.respond(w)
 }
 
-interface ChangingMethod<Request> {
+interface ChangeMethod<Request> {
   readonly decode: (bytes: Uint8Array) => Request
   /** Undefined: its URLs cannot be used. */
   readonly read: (request: Request) => ClusterRequest | undefined
   /** The answers of the other methods are parts of this one. */
-  readonly write: (w: Writer, answer: wire.MemberAddResponse) => void
+  readonly write: (w: Writer, response: wire.MemberAddResponse) => void
 }
 
-function changing<Request>({ decode, read, write }: ChangingMethod<Request>): Method {
+function changeMethod<Request>({ decode, read, write }: ChangeMethod<Request>): Method {
   async function change(
     call: UnaryCall<Request>,
     { clusterChanges, firstLevel }: ServingMember,
@@ -137,9 +137,9 @@ function changing<Request>({ decode, read, write }: ChangingMethod<Request>): Me
       .members()
       .map(toMember)
       .filter((one) => request.action !== 'remove' || one.ID !== ID)
-    const w = call.begun(NO_REVISION)
+    const w = call.newResponse(NO_REVISION)
     write(w, { header: undefined, member: members.find((one) => one.ID === ID), members })
-    call.answer(w)
+    call.respond(w)
   }
   return unary<Request>({
     decode,

@@ -30,9 +30,9 @@ export const downgrade = unary<DowngradeRequest>({
       call.end(refusal)
       return
     }
-    const w = call.begun(member.stateMachine.store.revision)
+    const w = call.newResponse(member.stateMachine.store.revision)
     writeDowngradeResponse(w, { header: undefined, version: `${MAJOR}.${MINOR}` })
-    call.answer(w)
+    call.respond(w)
   },
 })
 

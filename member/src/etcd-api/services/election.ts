@@ -25,20 +25,20 @@ const KV = (2 << 3) | 2
 
 const NOT_GIVEN = status('unknown', '"leader" field must be provided')
 const NOT_LEADER = status('unknown', 'election: not leader')
-const NOBODY = status('unknown', 'election: no leader')
+const NO_ELECTION_LEADER = status('unknown', 'election: no leader')
 
 export const campaign = long<CampaignRequest>({
   decode: decodeCampaignRequest,
-  async answer(call) {
+  async respond(call) {
     const { name, lease, value } = call.request
     const queue = new LockQueue(call, name)
-    const place = await queue.enter(toLease(lease), value)
-    await queue.reachFront(place)
+    const entry = await queue.enter(toLease(lease), value)
+    await queue.reachFront(entry)
     const w = call.begun(call.member.stateMachine.store.revision)
     w.byte(LEADER)
     const mark = w.begin()
-    const rev = BigInt(place.revision)
-    writeLeaderKey(w, { name, key: place.key, rev, lease: fromLease(place.lease) })
+    const rev = BigInt(entry.revision)
+    writeLeaderKey(w, { name, key: entry.key, rev, lease: fromLease(entry.lease) })
     w.end(mark)
     return w
   },
@@ -46,11 +46,11 @@ export const campaign = long<CampaignRequest>({
 
 export const proclaim = long<ProclaimRequest>({
   decode: decodeProclaimRequest,
-  async answer(call) {
+  async respond(call) {
     const { leader, value } = call.request
     if (leader === undefined) throw new Ended(NOT_GIVEN)
     const { succeeded, revision } = await new LockQueue(call, leader.name).change(
-      placeOf(leader),
+      entryOf(leader),
       value,
     )
     if (!succeeded) throw new Ended(NOT_LEADER)
@@ -60,25 +60,25 @@ export const proclaim = long<ProclaimRequest>({
 
 export const resign = long<ResignRequest>({
   decode: decodeResignRequest,
-  async answer(call) {
+  async respond(call) {
     const { leader } = call.request
     if (leader === undefined) throw new Ended(NOT_GIVEN)
-    return call.begun((await new LockQueue(call, leader.name).leave(placeOf(leader))).revision)
+    return call.begun((await new LockQueue(call, leader.name).leave(entryOf(leader))).revision)
   },
 })
 
 export const leader = long<LeaderRequest>({
   decode: decodeLeaderRequest,
-  async answer(call) {
+  async respond(call) {
     const first = await firstOf(new LockQueue(call, call.request.name))
-    if (first.kv === undefined) throw new Ended(NOBODY)
+    if (first.kv === undefined) throw new Ended(NO_ELECTION_LEADER)
     return told(call, first.kv, first.revision)
   },
 })
 
 export const observe = long<LeaderRequest>({
   decode: decodeLeaderRequest,
-  async answer(call) {
+  async respond(call) {
     const queue = new LockQueue(call, call.request.name)
     for (;;) {
       const { kv, revision } = await firstOf(queue)
@@ -117,6 +117,6 @@ function told(call: Pick<LongRequest<unknown>, 'begun'>, kv: KeyValue, revision:
   return w
 }
 
-function placeOf({ key, rev, lease }: LeaderKey): QueueEntry {
+function entryOf({ key, rev, lease }: LeaderKey): QueueEntry {
   return { key, revision: toSafe(rev), lease: toLease(lease) }
 }

@@ -21,7 +21,7 @@ export const hashKv = unary<HashKVRequest>({
   decode: decodeHashKVRequest,
   begin(call, member) {
     const revision = Math.max(LATEST, toSafe(call.request.revision))
-    void answerHash(call, { member, revision }, (w, { hash, compactRevision, hashRevision }) =>
+    void respondWithHash(call, { member, revision }, (w, { hash, compactRevision, hashRevision }) =>
       writeHashKVResponse(w, { header: undefined, hash, compactRevision, hashRevision }),
     )
   },
@@ -31,13 +31,13 @@ export const hashKv = unary<HashKVRequest>({
 export const hash = unary<HashRequest>({
   decode: decodeHashRequest,
   begin(call, member) {
-    void answerHash(call, { member, revision: LATEST }, (w, found) =>
+    void respondWithHash(call, { member, revision: LATEST }, (w, found) =>
       writeHashResponse(w, { header: undefined, hash: found.hash }),
     )
   },
 })
 
-async function answerHash<Request>(
+async function respondWithHash<Request>(
   call: UnaryCall<Request>,
   { member, revision }: { readonly member: ServingMember; readonly revision: number },
   write: (w: Writer, found: HashResult) => void,
@@ -49,10 +49,10 @@ async function answerHash<Request>(
   try {
     const found = await member.exporter.hash(revision, call)
     if (found.ok) {
-      const w = call.begun(found.revision)
+      const w = call.newResponse(found.revision)
       write(w, found)
-      call.answer(w)
-    } else call.turnDown(found.reason)
+      call.respond(w)
+    } else call.reject(found.reason)
   } catch (error) {
     call.failed(error)
   }

@@ -3,7 +3,7 @@
 import { decodeHealthCheckRequest, type HealthCheckRequest } from '../../wire/health.gen.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import { failureStatus } from '../error-map.ts'
-import type { LastingCall, Services } from '../service-context.ts'
+import type { LongLivedCall, Services } from '../service-context.ts'
 import { status, type Status } from '../../grpc/status.ts'
 import { newMessage, unary } from '../unary.ts'
 
@@ -22,7 +22,7 @@ export const check = unary<HealthCheckRequest>({
     const w = newMessage()
     w.byte(STATUS)
     w.byte(SERVING)
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -31,7 +31,7 @@ export function watchHealth(call: Call, services: Services): CallHandler {
 }
 
 /** Says once how it is, which does not change before the call ends with the member. */
-class HealthWatch implements CallHandler, LastingCall {
+class HealthWatch implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #services: Services
   readonly needsLeader = false
@@ -41,7 +41,7 @@ class HealthWatch implements CallHandler, LastingCall {
   constructor(call: Call, services: Services) {
     this.#call = call
     this.#services = services
-    services.lasting.add(this)
+    services.longLived.add(this)
   }
 
   message(bytes: Uint8Array): void {
@@ -66,7 +66,7 @@ class HealthWatch implements CallHandler, LastingCall {
 
   closed(): void {
     this.#isOver = true
-    this.#services.lasting.delete(this)
+    this.#services.longLived.delete(this)
   }
 
   stop(ending: Status): void {
@@ -76,5 +76,5 @@ class HealthWatch implements CallHandler, LastingCall {
     this.#call.end(ending)
   }
 
-  tellPeriodically(): void {}
+  notifyProgress(): void {}
 }

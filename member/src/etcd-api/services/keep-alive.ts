@@ -9,8 +9,8 @@ import { decodeLeaseKeepAliveRequest } from '../../wire/lease.gen.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
-import { leaseAsked, writeNumber } from './lease.ts'
-import type { LastingCall, Services } from '../service-context.ts'
+import { requestedLease, writeNumber } from './lease.ts'
+import type { LongLivedCall, Services } from '../service-context.ts'
 import { OK, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
 import { newMessage } from '../unary.ts'
 
@@ -26,7 +26,7 @@ export function keepAlive(call: Call, services: Services): CallHandler {
   return new KeepAliveCall(call, services)
 }
 
-class KeepAliveCall implements CallHandler, LastingCall {
+class KeepAliveCall implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #services: Services
   readonly #member: ServingMember | undefined
@@ -49,7 +49,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
     if (member === undefined) this.#end(NO_LEADER)
     else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
     else this.#member = member
-    if (!this.#isOver) services.lasting.add(this)
+    if (!this.#isOver) services.longLived.add(this)
   }
 
   message(bytes: Uint8Array): void {
@@ -93,11 +93,11 @@ class KeepAliveCall implements CallHandler, LastingCall {
     this.#end(ending)
   }
 
-  tellPeriodically(): void {}
+  notifyProgress(): void {}
 
   /** If not, the call has ended. Each renewal shows the token anew, and so keeps it from expiring. */
   #mayRenew(id: bigint): boolean {
-    const need = { type: 'leases', use: 'write', ids: [leaseAsked(id)] } as const
+    const need = { type: 'leases', use: 'write', ids: [requestedLease(id)] } as const
     const refusal = new CallPermissions(this.#call, this.#member!).refusalOf(need)
     if (refusal !== undefined) this.#end(refusalStatus(refusal))
     return refusal === undefined
@@ -154,7 +154,7 @@ class KeepAliveCall implements CallHandler, LastingCall {
 
   #leave(): void {
     this.#isOver = true
-    this.#services.lasting.delete(this)
+    this.#services.longLived.delete(this)
     for (const renewal of this.#renewals.slice(this.#sent)) this.#member?.leases.abandon(renewal)
     this.#hold(0)
     this.#renewals = []
@@ -175,7 +175,7 @@ class Renewal implements WaitingLease {
 
   constructor(id: bigint, onDone: (error: unknown) => void) {
     this.id = id
-    this.lease = leaseAsked(id)
+    this.lease = requestedLease(id)
     this.#onDone = onDone
   }
 

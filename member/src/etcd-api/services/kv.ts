@@ -69,7 +69,7 @@ export const range = unary<RangeCall>({
   begin(call, member) {
     member.requests.load.countRead(call.request.query.key, call.caller)
     const reason = checkRange(call.request.query)
-    if (reason !== undefined) call.turnDown(reason)
+    if (reason !== undefined) call.reject(reason)
     else if (call.request.isSerializable) this.confirmed!(call, member)
     else call.read()
   },
@@ -83,18 +83,18 @@ export const range = unary<RangeCall>({
     }
     const result = store.range(query)
     if (!result.ok) {
-      call.turnDown(result.reason, result)
+      call.reject(result.reason, result)
       return
     }
     const { revision, kvs } = result
-    const bytes = roomFor(kvs)
+    const bytes = estimatedBytes(kvs)
     if (bytes > PIECE_BYTES) {
-      call.answerLong(revision, atOnce(rangeParts(result)))
+      call.respondLong(revision, atOnce(rangeParts(result)))
       return
     }
-    const w = call.begun(revision, bytes)
+    const w = call.newResponse(revision, bytes)
     writeRange(w, result)
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -103,14 +103,14 @@ export const put = unary<PutBody>({
   begin(call, member) {
     const { request } = call
     const reason = checkPut(request) ?? refuseLease(request, member)
-    if (reason !== undefined) call.turnDown(reason)
+    if (reason !== undefined) call.reject(reason)
     else call.write(request)
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'put', 'a put was answered as something else')
-    const w = call.begun(outcome.put.revision)
+    const w = call.newResponse(outcome.put.revision)
     writePut(w, outcome.put)
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -119,18 +119,18 @@ export const deleteRange = unary<DeleteRangeRequest>({
   begin(call) {
     const request = toDelete(call.request)
     const reason = checkDelete(request)
-    if (reason !== undefined) call.turnDown(reason)
+    if (reason !== undefined) call.reject(reason)
     else call.write({ type: 'deleteRange', ...request })
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'deleteRange', 'a delete was answered as something else')
-    if (roomFor(outcome.delete.prevKvs) > PIECE_BYTES) {
-      call.finishInSlices(answerLong(call, outcome.delete.revision, deleteParts(outcome.delete)))
+    if (estimatedBytes(outcome.delete.prevKvs) > PIECE_BYTES) {
+      call.finishInSlices(respondLong(call, outcome.delete.revision, deleteParts(outcome.delete)))
       return
     }
-    const w = call.begun(outcome.delete.revision)
+    const w = call.newResponse(outcome.delete.revision)
     writeDelete(w, outcome.delete)
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -149,7 +149,7 @@ export const txn = unary<TxnCall>({
     const request = call.request.txn
     const reason = validateTxn(request, { opsMax: call.txnOpsMax }) ?? refuseLease(request, member)
     if (reason === 'tooManyOps') call.end(tooManyOps(call.txnOpsMax))
-    else if (reason !== undefined) call.turnDown(reason)
+    else if (reason !== undefined) call.reject(reason)
     else if (!isReadOnlyTxn(request)) call.write(request)
     else {
       member.requests.load.countRequest(request, call.caller)
@@ -161,11 +161,11 @@ export const txn = unary<TxnCall>({
     const { store } = member.stateMachine
     if (!mayReadTxn(call, member)) return
     if (store.isCostlyTxn(call.request.txn)) call.inSlices(costlyTxn(call, member))
-    else answerTxn(call, store.readTxn(call.request.txn))
+    else respondToTxn(call, store.readTxn(call.request.txn))
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'txn', 'a transaction was answered as something else')
-    answerTxn(call, outcome.txn)
+    respondToTxn(call, outcome.txn)
   },
 })
 
@@ -176,34 +176,34 @@ export const compact = unary<CompactionRequest>({
   },
   applied(call, member, outcome: ApplyOutcome) {
     invariant(outcome.type === 'compaction', 'a compaction was answered as something else')
-    const answer = (): void => call.answer(call.begun(member.stateMachine.store.revision))
-    if (call.request.physical) onceSwept(call, member, toSafe(call.request.revision), answer)
-    else call.answer(call.begun(outcome.revision))
+    const respond = (): void => call.respond(call.newResponse(member.stateMachine.store.revision))
+    if (call.request.physical) onceSwept(call, member, toSafe(call.request.revision), respond)
+    else call.respond(call.newResponse(outcome.revision))
   },
 })
 
 function mayRead(call: UnaryCall<RangeCall>, { access }: ServingMember): boolean {
   const { key, rangeEnd } = call.request.query
-  return !access.isEnabled || call.has({ type: 'read', key, rangeEnd })
+  return !access.isEnabled || call.authorize({ type: 'read', key, rangeEnd })
 }
 
 function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolean {
-  return !access.isEnabled || call.has({ type: 'txn', txn: call.request.txn })
+  return !access.isEnabled || call.authorize({ type: 'txn', txn: call.request.txn })
 }
 
 /** It has waited in line, and so is judged again. */
 function* costlyRange(call: UnaryCall<RangeCall>, member: ServingMember): Slices<void> {
   if (!mayRead(call, member)) return
   const result = yield* member.stateMachine.store.rangeInSlices(call.request.query)
-  if (result.ok) call.answerLong(result.revision, yield* rangeParts(result))
-  else call.turnDown(result.reason, result)
+  if (result.ok) call.respondLong(result.revision, yield* rangeParts(result))
+  else call.reject(result.reason, result)
 }
 
 function* costlyTxn(call: UnaryCall<TxnCall>, member: ServingMember): Slices<void> {
   if (!mayReadTxn(call, member)) return
   const result = yield* member.stateMachine.store.readTxnInSlices(call.request.txn)
-  if (result.ok) call.answerLong(result.revision, yield* txnParts(result))
-  else call.turnDown(result.reason, result)
+  if (result.ok) call.respondLong(result.revision, yield* txnParts(result))
+  else call.reject(result.reason, result)
 }
 
 /** No lease exists in a cluster that has not been raised to the level of leases. */
@@ -223,42 +223,42 @@ function isSerializableRange({ request }: TxnMessage['success'][number]): boolea
   return request?.type === 'requestRange' && request.value.serializable
 }
 
-function answerTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void {
+function respondToTxn(call: UnaryCall<TxnCall>, result: TxnResult | Refusal): void {
   if (!result.ok) {
-    call.turnDown(result.reason, result)
+    call.reject(result.reason, result)
     return
   }
-  if (roomForTxn(result) > PIECE_BYTES) {
-    if (isReadOnlyTxn(call.request.txn)) call.answerLong(result.revision, atOnce(txnParts(result)))
-    else call.finishInSlices(answerLong(call, result.revision, txnParts(result)))
+  if (estimatedTxnBytes(result) > PIECE_BYTES) {
+    if (isReadOnlyTxn(call.request.txn)) call.respondLong(result.revision, atOnce(txnParts(result)))
+    else call.finishInSlices(respondLong(call, result.revision, txnParts(result)))
     return
   }
-  const w = call.begun(result.revision)
+  const w = call.newResponse(result.revision)
   writeTxn(w, result)
-  call.answer(w)
+  call.respond(w)
 }
 
-function* answerLong<Request>(
+function* respondLong<Request>(
   call: UnaryCall<Request>,
   revision: number,
   parts: Slices<Part[]>,
 ): Slices<void> {
-  call.answerLong(revision, yield* parts)
+  call.respondLong(revision, yield* parts)
 }
 
 /** Rows are not looked at if their number alone makes the answer a long one. */
-function roomFor(kvs: Records): number {
+function estimatedBytes(kvs: Records): number {
   const overheadBytes = RECORD_OVERHEAD_BYTES * (kvs.length + 1)
   return overheadBytes > PIECE_BYTES ? overheadBytes : overheadBytes + kvs.bytes
 }
 
-function roomForTxn({ responses }: TxnResult): number {
+function estimatedTxnBytes({ responses }: TxnResult): number {
   let bytes = 0
   for (const response of responses) {
-    if (response.type === 'range') bytes += roomFor(response.range.kvs)
-    else if (response.type === 'delete') bytes += roomFor(response.delete.prevKvs)
+    if (response.type === 'range') bytes += estimatedBytes(response.range.kvs)
+    else if (response.type === 'delete') bytes += estimatedBytes(response.delete.prevKvs)
     else if (response.type === 'put') bytes += response.put.prevKv?.value.length ?? 0
-    else bytes += roomForTxn(response.txn)
+    else bytes += estimatedTxnBytes(response.txn)
   }
   return bytes
 }

@@ -51,10 +51,10 @@ export const leaseGrant = unary<LeaseGrantRequest>({
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'leaseGrant', 'a grant was answered as something else')
-    const w = call.begun(outcome.revision)
+    const w = call.newResponse(outcome.revision)
     writeNumber(w, ID, fromLease(outcome.id))
     writeNumber(w, TTL, BigInt(outcome.ttlSeconds))
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -62,12 +62,12 @@ export const leaseRevoke = unary<LeaseRevokeRequest>({
   decode: decodeLeaseRevokeRequest,
   begin(call, member) {
     const id = toLease(call.request.ID)
-    if (id === '' || member.stateMachine.level < LEASE_LEVEL) call.turnDown('leaseNotFound')
+    if (id === '' || member.stateMachine.level < LEASE_LEVEL) call.reject('leaseNotFound')
     else call.write({ type: 'leaseRevoke', id })
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'leaseRevoke', 'a revoke was answered as something else')
-    call.answer(call.begun(outcome.revision))
+    call.respond(call.newResponse(outcome.revision))
   },
 })
 
@@ -84,27 +84,27 @@ export const leaseLeases = unary<LeaseLeasesRequest>({
   begin(call, member) {
     if (member.isLearner) call.end(NOT_FOR_LEARNERS)
     else if (member.stateMachine.leases.size > LISTED_AT_ONCE_MAX) {
-      call.inSlices(answerWithManyLeases(call, member))
+      call.inSlices(respondWithManyLeases(call, member))
     } else if (mayListLeases(call, member)) {
-      const w = call.begun(member.stateMachine.store.revision)
+      const w = call.newResponse(member.stateMachine.store.revision)
       for (const id of member.leases.list()) writeLease(w, id)
-      call.answer(w)
+      call.respond(w)
     }
   },
 })
 
-function* answerWithManyLeases(
+function* respondWithManyLeases(
   call: UnaryCall<LeaseLeasesRequest>,
   member: ServingMember,
 ): Slices<void> {
   if (!mayListLeases(call, member)) return
   const { revision } = member.stateMachine.store
   const ids = yield* member.leases.listInSlices()
-  call.answerLong(revision, yield* inParts(ids, writeLease))
+  call.respondLong(revision, yield* inParts(ids, writeLease))
 }
 
 function mayListLeases(call: UnaryCall<LeaseLeasesRequest>, member: ServingMember): boolean {
-  return call.has({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })
+  return call.authorize({ type: 'leases', use: 'read', ids: member.stateMachine.leases.keys() })
 }
 
 function writeLease(w: Writer, id: string): void {
@@ -141,7 +141,7 @@ class TimeToLive implements WaitingLease {
   readonly #member: ServingMember
 
   constructor(call: UnaryCall<LeaseTimeToLiveRequest>, member: ServingMember) {
-    this.lease = leaseAsked(call.request.ID)
+    this.lease = requestedLease(call.request.ID)
     this.#call = call
     this.#member = member
   }
@@ -151,16 +151,16 @@ class TimeToLive implements WaitingLease {
     const call = this.#call
     const wantsKeys = call.request.keys
     if (wantsKeys && store.isCostlyLease(this.lease)) {
-      call.inSlices(this.#answerWithManyKeys(remaining))
+      call.inSlices(this.#respondWithManyKeys(remaining))
     } else if (!wantsKeys || this.#mayReadKeys()) {
-      const w = call.begun(store.revision)
+      const w = call.newResponse(store.revision)
       this.#writeTimes(w, remaining)
       if (wantsKeys) writeKeys(w, store.leasedKeys(this.lease))
-      call.answer(w)
+      call.respond(w)
     }
   }
 
-  *#answerWithManyKeys(remaining: Remaining | undefined): Slices<void> {
+  *#respondWithManyKeys(remaining: Remaining | undefined): Slices<void> {
     if (!this.#mayReadKeys()) return
     const { store, leases } = this.#member.stateMachine
     const { revision } = store
@@ -169,11 +169,11 @@ class TimeToLive implements WaitingLease {
     const times = written((w) => this.#writeTimes(w, current))
     const keys = yield* store.leasedKeysInSlices(this.lease)
     const parts = yield* inParts(keys, (w, key) => writeKeys(w, [key]))
-    this.#call.answerLong(revision, [times, ...parts])
+    this.#call.respondLong(revision, [times, ...parts])
   }
 
   #mayReadKeys(): boolean {
-    return this.#call.has({ type: 'leases', use: 'read', ids: [this.lease] })
+    return this.#call.authorize({ type: 'leases', use: 'read', ids: [this.lease] })
   }
 
   #writeTimes(w: Writer, remaining: Remaining | undefined): void {
@@ -195,7 +195,7 @@ function writeKeys(w: Writer, keys: readonly Uint8Array[]): void {
 }
 
 /** As the leader is asked about it. No lease has the id 0, which clients may ask about all the same. */
-export function leaseAsked(id: bigint): string {
+export function requestedLease(id: bigint): string {
   return id === 0n ? '0'.repeat(16) : toLease(id)
 }
 

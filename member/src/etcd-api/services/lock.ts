@@ -18,14 +18,14 @@ const NO_KEY = status('unknown', 'etcdserver: key is not provided')
 
 export const lock = long<LockRequest>({
   decode: decodeLockRequest,
-  async answer(call) {
+  async respond(call) {
     const { name, lease } = call.request
     const queue = new LockQueue(call, name)
-    const place = await queue.enter(toLease(lease), NO_VALUE)
-    await queue.reachFront(place)
+    const entry = await queue.enter(toLease(lease), NO_VALUE)
+    await queue.reachFront(entry)
     const w = call.begun(call.member.stateMachine.store.revision)
     w.byte(KEY)
-    w.bytes(place.key)
+    w.bytes(entry.key)
     return w
   },
 })
@@ -39,6 +39,6 @@ export const unlock = unary<UnlockRequest>({
     else call.write({ type: 'deleteRange', key })
   },
   applied(call, { stateMachine }) {
-    call.answer(call.begun(stateMachine.store.revision))
+    call.respond(call.newResponse(stateMachine.store.revision))
   },
 })

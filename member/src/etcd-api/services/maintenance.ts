@@ -44,9 +44,9 @@ const TRANSFER_FAILURES: Partial<Record<ErrorCode, Status>> = {
 export const memberStatus = unary<StatusRequest>({
   decode: decodeStatusRequest,
   begin(call, member) {
-    const w = call.begun(member.stateMachine.store.revision)
+    const w = call.newResponse(member.stateMachine.store.revision)
     writeStatusResponse(w, statusOf(member))
-    call.answer(w)
+    call.respond(w)
   },
 })
 
@@ -104,7 +104,7 @@ async function transfer(call: UnaryCall<MoveLeaderRequest>, member: ServingMembe
   }
   try {
     await member.transferLeader(target.id, { timeoutMs: call.timeoutMs })
-    call.answer(newMessage())
+    call.respond(newMessage())
   } catch (error) {
     const known = error instanceof RaftbaseError ? TRANSFER_FAILURES[error.code] : undefined
     if (known === undefined) call.failed(error)
@@ -118,6 +118,6 @@ export const defragment = unary<DefragmentRequest>({
   begin(call, member) {
     const { compactRevision } = member.stateMachine.store
     if (member.isLearner) call.end(NOT_FOR_LEARNERS)
-    else onceSwept(call, member, compactRevision, () => call.answer(newMessage()))
+    else onceSwept(call, member, compactRevision, () => call.respond(newMessage()))
   },
 })

@@ -30,6 +30,6 @@ export const raiseRevision = unary<RaiseRevisionRequest>({
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'raiseRevision', 'a raise was answered as something else')
-    call.answer(call.begun(outcome.revision))
+    call.respond(call.newResponse(outcome.revision))
   },
 })

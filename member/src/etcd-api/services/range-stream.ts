@@ -22,7 +22,7 @@ const RANGE_RESPONSE = (1 << 3) | 2
 
 export const rangeStream = long<RangeRequest>({
   decode: decodeRangeRequest,
-  async answer(call) {
+  async respond(call) {
     const { request, member, timeoutMs } = call
     const query = toRange(request)
     const refusal = refusalOf(query)

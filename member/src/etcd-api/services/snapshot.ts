@@ -21,8 +21,8 @@ export const snapshot = long<SnapshotRequest>({
   decode: decodeSnapshotRequest,
   isForLearners: true,
   // The state stays in memory as it was until the call is over.
-  patience: { stallMs: SNAPSHOT_EXPORT_STALL_MS, totalMs: SNAPSHOT_EXPORT_MS_MAX },
-  async answer(call) {
+  timeouts: { stallMs: SNAPSHOT_EXPORT_STALL_MS, totalMs: SNAPSHOT_EXPORT_MS_MAX },
+  async respond(call) {
     const state = call.member.exporter.open()
     try {
       return messageOf(await sendData(call, state), 0)

@@ -36,12 +36,12 @@ export const trimHistory = unary<TrimHistoryRequest>({
       call.write({ type: 'trimHistory', prefix: Buffer.from(`machine/${name}/`), revision })
     } else if (isNew) {
       // A new cluster raises its level by itself, as soon as its last member has started.
-      call.answer(call.begun(store.revision))
+      call.respond(call.newResponse(store.revision))
     } else call.end(NEEDS_LEVEL)
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'trimHistory', 'a trim was answered as something else')
-    call.answer(call.begun(outcome.revision))
+    call.respond(call.newResponse(outcome.revision))
   },
 })
 

@@ -21,9 +21,9 @@ import type { Writer } from '../../wire/writer.ts'
 import { CallPermissions } from '../call-permissions.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
 import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
-import type { LastingCall, Services } from '../service-context.ts'
+import type { LongLivedCall, Services } from '../service-context.ts'
 import { CODES, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
-import { WatchAnswers, writeFlag } from '../watch-answers.ts'
+import { WatchResponses, writeFlag } from '../watch-answers.ts'
 
 const CREATED = 3 << 3
 const CANCELED = 4 << 3
@@ -53,15 +53,15 @@ export function watch(call: Call, services: Services): CallHandler {
   return new WatchCall(call, services)
 }
 
-class WatchCall implements CallHandler, LastingCall {
+class WatchCall implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #services: Services
   /** Undefined when the call was refused at once. */
   readonly #member: ServingMember | undefined
   readonly needsLeader: boolean
   readonly needsMessage = false
-  readonly #watches = new Map<bigint, OneWatch>()
-  #answers: WatchAnswers | undefined
+  readonly #watches = new Map<bigint, ClientWatch>()
+  #responses: WatchResponses | undefined
   #nextId = 0n
   /** Whether the client keeps up. */
   isReady = true
@@ -81,8 +81,8 @@ class WatchCall implements CallHandler, LastingCall {
     else if (member.isLearner) this.#end(NOT_FOR_LEARNERS)
     else if (this.#maybeHold(CALL_BYTES)) this.#member = member
     else this.#end(TOO_MANY_REQUESTS)
-    if (!this.#isOver) services.lasting.add(this)
-    this.#unsubscribe = this.#member?.access.onChange(() => this.#judgeAgain())
+    if (!this.#isOver) services.longLived.add(this)
+    this.#unsubscribe = this.#member?.access.onChange(() => this.#reauthorize())
   }
 
   message(bytes: Uint8Array): void {
@@ -106,7 +106,7 @@ class WatchCall implements CallHandler, LastingCall {
         this.#cancel(request.value.watchId)
         break
       case 'progressRequest':
-        this.#tellProgress()
+        this.#sendProgress()
         break
       default:
     }
@@ -124,7 +124,7 @@ class WatchCall implements CallHandler, LastingCall {
     }
     if (!this.#owesProgress) return
     this.#owesProgress = false
-    this.#tellProgress()
+    this.#sendProgress()
   }
 
   closed(): void {
@@ -137,8 +137,8 @@ class WatchCall implements CallHandler, LastingCall {
   }
 
   /** Tells each watcher that asks for it, and that has heard nothing since the last time, how far it is. */
-  tellPeriodically(): void {
-    for (const one of this.#watches.values()) one.maybeTellProgress()
+  notifyProgress(): void {
+    for (const one of this.#watches.values()) one.maybeNotifyProgress()
   }
 
   send(message: Writer): void {
@@ -154,11 +154,11 @@ class WatchCall implements CallHandler, LastingCall {
     return false
   }
 
-  get answers(): WatchAnswers {
-    return (this.#answers ??= new WatchAnswers(this.#call, this.#services, this.#member!))
+  get answers(): WatchResponses {
+    return (this.#responses ??= new WatchResponses(this.#call, this.#services, this.#member!))
   }
 
-  forget({ id, interval }: OneWatch): void {
+  forget({ id, interval }: ClientWatch): void {
     if (this.#watches.delete(id)) this.#release(watcherBytes(interval))
   }
 
@@ -174,13 +174,13 @@ class WatchCall implements CallHandler, LastingCall {
     const member = this.#member!
     const interval = intervalOf(request)
     const startRevision = toSafe(request.startRevision)
-    const rights = new CallPermissions(this.#call, member)
+    const permissions = new CallPermissions(this.#call, member)
     const refusal =
-      whyNotAllowed(rights, interval) ??
-      this.#whyNot(request, interval) ??
+      denialReason(permissions, interval) ??
+      this.#cancelReason(request, interval) ??
       (this.#maybeHold(watcherBytes(interval)) ? undefined : TOO_MANY)
     if (refusal !== undefined) {
-      const w = this.answers.begun(this.#revision, NO_WATCH)
+      const w = this.answers.newResponse(this.#revision, NO_WATCH)
       writeFlag(w, CREATED)
       writeFlag(w, CANCELED)
       w.byte(CANCEL_REASON)
@@ -189,10 +189,10 @@ class WatchCall implements CallHandler, LastingCall {
       return
     }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId
-    const w = this.answers.begun(this.#revision, id)
+    const w = this.answers.newResponse(this.#revision, id)
     writeFlag(w, CREATED)
     this.send(w)
-    const one = new OneWatch({ call: this, member, id, request, interval, rights })
+    const one = new ClientWatch({ call: this, member, id, request, interval, permissions })
     this.#watches.set(id, one)
     one.begin({
       ...interval,
@@ -202,7 +202,7 @@ class WatchCall implements CallHandler, LastingCall {
     })
   }
 
-  #whyNot(request: WatchCreateRequest, { key, rangeEnd }: WatchedRange): string | undefined {
+  #cancelReason(request: WatchCreateRequest, { key, rangeEnd }: WatchedRange): string | undefined {
     if (this.#watches.has(request.watchId) && request.watchId !== 0n) return DUPLICATE_ID
     if (this.#watches.size >= WATCHERS_MAX) return TOO_MANY
     if (request.startRevision < 0n) return COMPACTED
@@ -216,9 +216,9 @@ class WatchCall implements CallHandler, LastingCall {
     return this.#nextId++
   }
 
-  #judgeAgain(): void {
+  #reauthorize(): void {
     for (const [id, one] of this.#watches) {
-      const refusal = one.whyNotAllowed()
+      const refusal = one.denialReason()
       if (refusal !== undefined) this.#cancel(id, refusal)
     }
   }
@@ -227,7 +227,7 @@ class WatchCall implements CallHandler, LastingCall {
     const one = this.#watches.get(id)
     if (one === undefined) return
     one.end()
-    const w = this.answers.begun(this.#revision, id)
+    const w = this.answers.newResponse(this.#revision, id)
     writeFlag(w, CANCELED)
     if (reason !== undefined) {
       w.byte(CANCEL_REASON)
@@ -237,14 +237,14 @@ class WatchCall implements CallHandler, LastingCall {
   }
 
   /** Silent while anybody is behind: the client asks again. Once for all that is asked before the client reads on. */
-  #tellProgress(): void {
+  #sendProgress(): void {
     if (!this.isReady) {
       this.#owesProgress = true
       return
     }
     if (this.#watches.size === 0) return
     for (const one of this.#watches.values()) if (!one.isInStep) return
-    const w = this.answers.begun(this.#revision, NO_WATCH)
+    const w = this.answers.newResponse(this.#revision, NO_WATCH)
     this.send(w)
   }
 
@@ -260,14 +260,14 @@ class WatchCall implements CallHandler, LastingCall {
 
   #leave(): void {
     this.#isOver = true
-    if (this.#services.lasting.delete(this)) this.#release(CALL_BYTES)
+    if (this.#services.longLived.delete(this)) this.#release(CALL_BYTES)
     this.#call.account?.cancel(this)
     this.#unsubscribe?.()
     for (const one of this.#watches.values()) one.end()
   }
 }
 
-class OneWatch implements WatchOwner {
+class ClientWatch implements WatchOwner {
   readonly #call: WatchCall
   readonly #member: ServingMember
   readonly id: bigint
@@ -276,9 +276,9 @@ class OneWatch implements WatchOwner {
   readonly fragment: boolean
   readonly #startRevision: bigint
   readonly #progressNotify: boolean
-  readonly #rights: CallPermissions
+  readonly #permissions: CallPermissions
   #watcher: Watcher | undefined
-  #hasHeard = false
+  #hasSentEvents = false
 
   constructor(options: {
     call: WatchCall
@@ -286,7 +286,7 @@ class OneWatch implements WatchOwner {
     id: bigint
     request: WatchCreateRequest
     interval: WatchedRange
-    rights: CallPermissions
+    permissions: CallPermissions
   }) {
     this.#call = options.call
     this.#member = options.member
@@ -296,7 +296,7 @@ class OneWatch implements WatchOwner {
     this.fragment = options.request.fragment
     this.#startRevision = options.request.startRevision
     this.#progressNotify = options.request.progressNotify
-    this.#rights = options.rights
+    this.#permissions = options.permissions
   }
 
   get watcher(): Watcher {
@@ -314,18 +314,18 @@ class OneWatch implements WatchOwner {
     return this.#call.isReady
   }
 
-  admit(bytes: number, told: Told): boolean {
-    return this.#call.admit(this.prevKv ? bytes + this.#call.answers.previousBytes(told) : bytes)
+  admit(bytes: number, batch: Told): boolean {
+    return this.#call.admit(this.prevKv ? bytes + this.#call.answers.previousBytes(batch) : bytes)
   }
 
-  prepare(bytes: number, told: Told): Slices<boolean> {
+  prepare(bytes: number, batch: Told): Slices<boolean> {
     const admit = (size: number): boolean => this.#call.admit(size)
-    const revision = this.#headerRevision(told)
-    return this.#call.answers.prepare(told, { bytes, revision, audience: this, admit })
+    const revision = this.#headerRevision(batch)
+    return this.#call.answers.prepare(batch, { bytes, revision, audience: this, admit })
   }
 
-  whyNotAllowed(): string | undefined {
-    return whyNotAllowed(this.#rights, this.interval)
+  denialReason(): string | undefined {
+    return denialReason(this.#permissions, this.interval)
   }
 
   begin(range: WatchedRange): void {
@@ -337,10 +337,10 @@ class OneWatch implements WatchOwner {
     this.#call.forget(this)
   }
 
-  tell(told: Told): void {
-    this.#hasHeard = true
-    const revision = this.#headerRevision(told)
-    if (!this.#call.answers.sendEvents(told, revision, this)) this.#call.isReady = false
+  tell(batch: Told): void {
+    this.#hasSentEvents = true
+    const revision = this.#headerRevision(batch)
+    if (!this.#call.answers.sendEvents(batch, revision, this)) this.#call.isReady = false
   }
 
   /** With the past a client learns how far the store is. */
@@ -350,28 +350,28 @@ class OneWatch implements WatchOwner {
 
   compacted(compactRevision: number): void {
     this.#call.forget(this)
-    const w = this.#call.answers.begun(0, this.id)
+    const w = this.#call.answers.newResponse(0, this.id)
     writeFlag(w, CANCELED)
     w.byte(COMPACT_REVISION)
     w.safeInt(compactRevision)
     this.#call.send(w)
   }
 
-  maybeTellProgress(): void {
-    const hasHeard = this.#hasHeard
-    this.#hasHeard = false
-    if (!this.#progressNotify || hasHeard || !this.isReady || !this.isInStep) return
-    const w = this.#call.answers.begun(this.#member.stateMachine.store.revision, this.id)
+  maybeNotifyProgress(): void {
+    const hasSentEvents = this.#hasSentEvents
+    this.#hasSentEvents = false
+    if (!this.#progressNotify || hasSentEvents || !this.isReady || !this.isInStep) return
+    const w = this.#call.answers.newResponse(this.#member.stateMachine.store.revision, this.id)
     this.#call.send(w)
   }
 }
 
 /** As Go prints a status: etcd's client compares the whole text, and logs in again after some. */
-function whyNotAllowed(
-  rights: CallPermissions,
+function denialReason(
+  permissions: CallPermissions,
   { key, rangeEnd }: WatchedRange,
 ): string | undefined {
-  const refusal = rights.refusalOf({ type: 'read', key, rangeEnd })
+  const refusal = permissions.refusalOf({ type: 'read', key, rangeEnd })
   if (refusal === undefined) return undefined
   const { code, message } = refusalStatus(refusal)
   const [name = ''] = Object.entries(CODES).find(([, number]) => number === code) ?? []

@@ -96,8 +96,11 @@ export async function clusterRoutes(app: TypedApp, services: Services): Promise<
   })
 
   app.post('/cluster/finalize', { schema: FINALIZE }, async (request): Promise<FinalizeResult> => {
-    const asked = defined({ level: request.body.level, expectedEpoch: request.query.expectedEpoch })
-    const { level, epoch } = await node.mustServe().finalize(asked, request.callOptions())
+    const parameters = defined({
+      level: request.body.level,
+      expectedEpoch: request.query.expectedEpoch,
+    })
+    const { level, epoch } = await node.mustServe().finalize(parameters, request.callOptions())
     return { featureLevel: level, epoch }
   })
 

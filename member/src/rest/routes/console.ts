@@ -4,7 +4,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { REST_RULES } from '../../auth/permission-table.ts'
 import type { ConsoleFile } from '../../console/files.ts'
-import type { Answer } from '../errors.ts'
+import type { BufferedResponse } from '../errors.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { noSuchPath } from './not-found.ts'
 
@@ -44,10 +44,13 @@ export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<
 }
 
 /** A browser answers the challenge Basic with a dialog of its own, and the console has a login. */
-export function withoutBasicChallenge(answer: Answer, headers: IncomingHttpHeaders): Answer {
-  if (answer.status !== 401 || headers['x-requested-with'] === undefined) return answer
+export function withoutBasicChallenge(
+  response: BufferedResponse,
+  headers: IncomingHttpHeaders,
+): BufferedResponse {
+  if (response.status !== 401 || headers['x-requested-with'] === undefined) return response
   return {
-    ...answer,
-    headers: { ...answer.headers, 'www-authenticate': 'Bearer realm="raftbase"' },
+    ...response,
+    headers: { ...response.headers, 'www-authenticate': 'Bearer realm="raftbase"' },
   }
 }

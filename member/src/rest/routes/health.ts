@@ -9,7 +9,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Registry } from '../../../../lib/telemetry/metrics.ts'
 import type { MemberNode } from '../../node/facade.ts'
 import type { Application } from '../application.ts'
-import { type Answer, problemAnswer, sendAnswer, textAnswer } from '../errors.ts'
+import { type BufferedResponse, problemResponse, sendResponse, textResponse } from '../errors.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { content, problems } from './schemas.ts'
 
@@ -18,7 +18,7 @@ const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 /** The core is given its time every few milliseconds; without it for so long, the process hangs. */
 const TICK_AGE_MAX_MS = 20_000
 /** A process that was stopped and goes on is given so long to make up for it before it is called dead. */
-const SECOND_LOOK_MS = 250
+const RECHECK_MS = 250
 
 /** What probes need of the server. */
 export interface ProbeServices {
@@ -31,13 +31,13 @@ export interface ProbeServices {
 const OK = { 200: content('text/plain', { type: 'string' }, 'The text `ok`.') }
 const OK_OR_NOT_READY = { ...OK, ...problems(503) }
 
-export type Probe = (services: ProbeServices) => Answer | Promise<Answer>
+export type Probe = (services: ProbeServices) => BufferedResponse | Promise<BufferedResponse>
 
 /** These routes have no query schema, because the probes of other systems add parameters. */
 export async function healthRoutes(app: TypedApp, services: Services): Promise<void> {
   const serve = (url: string, probe: Probe, schema: FastifySchema): void => {
     app.get(url, { schema, config: { isProbe: true } }, async (_request, reply) => {
-      sendAnswer(reply, await probe(services))
+      sendResponse(reply, await probe(services))
     })
   }
   serve('/healthz', getHealth, {
@@ -68,33 +68,33 @@ export async function healthRoutes(app: TypedApp, services: Services): Promise<v
   })
 }
 
-export function getHealth(): Answer {
-  return textAnswer('ok')
+export function getHealth(): BufferedResponse {
+  return textResponse('ok')
 }
 
 /** Over when the member takes part, or is parked for a reason it knows. */
-export function getStartup(services: ProbeServices): Answer {
+export function getStartup(services: ProbeServices): BufferedResponse {
   const { startupPhase } = services.node.status()
-  if (startupPhase === 'complete' || startupPhase === 'parked') return textAnswer('ok')
+  if (startupPhase === 'complete' || startupPhase === 'parked') return textResponse('ok')
   return notReady('startup has not finished', startupPhase)
 }
 
 /** Never looks at quorum, disk or load: an answer says that the event loop turns, and the tick that the core gets its time. */
-export async function getLiveness(services: ProbeServices): Promise<Answer> {
+export async function getLiveness(services: ProbeServices): Promise<BufferedResponse> {
   const { node, timers } = services
   if (isTickStale(node))
-    await new Promise<void>((resolve) => void timers.after(SECOND_LOOK_MS, resolve))
+    await new Promise<void>((resolve) => void timers.after(RECHECK_MS, resolve))
   if (node.status().state === 'failed') return notReady('the member has failed', 'failed')
-  return isTickStale(node) ? notReady('the Raft loop is stalled', 'stalled') : textAnswer('ok')
+  return isTickStale(node) ? notReady('the Raft loop is stalled', 'stalled') : textResponse('ok')
 }
 
-export function getReadiness(services: ProbeServices): Answer {
+export function getReadiness(services: ProbeServices): BufferedResponse {
   const reason = services.node.notReadyReason()
-  if (reason === undefined) return textAnswer('ok')
+  if (reason === undefined) return textResponse('ok')
   return notReady('member cannot serve linearizable requests', reason)
 }
 
-export function getApplicationReadiness(services: ProbeServices): Answer {
+export function getApplicationReadiness(services: ProbeServices): BufferedResponse {
   const { node, application } = services
   const problem =
     application === undefined
@@ -104,14 +104,14 @@ export function getApplicationReadiness(services: ProbeServices): Answer {
   return notReady(problem, 'application')
 }
 
-export async function getMetrics(services: ProbeServices): Promise<Answer> {
-  return textAnswer(await services.metrics.render(), METRICS_CONTENT_TYPE)
+export async function getMetrics(services: ProbeServices): Promise<BufferedResponse> {
+  return textResponse(await services.metrics.render(), METRICS_CONTENT_TYPE)
 }
 
 function isTickStale(node: MemberNode): boolean {
   return (node.tickAgeMs() ?? 0) > TICK_AGE_MAX_MS
 }
 
-function notReady(message: string, reason: string): Answer {
-  return problemAnswer(new RaftbaseError('NOT_READY', message, { details: { reason } }))
+function notReady(message: string, reason: string): BufferedResponse {
+  return problemResponse(new RaftbaseError('NOT_READY', message, { details: { reason } }))
 }

@@ -13,7 +13,7 @@ import { positiveInteger } from '../contract.ts'
 import type { KeyHistory, KeyVersion } from '../history-contract.ts'
 import { entryBytes, fieldJson } from '../key-json.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithRoom } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-with-room.ts'
 import { KEY_PARAMS, keyOf } from './kv.ts'
 import { consistency, json, problems, query, timeout } from './schemas.ts'
 
@@ -60,7 +60,10 @@ export async function historyRoutes(app: TypedApp, services: Services): Promise<
       member.access.mustHave(options.caller, { type: 'read', key })
       return readPage(member, { key, revision, limit })
     }
-    const page = await readWithRoom(request.scope, services, { read, bytesOf: (one) => one.bytes })
+    const page = await readWithinBudget(request.scope, services, {
+      read,
+      bytesOf: (one) => one.bytes,
+    })
     reply.type('application/json')
     const slices = slicesOfTexts(pageJson(page))
     return page.bytes > SLICE_BYTES ? bodyOf(slices) : Buffer.concat([...slices])

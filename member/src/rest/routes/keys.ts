@@ -10,7 +10,7 @@ import { positiveInteger } from '../contract.ts'
 import { entryBytes, entryJson } from '../key-json.ts'
 import { KeyStreams } from '../key-streams.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithRoom } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-with-room.ts'
 import { events, json, problems, query, READ_PARAMETERS } from './schemas.ts'
 import { parsePositiveInteger } from '../target.ts'
 
@@ -85,7 +85,7 @@ export async function prefixRoutes(app: TypedApp, services: Services): Promise<v
       ...(after === undefined ? {} : { after: Buffer.from(after, 'base64url') }),
     }
     node.mustServe().requests.load.countRead(range.prefix, request.access.caller)
-    const list = await readWithRoom(request.scope, services, {
+    const list = await readWithinBudget(request.scope, services, {
       read: () => node.keys.list(range, request.callOptions()),
       bytesOf: listBytes,
     })

@@ -14,7 +14,7 @@ import { parseBodies, receiveBody } from '../body.ts'
 import type { DeleteResult, PutResult } from '../contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithRoom } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-with-room.ts'
 import { BINARY, content, json, problems, query, READ_PARAMETERS, timeout } from './schemas.ts'
 import { KV_PREFIX, percentDecode } from '../target.ts'
 
@@ -116,7 +116,7 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
       ...defined({ revision: request.query.revision }),
     }
     node.mustServe().requests.load.countRead(read.key, request.access.caller)
-    const { kv, revision } = await readWithRoom(request.scope, services, {
+    const { kv, revision } = await readWithinBudget(request.scope, services, {
       read: () => node.mustServe().get(read, request.callOptions()),
       bytesOf: (result) => result.kv?.value.length ?? 0,
     })

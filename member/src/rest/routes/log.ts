@@ -6,7 +6,7 @@ import { bodyOf } from '../../budget/responses.ts'
 import { slicesOf } from '../../budget/sliced-writer.ts'
 import { encodePage, PAGE_BYTES_MAX } from '../../node/feed/page-codec.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithRoom } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-with-room.ts'
 import { BINARY, content, problems, query, timeout } from './schemas.ts'
 
 function wholeNumber(description: string) {
@@ -45,7 +45,7 @@ export async function logRoutes(app: TypedApp, services: Services): Promise<void
   app.get('/v1/log', { schema: GET_LOG, exposeHeadRoute: false }, async (request, reply) => {
     const { after, bytesMax = PAGE_BYTES_MAX, keepAfter } = request.query
     const member = node.mustServe()
-    const page = await readWithRoom(request.scope, services, {
+    const page = await readWithinBudget(request.scope, services, {
       read: () => member.feed.readEncoded({ after, bytesMax, keepAfter }, request.callOptions()),
       bytesOf: ({ parts }) => sizeOf(parts),
     })

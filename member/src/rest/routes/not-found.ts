@@ -26,7 +26,7 @@ export function handleNotFound(app: FastifyInstance): void {
     // The target is relative, because a proxy may have put a prefix before the path.
     if (meansConsole && (method === 'GET' || method === 'HEAD')) return reply.redirect('console/')
     const accepted = methodsAt(app, path).join(', ')
-    if (accepted === '') throw noSuchPath(path, meantBy(app, path, [...templates]))
+    if (accepted === '') throw noSuchPath(path, suggestedPath(app, path, [...templates]))
     reply.header('allow', accepted)
     const message = 'this path does not support the method of the request'
     throw new RaftbaseError('METHOD_NOT_ALLOWED', message, { details: { accepted } })
@@ -48,7 +48,7 @@ export function noSuchPath(path: string, instead: string | undefined): RaftbaseE
   return new RaftbaseError('ROUTE_NOT_FOUND', 'no such path', { details })
 }
 
-function meantBy(
+function suggestedPath(
   app: FastifyInstance,
   path: string,
   templates: readonly string[],

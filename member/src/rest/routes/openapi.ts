@@ -36,7 +36,7 @@ const NEEDS: Readonly<Record<AccessRule['needs'], string>> = {
   readPrefix: 'permission to read every key with the prefix',
 }
 
-const OPERATOR_SHOWS = {
+const OPERATOR_EXCEPTIONS = {
   certificate: ", or the operator's certificate",
   nothing: ', except at a member that the operator runs',
 }
@@ -78,7 +78,7 @@ export function registerOpenApi(app: FastifyInstance): void {
 function describeRoute({ schema, url, route }: Parameters<SwaggerTransform>[0]) {
   if (schema.hide === true) return { schema, url }
   const { needs, operatorShows } = route.config!.rule!
-  const or = operatorShows === undefined ? '' : OPERATOR_SHOWS[operatorShows]
+  const or = operatorShows === undefined ? '' : OPERATOR_EXCEPTIONS[operatorShows]
   const description = `With authentication on it needs ${NEEDS[needs]}${or}.`
   const described: FastifySchema = { ...schema, description }
   if (needs === 'nothing') described.security = []
