@@ -117,7 +117,7 @@ export class Archivers {
       clock: process,
       timers: process,
       log: simLogger((_, fields, message) =>
-        trace.tell(name, `${message} ${JSON.stringify(fields)}`),
+        trace.log(name, `${message} ${JSON.stringify(fields)}`),
       ),
       failsFast: false,
     })
@@ -134,7 +134,7 @@ export class Archivers {
       }
       const { process, archiver } = lives.splice(prng.next(lives.length), 1)[0]!
       const isKilled = prng.next(4) > 0
-      this.#cluster.tell(`an archiver is ${isKilled ? 'killed' : 'stopped'}`)
+      this.#cluster.log(`an archiver is ${isKilled ? 'killed' : 'stopped'}`)
       if (isKilled) process.kill()
       else archiver.stop()
     }
@@ -144,7 +144,7 @@ export class Archivers {
     while (await this.#wait(this.#prng.next(10_000))) {
       const isHealthy = this.#storageState === 'healthy'
       this.#storageState = isHealthy ? pick(this.#prng, STORAGE_FAULTS) : 'healthy'
-      this.#cluster.tell(`the archive's storage: ${this.#storageState}`)
+      this.#cluster.log(`the archive's storage: ${this.#storageState}`)
     }
   }
 

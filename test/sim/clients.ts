@@ -40,7 +40,7 @@ export class Clients {
       profile: plan.workload,
       history,
       members,
-      onAnswer: (answer) => cluster.onAnswer(answer),
+      onResponse: (answer) => cluster.onResponse(answer),
     })
     const compactions = new Compactions({ world, prng: stream(2 ** 45), members })
     this.applications = new Applications({

@@ -15,8 +15,8 @@ import {
   encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeRequest,
 } from '../../member/src/wire/lease.gen.ts'
-import type { LeaseNews } from '../../member/src/simulator/checkers/checker.ts'
-import type { Answered, FrontEnd } from '../../member/src/simulator/front-end.ts'
+import type { LeaseEvent } from '../../member/src/simulator/checkers/checker.ts'
+import type { UnaryResult, FrontEnd } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
 
@@ -35,7 +35,7 @@ interface LeaseHoldersOptions {
   readonly prng: Prng
   readonly frontEnd: FrontEnd
   readonly members: () => readonly SimMember[]
-  readonly onLease: (news: LeaseNews) => void
+  readonly onLease: (news: LeaseEvent) => void
 }
 
 export class LeaseHolders {
@@ -66,10 +66,10 @@ export class LeaseHolders {
       const ID = FIRST_ID + BigInt(this.#count++)
       const TTL = BigInt(prng.next(TTL_SECONDS_MAX + 1))
       onLease({ type: 'granting', id: toLease(ID) })
-      const { answer } = await this.#ask(leaseGrant, encodeLeaseGrantRequest({ ID, TTL }))
+      const { response } = await this.#ask(leaseGrant, encodeLeaseGrantRequest({ ID, TTL }))
       // It may have been granted all the same, and runs out then.
-      if (answer === undefined) continue
-      const ttlMs = 1000 * Number(decodeLeaseGrantResponse(answer).TTL)
+      if (response === undefined) continue
+      const ttlMs = 1000 * Number(decodeLeaseGrantResponse(response).TTL)
       await this.#hangKeys(ID)
       await this.#renew(ID, ttlMs)
       if (this.#isStopped || prng.next(3) > 0) continue
@@ -97,15 +97,15 @@ export class LeaseHolders {
       if (this.#isStopped) return
       const askedMs = world.nowMs
       onLease({ type: 'renewing', id })
-      const { answer } = await this.#ask(keepAlive, encodeLeaseKeepAliveRequest({ ID }))
-      if (answer === undefined) continue
-      const isRenewed = decodeLeaseKeepAliveResponse(answer).TTL > 0n
+      const { response } = await this.#ask(keepAlive, encodeLeaseKeepAliveRequest({ ID }))
+      if (response === undefined) continue
+      const isRenewed = decodeLeaseKeepAliveResponse(response).TTL > 0n
       onLease({ type: isRenewed ? 'renewed' : 'lost', id, askedMs })
       if (!isRenewed) return
     }
   }
 
-  #ask(method: Method, request: Uint8Array): Promise<Answered> {
+  #ask(method: Method, request: Uint8Array): Promise<UnaryResult> {
     const { prng, members, frontEnd } = this.#options
     const all = members()
     return frontEnd.ask(all[prng.next(all.length)]!, method, request)

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
-import { foundersOf, TOKEN } from '../../member/src/simulator/cluster.ts'
+import { initialMembersOf, TOKEN } from '../../member/src/simulator/cluster.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import { Scenario } from './scenario.ts'
 
@@ -41,7 +41,7 @@ async function restored(
     directory: '/data',
     name,
     token: TOKEN,
-    members: foundersOf(3),
+    members: initialMembersOf(3),
     raiseRevisionBy: 1000,
     compacts: true,
     freeBytes: () => Promise.resolve(undefined),
@@ -63,7 +63,7 @@ test('a restored cluster and the living one it came from are two, whatever their
     await old.until('a write', () => marked.outcome?.type === 'done', 1000)
     const file = await saved(old, old.followers[0]!)
 
-    const disks = await Promise.all(foundersOf(3).map(({ name }) => restored(file, name)))
+    const disks = await Promise.all(initialMembersOf(3).map(({ name }) => restored(file, name)))
     expect(new Set(disks.map(({ clusterId }) => clusterId)).size).toBe(1)
     const { clusterId } = disks[0]!
     expect(clusterId).not.toBe(old.leader.identity.clusterId)
@@ -96,7 +96,7 @@ test('a restored cluster and the living one it came from are two, whatever their
     // Who reaches the other cluster by an old address is told so, in both directions and under any id.
     for (const here of old.members) {
       for (const there of made.members) {
-        for (const judged of [here.judges(there), there.judges(here)]) {
+        for (const judged of [here.validateHelloOf(there), there.validateHelloOf(here)]) {
           expect(judged).toMatchObject({ accepted: false, refusal: { reason: 'cluster' } })
         }
       }

@@ -138,7 +138,7 @@ class Run {
       await this.#live()
     } catch (error) {
       failure = describeFailure(error)
-      this.#cluster.tell(`FAILED ${failure.checker}: ${failure.what}`)
+      this.#cluster.log(`FAILED ${failure.checker}: ${failure.what}`)
     }
     return {
       plan: this.#plan,
@@ -265,7 +265,7 @@ class Run {
     const { reconfigures } = this.#plan
     const { members } = cluster
     const majority = reconfigures
-      ? members.filter((member) => !member.isBuried && cluster.canTakePart(member))
+      ? members.filter((member) => !member.isRemoved && cluster.canTakePart(member))
       : someMajority(members, members.length, cluster.fork())
     if (!reconfigures && 2 * majority.length <= members.length) return
     // Too many disks are lost by what the membership is now: that is what recovery is for.
@@ -301,8 +301,8 @@ class Run {
   /** What slow disks and wires add to every step. */
   #slackMs(): number {
     const { diskSpeed, network, reconfigures } = this.#plan
-    const { flushMs, changeMs, snapshotMs = 0 } = diskSpeed
-    const waitMs = 100 * (flushMs + changeMs) + 40 * network.delayMaxMs + snapshotMs
+    const { fsyncMs, changeMs, snapshotMs = 0 } = diskSpeed
+    const waitMs = 100 * (fsyncMs + changeMs) + 40 * network.delayMaxMs + snapshotMs
     return reconfigures ? waitMs + FILE_MS : waitMs
   }
 
@@ -346,11 +346,11 @@ class Run {
   #count(): RunCounts {
     const { history, members, world } = this.#cluster
     return {
-      faults: this.#injector.happenedCount,
+      faults: this.#injector.injectedCount,
       operations: history.operations.length,
       acknowledged: history.operations.filter(({ outcome }) => outcome.type === 'done').length,
       elections: this.#elections.electionCount,
-      lives: members.reduce((sum, { lifeCount }) => sum + lifeCount, 0),
+      lives: members.reduce((sum, { startCount }) => sum + startCount, 0),
       leases: this.#leaseTimes.grantedCount,
       expiries: this.#leaseTimes.expiredCount,
       watched: this.#clients.watchers.eventCount,

@@ -46,7 +46,7 @@ function calmPlan(options: ScenarioOptions): Plan {
     members,
     settings: { ...base, segmentBytes: 64 * 1024, clockIntervalMs: 0, ...settings },
     electionMs: ELECTION_MS,
-    diskSpeed: { flushMs: 1, changeMs: 0.2 },
+    diskSpeed: { fsyncMs: 1, changeMs: 0.2 },
     turnMs: 0.01,
     network: {
       delayMinMs: 0.2,
@@ -54,7 +54,7 @@ function calmPlan(options: ScenarioOptions): Plan {
       lost: 0,
       doubled: 0,
       reorders: false,
-      doubleLateMs: 1,
+      duplicateLateMs: 1,
       holds: false,
     },
     workload: {
@@ -75,7 +75,7 @@ function calmPlan(options: ScenarioOptions): Plan {
     hasUsers: false,
     reconfigures: false,
     operates: false,
-    isOperated: isAlone !== true,
+    hasMembershipFile: isAlone !== true,
     fileLagMs: 0,
     lateMs: 0,
     faults: [],
@@ -114,7 +114,7 @@ export class Scenario {
       profile: plan.workload,
       history: this.cluster.history,
       members: () => this.cluster.members,
-      onAnswer: (answer) => this.cluster.onAnswer(answer),
+      onResponse: (answer) => this.cluster.onResponse(answer),
     })
   }
 

@@ -176,7 +176,7 @@ test('messages that are doubled, out of order and minutes late are ignored (F22)
       ...calm,
       doubled: 512,
       reorders: true,
-      doubleLateMs: 90_000,
+      duplicateLateMs: 90_000,
       delayMaxMs: 50,
     }
     for (let i = 0; i < 3; i++) {
@@ -243,7 +243,7 @@ test('power lost in any operation of the disk leaves no gap and no double (F28, 
     }
     await scenario.end()
     // It did lose its power, nearly each time.
-    const lives = scenario.members.reduce((sum, { lifeCount }) => sum + lifeCount, 0)
+    const lives = scenario.members.reduce((sum, { startCount }) => sum + startCount, 0)
     expect(lives).toBeGreaterThan(3 + 6)
   }
 })
@@ -267,7 +267,7 @@ test('a removed leader steps down, and one that keeps running disturbs nobody (F
     expect((await second).confState.voters).toHaveLength(3)
     scenario.healAll()
     await scenario.pass(10_000)
-    expect(gone.isBuried).toBe(true)
+    expect(gone.isRemoved).toBe(true)
     expect(scenario.elections).toBe(before)
   })
 })

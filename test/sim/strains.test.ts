@@ -21,7 +21,7 @@ test('a sole voter is elected although its fsync outlasts the election timeout',
   const scenario = await Scenario.started({ seed: 1, members: 1 })
   const { leader } = scenario
   leader.crash(undefined)
-  leader.disk.flushDelayMs = 2 * ELECTION_MS
+  leader.disk.fsyncDelayMs = 2 * ELECTION_MS
   leader.start()
   await scenario.agreed([leader], 30 * ELECTION_MS)
   expect(scenario.elections).toBe(2)

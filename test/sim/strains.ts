@@ -37,7 +37,7 @@ export async function demandProgressUnder(
   const majority = Math.floor(voters.length / 2) + 1
   const needed = strain === 'slowSurvivor' ? majority : majority - 1
   if (votersOutgoing.length > 0 || voters.length === 1 || followers.length < needed) return false
-  cluster.tell(`STRAIN ${strain}`)
+  cluster.log(`STRAIN ${strain}`)
   const { term } = leader.member!.driver.raft
   if (strain === 'burst') await burst([leader, ...followers], options)
   else if (strain === 'slowLeader') await slowDisk([leader, ...followers.slice(0, needed)], options)
@@ -71,9 +71,9 @@ async function slowDisk(survivors: readonly SimMember[], options: StrainOptions)
   const crashed = cluster.members.filter((member) => member.isUp && !survivors.includes(member))
   for (const member of crashed) member.crash(undefined)
   const { disk } = survivors[0]!
-  disk.flushDelayMs = pick(prng, [1.2, 2, 3]) * cluster.plan.electionMs
+  disk.fsyncDelayMs = pick(prng, [1.2, 2, 3]) * cluster.plan.electionMs
   await demandWrites(survivors.at(-1)!, options)
-  disk.flushDelayMs = 0
+  disk.fsyncDelayMs = 0
   for (const member of crashed) member.start()
 }
 

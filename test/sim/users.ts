@@ -111,9 +111,9 @@ export class Users {
     const password = this.#passwords.get(name)!
     const request = auth.encodeAuthenticateRequest({ name, password })
     const method = AUTH_METHODS['Authenticate']!
-    const { answer } = await this.#options.frontEnd.ask(this.#via(), method, request)
-    if (answer === undefined) return undefined
-    return { login: `${name}:${password}`, token: auth.decodeAuthenticateResponse(answer).token }
+    const { response } = await this.#options.frontEnd.ask(this.#via(), method, request)
+    if (response === undefined) return undefined
+    return { login: `${name}:${password}`, token: auth.decodeAuthenticateResponse(response).token }
   }
 
   async #read(session: Session): Promise<void> {
@@ -140,7 +140,7 @@ export class Users {
   }
 
   async #ask({ token }: Session, method: Method, request: Uint8Array) {
-    return (await this.#options.frontEnd.ask(this.#via(), method, request, token)).answer
+    return (await this.#options.frontEnd.ask(this.#via(), method, request, token)).response
   }
 
   #via(): SimMember {

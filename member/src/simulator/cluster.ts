@@ -27,7 +27,7 @@ import { type Owner, World } from './environment/world.ts'
 
 export const TOKEN = 'sim'
 /** Whom a cluster of so many is made of. */
-export function foundersOf(members: number): readonly InitialMember[] {
+export function initialMembersOf(members: number): readonly InitialMember[] {
   return Array.from({ length: members }, (_, i): InitialMember => {
     const name = `n${i + 1}`
     return { name, peerUrls: [urlOf({ name, incarnation: 1 })] }
@@ -35,7 +35,7 @@ export function foundersOf(members: number): readonly InitialMember[] {
 }
 
 /** How long one that asks waits for an answer. */
-const QUESTION_TIMEOUT_MS = 1500
+const PEER_QUERY_TIMEOUT_MS = 1500
 
 export interface ClusterOptions {
   readonly plan: Plan
@@ -56,7 +56,7 @@ export class SimCluster implements View {
   readonly history = new History()
   readonly members: SimMember[] = []
   readonly operator: SimOperator
-  readonly #founders: readonly InitialMember[]
+  readonly #initialMembers: readonly InitialMember[]
   readonly #checkers: readonly Checker[]
   readonly #eventHooks: readonly NonNullable<Checker['onEvent']>[]
   readonly #appliedHooks: readonly NonNullable<Checker['onApplied']>[]
@@ -64,7 +64,7 @@ export class SimCluster implements View {
   readonly #prng: Prng
   readonly #byId = new Map<MemberId, SimMember>()
   /** Whose entries are told to the checkers. */
-  readonly #heard = new Map<SimMember, StateMachine>()
+  readonly #instrumented = new Map<SimMember, StateMachine>()
   #joined = 0
   /** Undefined until there was a first change. */
   newest: NewestMembership | undefined
@@ -102,24 +102,24 @@ export class SimCluster implements View {
     this.network.onSend = (message) => {
       for (const hook of messageHooks) hook(message, this)
     }
-    world.observe((owner) => this.#look(owner))
-    this.network.onHeard = (from, by, message) => {
+    world.observe((owner) => this.#inspect(owner))
+    this.network.onReceived = (from, by, message) => {
       const sender = this.#byId.get(from)
       const receiver = this.#byId.get(by)
       if (sender === undefined || receiver === undefined) return
       for (const hook of heardHooks) hook(sender, receiver, this, message)
     }
-    const founders = foundersOf(plan.members)
-    this.#founders = founders
-    const identities = founders.map(({ name }) => {
-      const made = identityOf({ token: TOKEN, name, members: founders })
+    const initialMembers = initialMembersOf(plan.members)
+    this.#initialMembers = initialMembers
+    const identities = initialMembers.map(({ name }) => {
+      const made = identityOf({ token: TOKEN, name, members: initialMembers })
       return { ...made, clusterId: options.clusterId ?? made.clusterId }
     })
     this.operator = new SimOperator({
       world,
       token: TOKEN,
       clusterId: identities[0]!.clusterId,
-      founders,
+      initialMembers,
       members: () => this.members,
       newest: () => this.newest,
     })
@@ -145,17 +145,17 @@ export class SimCluster implements View {
   }
 
   /** Whether so many of the voters of the newest membership are among these that they could decide. */
-  canDecide(among: (member: SimMember) => boolean): boolean {
+  hasQuorum(among: (member: SimMember) => boolean): boolean {
     const { newest } = this
-    const isHalf = (ids: readonly MemberId[]): boolean => {
+    const hasMajority = (ids: readonly MemberId[]): boolean => {
       const there = ids.filter((id) => {
         const member = this.#byId.get(id)
         return member !== undefined && among(member)
       })
       return ids.length === 0 || 2 * there.length > ids.length
     }
-    if (newest === undefined) return isHalf(this.current.map(({ id }) => id))
-    return isHalf(newest.confState.voters) && isHalf(newest.confState.votersOutgoing)
+    if (newest === undefined) return hasMajority(this.current.map(({ id }) => id))
+    return hasMajority(newest.confState.voters) && hasMajority(newest.confState.votersOutgoing)
   }
 
   /**
@@ -166,8 +166,8 @@ export class SimCluster implements View {
     const first = this.members[0]!
     if (again === undefined) this.#joined++
     const name = again?.identity.name ?? `j${this.#joined}`
-    const lives = this.members.filter(({ identity }) => identity.name === name).length
-    const incarnation = lives + 1
+    const incarnations = this.members.filter(({ identity }) => identity.name === name).length
+    const incarnation = incarnations + 1
     const member = this.#add(
       {
         ...first.identity,
@@ -198,7 +198,7 @@ export class SimCluster implements View {
   }
 
   get isStuck(): boolean {
-    return !this.canDecide((member) => this.canTakePart(member))
+    return !this.hasQuorum((member) => this.canTakePart(member))
   }
 
   /**
@@ -207,23 +207,25 @@ export class SimCluster implements View {
    */
   canTakePart(member: SimMember): boolean {
     if (member.isGone) return false
-    if (member.hasTakenPart || !this.isFounder(member)) return true
-    const started = this.members.filter((other) => this.isFounder(other) && other.hasTakenPart)
+    if (member.hasTakenPart || !this.isInitialMember(member)) return true
+    const started = this.members.filter(
+      (other) => this.isInitialMember(other) && other.hasTakenPart,
+    )
     const left = started.filter(({ isGone }) => !isGone)
     // Once the operator says that the cluster has formed, a majority must answer even if nobody has a log.
-    const isFormed = this.plan.isOperated && 2 * started.length > this.plan.members
+    const isFormed = this.plan.hasMembershipFile && 2 * started.length > this.plan.members
     if (isFormed && 2 * left.length <= this.plan.members) return false
     const used = left.filter(({ hasLog }) => hasLog)
     return used.length === 0 || 2 * used.length >= this.plan.members
   }
 
   /** Under another incarnation it was added later. */
-  isFounder({ identity: { name, incarnation } }: SimMember): boolean {
-    return incarnation === 1 && this.#founders.some((founder) => founder.name === name)
+  isInitialMember({ identity: { name, incarnation } }: SimMember): boolean {
+    return incarnation === 1 && this.#initialMembers.some((initial) => initial.name === name)
   }
 
-  tell(what: string): void {
-    this.trace.tell('', what)
+  log(what: string): void {
+    this.trace.log('', what)
   }
 
   finish(): void {
@@ -245,12 +247,12 @@ export class SimCluster implements View {
     for (const checker of this.#checkers) checker.onFinalized?.(level)
   }
 
-  onAnswer(answer: Parameters<NonNullable<Checker['onAnswer']>>[0]): void {
-    for (const checker of this.#checkers) checker.onAnswer?.(answer, this)
+  onResponse(answer: Parameters<NonNullable<Checker['onResponse']>>[0]): void {
+    for (const checker of this.#checkers) checker.onResponse?.(answer, this)
   }
 
-  onLease(news: Parameters<NonNullable<Checker['onLease']>>[0]): void {
-    for (const checker of this.#checkers) checker.onLease?.(news, this)
+  onLease(event: Parameters<NonNullable<Checker['onLease']>>[0]): void {
+    for (const checker of this.#checkers) checker.onLease?.(event, this)
   }
 
   #add(identity: Identity, joins: boolean): SimMember {
@@ -261,11 +263,13 @@ export class SimCluster implements View {
       trace,
       prng: this.fork(),
       identity,
-      initialMembers: () => (joins ? this.#today(identity) : this.#founders),
+      initialMembers: () => (joins ? this.#joinListFor(identity) : this.#initialMembers),
       joins,
-      readMembership: plan.isOperated ? () => operator.edition(this.fileLagMs).text : undefined,
+      readMembership: plan.hasMembershipFile
+        ? () => operator.fileVersion(this.fileLagMs).text
+        : undefined,
       askPeers: (asking, asked) =>
-        this.#ask(asking, asked, (peer) => ({
+        this.#queryPeers(asking, asked, (peer) => ({
           clusterId: peer.identity.clusterId,
           memberId: peer.identity.memberId,
           isBlank: peer.isBlank,
@@ -273,7 +277,7 @@ export class SimCluster implements View {
           takenPart: peer.hasTakenPart(asking.id),
         })),
       askForCluster: (asking, asked) =>
-        this.#ask(asking, asked, ({ identity: { clusterId }, stateMachine }) => {
+        this.#queryPeers(asking, asked, ({ identity: { clusterId }, stateMachine }) => {
           const described = describeCluster(stateMachine)
           return described && { clusterId, ...described }
         }),
@@ -291,7 +295,7 @@ export class SimCluster implements View {
   }
 
   /** Each answers at once, or is not there, or is not heard of for as long as the question lasts. */
-  async #ask<Answer>(
+  async #queryPeers<Answer>(
     asking: SimMember,
     asked: readonly InitialMember[],
     answerOf: (member: Member) => Answer | undefined,
@@ -306,7 +310,7 @@ export class SimCluster implements View {
         await process.sleep(2 * network.delayMs())
         const isCut = network.isCut(asking.id, peer.id) || network.isCut(peer.id, asking.id)
         if (!isCut && !peer.isPaused) return peer.member && answerOf(peer.member)
-        await process.sleep(QUESTION_TIMEOUT_MS)
+        await process.sleep(PEER_QUERY_TIMEOUT_MS)
         return undefined
       }),
     )
@@ -314,7 +318,7 @@ export class SimCluster implements View {
   }
 
   /** Whom one that joins by its settings names: everybody who belongs to the cluster now. */
-  #today(joining: Identity): readonly InitialMember[] {
+  #joinListFor(joining: Identity): readonly InitialMember[] {
     const others = this.current.filter(({ identity }) => identity.name !== joining.name)
     const theirs = others.map(({ identity: { name }, peerUrl }) => ({ name, peerUrls: [peerUrl] }))
     return [...theirs, { name: joining.name, peerUrls: [urlOf(joining)] }]
@@ -324,11 +328,11 @@ export class SimCluster implements View {
    * Whatever just happened in a member, it may not show anything that must never be. What a message changes is seen at the
    * end of the turn that it begins.
    */
-  #look(owner: Owner | undefined): void {
+  #inspect(owner: Owner | undefined): void {
     if (owner === undefined) return
     const member = this.members.find(({ process }) => process === owner)
     if (member?.member === undefined) return
-    this.#listen(member, member.member.stateMachine)
+    this.#instrument(member, member.member.stateMachine)
     const status = member.member.driver.raft.status()
     member.hasLog ||= status.persistedIndex > 0
     const { membershipEpoch: epoch, confState, members, removed } = member.member.stateMachine
@@ -336,15 +340,15 @@ export class SimCluster implements View {
       this.newest = { epoch, confState, ids: new Set(members.keys()), removed: new Set(removed) }
     }
     if (this.plan.operates && status.role === 'leader' && member === this.leader) {
-      this.#heedLevels(member.member)
+      this.#noteRecordedLevels(member.member)
     }
     for (const hook of this.#eventHooks) hook(member, this, status)
   }
 
   /** Tells the checkers of each entry that the member applies. A snapshot brings a new state machine. */
-  #listen(member: SimMember, stateMachine: StateMachine): void {
-    if (this.#heard.get(member) === stateMachine) return
-    this.#heard.set(member, stateMachine)
+  #instrument(member: SimMember, stateMachine: StateMachine): void {
+    if (this.#instrumented.get(member) === stateMachine) return
+    this.#instrumented.set(member, stateMachine)
     for (const checker of this.#checkers) checker.onState?.(stateMachine)
     const report = (index: number, term: number, result: ApplyResult | undefined): void => {
       try {
@@ -371,10 +375,10 @@ export class SimCluster implements View {
   }
 
   /** Nobody whom the leader knows to be older than a feature level can be left behind by that. */
-  #heedLevels({ stateMachine: { level, members } }: Member): void {
+  #noteRecordedLevels({ stateMachine: { level, members } }: Member): void {
     for (const member of this.members) {
-      if (member.hasToldLevel || level > member.knownLevel) continue
-      member.hasToldLevel = members.get(member.id)?.level === member.knownLevel
+      if (member.isLevelRecorded || level > member.knownLevel) continue
+      member.isLevelRecorded = members.get(member.id)?.level === member.knownLevel
     }
   }
 
@@ -394,10 +398,10 @@ export class SimCluster implements View {
     if (isDamageReport(cause)) {
       member.isLost = true
       member.crash(undefined)
-      this.trace.tell(member.name, 'is lost: it holds damage and says so')
+      this.trace.log(member.name, 'is lost: it holds damage and says so')
       return
     }
-    if (member.isBuried) return
+    if (member.isRemoved) return
     // Whoever looks after it runs a program again that its cluster can use.
     if (hasCode(cause, 'PROTOCOL_MISMATCH')) member.exchange(this.plan.settings.knownLevel)
     const delayMs = this.restartDelayMs(member)

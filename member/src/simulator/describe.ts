@@ -5,7 +5,7 @@ import { describeMessage } from '../raft/describe.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
 
 /** One message on the wires, encoded. */
-export interface Parcel {
+export interface Packet {
   readonly kind: 'raft' | 'node'
   readonly from: MemberId
   readonly to: MemberId
@@ -14,7 +14,7 @@ export interface Parcel {
 
 export type NameOf = (id: MemberId) => string
 
-export function describeWire({ kind, from, to, bytes }: Parcel, nameOf: NameOf): string {
+export function describeWire({ kind, from, to, bytes }: Packet, nameOf: NameOf): string {
   if (kind === 'raft') return describeMessage(decodePeerMessage(bytes, { from, to }), nameOf)
   const message = decodeNodeMessage(bytes)
   if (message.type !== 'Forward' && message.type !== 'ForwardRefused')

@@ -4,17 +4,17 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { SimDisk } from './environment/disk.ts'
 
 /** What was done to a member, and what it has shown. */
-interface Past {
+interface MemberFacts {
   readonly disk: SimDisk
   readonly diskNumber: number
   readonly isDamaged: boolean
   readonly hasChangedMemory: boolean
   readonly hasTakenPart: boolean
-  readonly hasToldLevel: boolean
+  readonly isLevelRecorded: boolean
 }
 
 /** Whether a life that ended so shows a bug, given what was done to its disk. */
-export function isBug(member: Past, cause: unknown): boolean {
+export function isBug(member: MemberFacts, cause: unknown): boolean {
   if (cause === undefined) return false
   if (!(cause instanceof RaftbaseError)) return true
   const { disk } = member
@@ -25,7 +25,7 @@ export function isBug(member: Past, cause: unknown): boolean {
   if (cause.code === 'AWAITING_REPLACEMENT') return member.hasTakenPart && !member.isDamaged
   // It was not added yet, or nobody answered; a supervisor starts it again.
   // An older program than the feature level of its cluster needs.
-  if (cause.code === 'PROTOCOL_MISMATCH' && !member.hasToldLevel) return false
+  if (cause.code === 'PROTOCOL_MISMATCH' && !member.isLevelRecorded) return false
   const isEarly = cause.code === 'CONFIG_INVALID' || cause.code === 'PEER_UNREACHABLE'
   if (isEarly && (!member.hasTakenPart || member.diskNumber > 1)) return false
   if (disk.injectedCount > 0) return isDamageReport(cause) && !member.isDamaged

@@ -22,15 +22,15 @@ const PIECE_BYTES = 300
 /** Between notices of progress. */
 const PROGRESS_MS = 700
 /** A client waits a little longer than the member, whose own deadline comes first. */
-const PATIENCE_MS = REQUEST_TIMEOUT_MS + 1000
+const CLIENT_TIMEOUT_MS = REQUEST_TIMEOUT_MS + 1000
 /** What a slow client has still to read before its member is held back. */
 const UNREAD_MS_MAX = 50
 
 const PATHS = new Map(Array.from(METHODS, ([path, method]) => [method, path]))
 
-export interface Answered {
+export interface UnaryResult {
   readonly status: Status | undefined
-  readonly answer: Uint8Array | undefined
+  readonly response: Uint8Array | undefined
 }
 
 interface FrontEndOptions {
@@ -64,23 +64,24 @@ export class FrontEnd {
   }
 
   /** One request and its answer, both as bytes; without a status the client does not know what became of it. */
-  ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<Answered> {
+  ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<UnaryResult> {
     const { process } = via
     return new Promise((resolve) => {
-      let answer: Uint8Array | undefined
+      let response: Uint8Array | undefined
       const ended = (status: Status | undefined): void => {
         giveUp?.cancel()
         if (process !== undefined) process.callCount--
-        resolve({ status, answer })
+        resolve({ status, response })
       }
       const message = (bytes: Uint8Array): void => {
-        answer = bytes
+        response = bytes
       }
       // A tick of the member may end it.
       if (process !== undefined) process.callCount++
       const call = this.open({ via, method, token }, { message, ended })
       const giveUp =
-        call && this.#options.world.schedule({ delayMs: PATIENCE_MS, run: () => call.cancel() })
+        call &&
+        this.#options.world.schedule({ delayMs: CLIENT_TIMEOUT_MS, run: () => call.cancel() })
       if (call === undefined) return ended(undefined)
       call.request(request)
       call.halfClose()
@@ -122,14 +123,14 @@ export class FrontEnd {
       messageBytesMax: () => PIECE_BYTES,
     })
     this.#services.set(process, services)
-    const tell = (): void => {
+    const notifyProgress = (): void => {
       for (const call of services.longLived) {
         if (via.member === undefined) call.stop(STOPPED)
         else call.notifyProgress()
       }
-      process.after(PROGRESS_MS, tell)
+      process.after(PROGRESS_MS, notifyProgress)
     }
-    process.after(PROGRESS_MS, tell)
+    process.after(PROGRESS_MS, notifyProgress)
     return services
   }
 }

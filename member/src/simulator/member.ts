@@ -30,7 +30,7 @@ import { SimTransport } from './environment/transport.ts'
 import type { World } from './environment/world.ts'
 
 /** Parked: its process is up, and takes no part. */
-export type LifeState = 'down' | 'starting' | 'running' | 'parked' | 'stopping'
+export type ProcessState = 'down' | 'starting' | 'running' | 'parked' | 'stopping'
 
 /** What may change while it runs, as its configuration file has it. */
 export type SimLimit = 'quotaBytes' | 'snapshotLogBytes' | 'requestBytesMax'
@@ -73,7 +73,7 @@ export class SimMember {
   readonly identity: Identity
   readonly id: MemberId
   readonly name: string
-  state: LifeState = 'down'
+  state: ProcessState = 'down'
   /** How fast the clock of its next life runs. */
   clockRate = 1
   /** Its disk holds damage that was put there: it may refuse to start, for good. */
@@ -83,13 +83,13 @@ export class SimMember {
   /** It refused to start because of damage. */
   isLost = false
   /** It learned that it was removed, and has said so on its disk. */
-  isBuried = false
+  isRemoved = false
   /** Grows when its disk is exchanged for a blank one. */
   diskNumber = 1
   /** Grows whenever its disk is exchanged, or loses a part. */
   exchangeCount = 0
   /** It has said that its disk is not the one that others know. */
-  isForgetful = false
+  awaitsReplacement = false
   /** Some life of it, on this disk, has stored entries. */
   hasLog = false
   #hasTakenPart = false
@@ -97,7 +97,7 @@ export class SimMember {
   #process: SimProcess | undefined
   #transport: SimTransport | undefined
   #member: Member | undefined
-  lifeCount = 0
+  startCount = 0
   /** What its lives call themselves in the requests that they propose. */
   readonly origins = new Set<string>()
   /** Where its next life is reached, and its configuration of today says. */
@@ -112,7 +112,7 @@ export class SimMember {
   /** The highest feature level that its program knows. */
   knownLevel: number
   /** Whoever led has recorded that it knows no more than it does, before the cluster was raised above that. */
-  hasToldLevel = true
+  isLevelRecorded = true
 
   constructor(options: SimMemberOptions) {
     this.#options = options
@@ -140,9 +140,9 @@ export class SimMember {
   }
 
   /** What it answers somebody of that end who calls it under its own id; undefined while it does not listen. */
-  judges(caller: SimMember): Judgement | undefined {
+  validateHelloOf(caller: SimMember): Judgement | undefined {
     const hello = caller.#transport?.hello(this.id)
-    return hello === undefined ? undefined : this.#transport?.judge(hello)
+    return hello === undefined ? undefined : this.#transport?.validateHello(hello)
   }
 
   get isUp(): boolean {
@@ -157,11 +157,11 @@ export class SimMember {
 
   /** What it took part with is lost: it takes no part. */
   get isGone(): boolean {
-    return this.isLost || this.isForgetful || this.diskNumber > 1
+    return this.isLost || this.awaitsReplacement || this.diskNumber > 1
   }
 
   /** Its disk may hold less than it once did, though it is not blank. */
-  get isPatched(): boolean {
+  get mayHaveLostData(): boolean {
     return this.diskNumber === 1 && this.exchangeCount > 0
   }
 
@@ -172,7 +172,7 @@ export class SimMember {
   start(): void {
     if (this.state !== 'down' || this.isLost) return
     const { world, turnMs, network, trace, identity } = this.#options
-    this.lifeCount++
+    this.startCount++
     this.state = 'starting'
     this.listensAt = this.peerUrl
     const process = new SimProcess({ world, turnMs, clockRate: this.clockRate })
@@ -198,7 +198,7 @@ export class SimMember {
     this.#process = process
     this.#transport = transport
     this.disk.attach(process)
-    trace.tell(this.name, `starts, life ${this.lifeCount}`)
+    trace.log(this.name, `starts, life ${this.startCount}`)
     const starter = this.#createStarter(process, transport)
     this.#starter = starter
     world.schedule({
@@ -221,7 +221,7 @@ export class SimMember {
   /** Its next life is of a program that knows this level and no higher one. */
   exchange(level: number): void {
     // Somebody may still believe that it knows more.
-    this.hasToldLevel &&= level >= this.knownLevel
+    this.isLevelRecorded &&= level >= this.knownLevel
     this.knownLevel = level
   }
 
@@ -258,7 +258,7 @@ export class SimMember {
   crash(survival: Survival | undefined): void {
     if (this.state === 'down') return
     const how = survival === undefined ? 'killed' : `loses power (${describeSurvival(survival)})`
-    this.#options.trace.tell(this.name, how)
+    this.#options.trace.log(this.name, how)
     this.#end(survival === undefined)
     if (survival === undefined) this.disk.fs.kill()
     else this.disk.fs.losePower(survival)
@@ -271,13 +271,13 @@ export class SimMember {
     const starter = this.#starter
     if (member === undefined || process === undefined || starter === undefined) return
     this.state = 'stopping'
-    this.#options.trace.tell(this.name, 'is told to stop')
+    this.#options.trace.log(this.name, 'is told to stop')
     const { world } = this.#options
     const run = async (): Promise<void> => {
       await member.handOver(2000)
       await starter.stop()
       if (!process.isAlive) return
-      this.#options.trace.tell(this.name, 'stopped')
+      this.#options.trace.log(this.name, 'stopped')
       this.#end(true)
       this.disk.fs.kill()
     }
@@ -359,7 +359,7 @@ export class SimMember {
   #open(
     process: SimProcess,
     transport: SimTransport,
-    { directory, plan, ...told }: OpenMemberOptions,
+    { directory, plan, ...rest }: OpenMemberOptions,
   ): Promise<Member> {
     const { prng } = this.#options
     const seed = prng.next(2 ** 32)
@@ -379,7 +379,7 @@ export class SimMember {
       prng: new SeededPrng(seed),
       log: simLogger((level, fields, message) => this.#log(process, level, fields, message)),
       origin,
-      ...told,
+      ...rest,
     })
   }
 
@@ -403,20 +403,20 @@ export class SimMember {
     this.state = 'running'
     const { applied, lastIndex, term } = member.status()
     const { trace, world } = this.#options
-    trace.tell(this.name, `runs: applied ${applied}, log to ${lastIndex}, term ${term}`)
+    trace.log(this.name, `runs: applied ${applied}, log to ${lastIndex}, term ${term}`)
     world.touch()
   }
 
   #parks(process: SimProcess, { state, code, detail = '' }: DataDirectoryStatus): void {
     if (!process.isAlive) return
     this.state = 'parked'
-    if (state === 'Tombstoned') this.isBuried = true
+    if (state === 'Tombstoned') this.isRemoved = true
     const { world, onDeath } = this.#options
     world.touch()
     const error = new RaftbaseError(code as ErrorCode, detail)
     if (state === 'Corrupt') onDeath(this, error)
     if (state !== 'AwaitingReplacement') return
-    this.isForgetful = true
+    this.awaitsReplacement = true
     if (isBug(this, error)) world.fail(error)
   }
 
@@ -425,7 +425,7 @@ export class SimMember {
     const { trace, nameOf, onLog } = this.#options
     const [level, fields, message] = line
     if (trace.isOn && (level !== 'debug' || trace.isFull)) {
-      trace.tell(this.name, `${message} ${describeFields(fields, nameOf)}`)
+      trace.log(this.name, `${message} ${describeFields(fields, nameOf)}`)
     }
     onLog(this, ...line)
   }
@@ -435,7 +435,7 @@ export class SimMember {
     const { world, trace, prng } = this.#options
     const process = this.#process
     process?.kill()
-    trace.tell(this.name, `dies in an operation of its disk${losesPower ? ', with its power' : ''}`)
+    trace.log(this.name, `dies in an operation of its disk${losesPower ? ', with its power' : ''}`)
     world.schedule({
       delayMs: 0,
       run: () =>
@@ -454,12 +454,12 @@ export class SimMember {
   /** This life has ended by itself. */
   #ends(process: SimProcess | undefined, cause: unknown): void {
     if (process === undefined || process !== this.#process || this.state === 'down') return
-    this.#options.trace.tell(this.name, `ends: ${describeFields({ cause }, this.#options.nameOf)}`)
+    this.#options.trace.log(this.name, `ends: ${describeFields({ cause }, this.#options.nameOf)}`)
     this.#end(true)
     this.disk.fs.kill()
     this.#options.world.touch()
-    if (hasCode(cause, 'MEMBER_REMOVED')) this.isBuried = true
-    if (hasCode(cause, 'AWAITING_REPLACEMENT')) this.isForgetful = true
+    if (hasCode(cause, 'MEMBER_REMOVED')) this.isRemoved = true
+    if (hasCode(cause, 'AWAITING_REPLACEMENT')) this.awaitsReplacement = true
     this.#options.onDeath(this, cause)
   }
 

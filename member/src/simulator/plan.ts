@@ -59,7 +59,7 @@ export interface Plan {
   /** By time. */
   readonly faults: readonly Fault[]
   /** Whether its members have a membership file, and not their settings alone. */
-  readonly isOperated: boolean
+  readonly hasMembershipFile: boolean
   /** How much later than the others the last founder starts. */
   readonly lateMs: number
   /** How late that file reaches them. */
@@ -117,20 +117,23 @@ interface Forced {
 
 /** What is forced is so instead of what the seed would have. */
 export function planOf(seed: number, forced: Forced = {}): Plan {
-  const plan = comparing(drawPlan(seed, forced), forced)
+  const plan = withStateCheck(drawPlan(seed, forced), forced)
   const prng = new SeededPrng(seed + MOMENTS_STREAM)
   const overlaps = prng.next(3) === 0
-  const busy = served((forced.overlaps ?? overlaps) ? overlapping(plan, prng) : plan, forced)
-  return strained(trimming(busy, forced), forced)
+  const busy = withServices(
+    (forced.overlaps ?? overlaps) ? withOverlappingWork(plan, prng) : plan,
+    forced,
+  )
+  return withStrain(withTrims(busy, forced), forced)
 }
 
 /** Only a cluster that begins at the newest feature level can trim. */
-function trimming(plan: Plan, forced: Forced): Plan {
+function withTrims(plan: Plan, forced: Forced): Plan {
   const draws = new SeededPrng(plan.seed + TRIMS_STREAM).next(3) === 0
   return { ...plan, trims: (forced.trims ?? draws) && plan.settings.raisesNewCluster }
 }
 
-function strained(plan: Plan, forced: Forced): Plan {
+function withStrain(plan: Plan, forced: Forced): Plan {
   const prng = new SeededPrng(plan.seed + STRAINS_STREAM)
   const drawn = prng.next(4) === 0 ? pick(prng, STRAINS) : 'none'
   const strain = forced.strain ?? drawn
@@ -139,7 +142,7 @@ function strained(plan: Plan, forced: Forced): Plan {
   return { ...plan, strain, faults: faults.toSorted((a, b) => a.atMs - b.atMs) }
 }
 
-function comparing(plan: Plan, forced: Forced): Plan {
+function withStateCheck(plan: Plan, forced: Forced): Plan {
   const draws = new SeededPrng(plan.seed + COMPARISONS_STREAM).next(3) === 0
   if (!(forced.comparesStates ?? draws)) return plan
   const stateCheck = { intervalMs: 1000, checksAtStart: true }
@@ -147,7 +150,7 @@ function comparing(plan: Plan, forced: Forced): Plan {
 }
 
 /** Leases need a feature level, which a new cluster begins with unless levels are what the run is about. */
-function served(plan: Plan, forced: Forced): Plan {
+function withServices(plan: Plan, forced: Forced): Plan {
   const prng = new SeededPrng(plan.seed + SERVICES_STREAM)
   const drawsLeases = prng.next(2) === 0
   const drawsWatches = prng.next(2) === 0
@@ -165,7 +168,7 @@ function served(plan: Plan, forced: Forced): Plan {
 }
 
 /** Writes fill one small segment after the other while snapshots are written and installed, and faults meet all of that. */
-function overlapping(plan: Plan, prng: Prng): Plan {
+function withOverlappingWork(plan: Plan, prng: Prng): Plan {
   const { reconfigures, faults, settings, diskSpeed } = plan
   // More happens in each second.
   const chaosMs = Math.min(plan.chaosMs, 40_000)
@@ -185,7 +188,7 @@ function overlapping(plan: Plan, prng: Prng): Plan {
     maxInflightMessages: Math.max(messages, 4),
     maxInflightBytes: Math.max(bytes, 4 * (valueBytes + 100)),
   }
-  const raft = diskSpeed.flushMs === 20 ? { ...settings.raft, ...underWay } : settings.raft
+  const raft = diskSpeed.fsyncMs === 20 ? { ...settings.raft, ...underWay } : settings.raft
   return {
     ...plan,
     chaosMs,
@@ -212,11 +215,11 @@ function drawPlan(seed: number, forced: Forced): Plan {
   const others = new SeededPrng(seed + 2 ** 40)
   const reconfigures = others.next(3) === 0 || forced.reconfigures === true
   const operated = new SeededPrng(seed + 2 ** 41)
-  const isOperated = operated.next(reconfigures ? 4 : 2) !== 0
+  const hasMembershipFile = operated.next(reconfigures ? 4 : 2) !== 0
   const fileLagMs = pick(operated, [0, 300, 3000, 30_000])
-  const wipes = isOperated && operated.next(3) === 0 ? drawWipes(operated, chaosMs) : []
+  const wipes = hasMembershipFile && operated.next(3) === 0 ? drawWipes(operated, chaosMs) : []
   const bare = new SeededPrng(seed + BARE_STREAM)
-  const isBare = !isOperated && !reconfigures && members > 1 && bare.next(2) === 0
+  const isBare = !hasMembershipFile && !reconfigures && members > 1 && bare.next(2) === 0
   const lateMs = isBare && bare.next(2) === 0 ? bare.next(10_000) : 0
   const bareWipes = isBare ? drawWipes(bare, chaosMs) : []
   const disks = new SeededPrng(seed + DISKS_STREAM)
@@ -242,7 +245,7 @@ function drawPlan(seed: number, forced: Forced): Plan {
     hasUsers: false,
     electionMs,
     diskSpeed: {
-      flushMs: pick(prng, [0.2, 1, 1, 5, 20]),
+      fsyncMs: pick(prng, [0.2, 1, 1, 5, 20]),
       changeMs: pick(prng, [0.05, 0.5, 2]),
     },
     turnMs: pick(prng, [0, 0.01, 0.1, 1]),
@@ -251,7 +254,7 @@ function drawPlan(seed: number, forced: Forced): Plan {
     chaosMs,
     reconfigures,
     operates,
-    isOperated,
+    hasMembershipFile,
     fileLagMs,
     // Whoever starts for the first time asks where the cluster began: nobody may have moved by then.
     lateMs: operates && reconfigures ? 0 : Math.max(lateMs, laterMs),
@@ -311,7 +314,7 @@ function drawNetwork(prng: Prng): NetworkProfile {
     lost: pick(prng, [0, 0, 2, 20, 100]),
     doubled: pick(prng, [0, 0, 10, 100]),
     reorders: prng.next(3) === 0,
-    doubleLateMs: pick(prng, [10, 1000, 30_000]),
+    duplicateLateMs: pick(prng, [10, 1000, 30_000]),
     holds: prng.next(2) === 0,
   }
 }

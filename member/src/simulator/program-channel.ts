@@ -7,7 +7,7 @@ import type { FrontEnd } from './front-end.ts'
 import type { SimMember } from './member.ts'
 
 const LOST = status('unavailable', 'the connection was lost before an answer came')
-const NOBODY = status('unavailable', 'nobody listens')
+const NOT_LISTENING = status('unavailable', 'nobody listens')
 
 export class ProgramChannel implements Channel {
   readonly #frontEnd: FrontEnd
@@ -32,13 +32,13 @@ export class ProgramChannel implements Channel {
     const via = this.#member
     if (via.member === undefined) {
       this.#leave()
-      return { status: NOBODY, isUnsent: true }
+      return { status: NOT_LISTENING, isUnsent: true }
     }
-    const answered = await this.#frontEnd.ask(via, METHODS.get(path)!, request)
-    const ending = answered.status ?? LOST
+    const result = await this.#frontEnd.ask(via, METHODS.get(path)!, request)
+    const ending = result.status ?? LOST
     if (ending.code === CODES.unavailable) this.#leave()
-    const { answer } = answered
-    return answer === undefined ? { status: ending } : { status: ending, message: answer }
+    const { response } = result
+    return response === undefined ? { status: ending } : { status: ending, message: response }
   }
 
   listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
@@ -51,7 +51,7 @@ export class ProgramChannel implements Channel {
       { via: this.#member, method: METHODS.get(path)! },
       { message, ended },
     )
-    if (call === undefined) queueMicrotask(() => ended(NOBODY))
+    if (call === undefined) queueMicrotask(() => ended(NOT_LISTENING))
     else call.request(request)
     // A program that reads slowly is the business of lease-holders.ts and its like.
     return { flow: () => undefined, cancel: () => call?.cancel() }

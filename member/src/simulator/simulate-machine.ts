@@ -112,7 +112,7 @@ class Simulation<State, Command, Result> {
       if (this.#versions.length === 0) break
       await programs.settle(this.#activateNext(), 'a healthy cluster activates no new rules')
     }
-    await programs.settle(this.#judge(), 'the state cannot be read in the end')
+    await programs.settle(this.#verify(), 'the state cannot be read in the end')
     return {
       proposed: this.#count,
       acknowledged: this.#acknowledged.size,
@@ -194,7 +194,7 @@ class Simulation<State, Command, Result> {
   }
 
   /** Compares what was applied with what every proposer was told and every program has come to. */
-  async #judge(): Promise<void> {
+  async #verify(): Promise<void> {
     await this.#withMachine(0, (machine) => machine.propose({ type: 'end' }))
     const { outcomes, reference } = this.#journal
     for (const [id, error] of this.#refused) {

@@ -31,7 +31,7 @@ export class Trace {
   }
 
   /** Something a reader of the timeline wants to know. */
-  tell(who: string, what: string): void {
+  log(who: string, what: string): void {
     if (this.level !== 'off') this.#add(who, what)
   }
 

@@ -26,7 +26,7 @@ export interface WorkloadProfile {
 }
 
 /** What became of one request, for checkers of waiting times. */
-export interface Answer {
+export interface CompletedRequest {
   readonly via: SimMember
   readonly request: Request
   readonly outcome: Outcome
@@ -43,11 +43,11 @@ export interface WorkloadOptions {
   readonly profile: WorkloadProfile
   readonly history: History
   readonly members: () => readonly SimMember[]
-  readonly onAnswer: (answer: Answer) => void
+  readonly onResponse: (respond: CompletedRequest) => void
 }
 
 /** How long a client waits beyond the deadline it gave. */
-const PATIENCE_MS = 1000
+const GRACE_MS = 1000
 const RETRY_MS = 100
 
 const encoder = new TextEncoder()
@@ -128,7 +128,7 @@ export class Workload {
     readonly onEnd: (outcome: Outcome) => void
   }): void {
     const { client, via, request, timeoutMs, onEnd } = options
-    const { world, prng, history, onAnswer } = this.#options
+    const { world, prng, history, onResponse } = this.#options
     const { member, process } = via
     const startedMs = world.nowMs
     const id = history.invoke({ client, via: via.name, request, nowMs: startedMs })
@@ -147,7 +147,7 @@ export class Workload {
       history.end(id, outcome, world.nowMs)
       const isDisturbed = !process.isAlive || isPaused || process.pauseCount > pauseCount
       const elapsedMs = (world.nowMs - startedMs) * via.clockRate
-      onAnswer({ via, request, outcome, startedMs, elapsedMs, timeoutMs, isDisturbed })
+      onResponse({ via, request, outcome, startedMs, elapsedMs, timeoutMs, isDisturbed })
       onEnd(outcome)
     }
     const lost = (detail: string): void => world.act(() => end(unknownOutcome(request, detail)))
@@ -155,17 +155,17 @@ export class Workload {
       world.schedule({ delayMs: 1, run: () => lost('connection lost') })
     })
     const giveUp = world.schedule({
-      delayMs: (timeoutMs + PATIENCE_MS) / via.clockRate,
+      delayMs: (timeoutMs + GRACE_MS) / via.clockRate,
       run: () => lost('no answer'),
     })
     const travelMs = (): number => 0.05 + prng.next(1000) / 1000
-    const answer = (outcome: Outcome): void => {
+    const respond = (outcome: Outcome): void => {
       world.schedule({ delayMs: travelMs(), run: () => world.act(() => end(outcome)) })
     }
     world.schedule({
       delayMs: travelMs(),
       owner: process,
-      run: () => world.act(() => this.#serve({ member, process, request, timeoutMs, answer })),
+      run: () => world.act(() => this.#serve({ member, process, request, timeoutMs, respond })),
     })
   }
 
@@ -175,14 +175,14 @@ export class Workload {
     readonly process: SimProcess
     readonly request: Request
     readonly timeoutMs: number
-    readonly answer: (outcome: Outcome) => void
+    readonly respond: (outcome: Outcome) => void
   }): void {
-    const { member, process, request, timeoutMs, answer } = options
+    const { member, process, request, timeoutMs, respond } = options
     process.callCount++
     const run = async (): Promise<void> => {
       const outcome = await perform(member, request, timeoutMs)
       process.callCount--
-      answer(outcome)
+      respond(outcome)
     }
     run().catch((error: unknown) => this.#options.world.fail(error))
   }
@@ -191,14 +191,14 @@ export class Workload {
 /** Whatever is no answer of ours is thrown. */
 async function perform(member: Member, request: Request, timeoutMs: number): Promise<Outcome> {
   try {
-    return { type: 'done', response: await ask(member, request, timeoutMs) }
+    return { type: 'done', response: await execute(member, request, timeoutMs) }
   } catch (error) {
     if (!(error instanceof RaftbaseError)) throw error
     return outcomeOf(request, error)
   }
 }
 
-async function ask(member: Member, request: Request, timeoutMs: number): Promise<Response> {
+async function execute(member: Member, request: Request, timeoutMs: number): Promise<Response> {
   const key = encoder.encode(request.key)
   const options = { timeoutMs, caller: OWN_WORK }
   switch (request.type) {

@@ -8,7 +8,7 @@ import {
   type AppliedEntry,
   CheckFailure,
   type Checker,
-  type LeaseNews,
+  type LeaseEvent,
   type View,
 } from '../../../member/src/simulator/checkers/checker.ts'
 
@@ -75,7 +75,7 @@ export class LeaseTimes implements Checker {
     if (outcome.type === 'leaseRevoke') this.#ended(outcome.id, { term, origin }, view)
   }
 
-  onLease(news: LeaseNews, view: View): void {
+  onLease(news: LeaseEvent, view: View): void {
     if (news.type === 'granting') this.#known.add(news.id)
     const lease = this.#leases.get(news.id)
     if (lease === undefined) return

@@ -50,7 +50,7 @@ export class Acknowledged implements Checker {
 function versionsOf(
   { store }: StateMachine,
   keys: Iterable<string>,
-  onDouble: (value: string, first: Version, second: Version) => never,
+  onDuplicate: (value: string, first: Version, second: Version) => never,
 ): Map<string, Version> {
   const versions = new Map<string, Version>()
   for (const key of keys) {
@@ -64,7 +64,7 @@ function versionsOf(
       }
       const found = { key, revision: version.modRevision }
       const known = versions.get(version.value)
-      if (known !== undefined) onDouble(version.value, found, known)
+      if (known !== undefined) onDuplicate(version.value, found, known)
       versions.set(version.value, found)
       revision = version.modRevision - 1
     }

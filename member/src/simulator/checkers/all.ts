@@ -2,7 +2,7 @@
 
 import { Acknowledged } from './acknowledged.ts'
 import { AlarmsObeyed } from './alarms-obeyed.ts'
-import { Answers } from './answers.ts'
+import { ResponseDeadlines } from './answers.ts'
 import type { Checker } from './checker.ts'
 import { ClientHistory } from './client-history.ts'
 import { CommitRule } from './commit-rule.ts'
@@ -34,7 +34,7 @@ export function allCheckers(): readonly Checker[] {
     new PeerUrls(),
     new Limits(),
     new AlarmsObeyed(),
-    new Answers(),
+    new ResponseDeadlines(),
     new Acknowledged(),
     new ClientHistory(),
     new CoreInvariants(),

@@ -7,7 +7,7 @@ import type { Status } from '../../raft/ready.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { SimMember } from '../member.ts'
 import type { Plan } from '../plan.ts'
-import type { Answer } from '../workload.ts'
+import type { CompletedRequest } from '../workload.ts'
 import type { Operation } from './history.ts'
 
 export interface View {
@@ -45,7 +45,7 @@ export interface AppliedEntry {
 }
 
 /** What a client was told about its lease, or is about to do to it. */
-export type LeaseNews =
+export type LeaseEvent =
   /** Nobody else touches this lease from now on. */
   | { readonly type: 'granting'; readonly id: string }
   /** Its time may begin anew at any moment, until the answer is there. */
@@ -63,7 +63,7 @@ export interface Checker {
   /** A member sent a message, whether or not it arrives. */
   onMessage?(message: PeerMessage, view: View): void
   /** A message of one member is taken in by another; undefined: not one of the core. */
-  onHeard?(from: SimMember, by: SimMember, view: View, message?: PeerMessage): void
+  onReceived?(from: SimMember, by: SimMember, view: View, message?: PeerMessage): void
   /** A member's log said something. */
   onLog?(
     member: SimMember,
@@ -78,14 +78,14 @@ export interface Checker {
   /** This member applied an entry, in order from the state on that `onState` told last. */
   onApplied?(member: SimMember, entry: AppliedEntry, view: View): void
   /** Somebody who holds a lease was told something. */
-  onLease?(news: LeaseNews, view: View): void
+  onLease?(event: LeaseEvent, view: View): void
   /** A change of membership was acknowledged. */
   onMembership?(change: AcknowledgedChange): void
   /** A member is reached elsewhere by an acknowledged call. */
   onAddress?(address: AcknowledgedAddress): void
   /** Somebody was told that the feature level is this, or higher. */
   onFinalized?(level: number): void
-  onAnswer?(answer: Answer, view: View): void
+  onResponse?(completed: CompletedRequest, view: View): void
   /** The run is over: all that can run do, and have applied the same. */
   finish?(operations: readonly Operation[], view: View): void
 }

@@ -8,7 +8,7 @@ export class ClientHistory implements Checker {
   readonly name = 'linearizability'
 
   finish(operations: readonly Operation[]): void {
-    const verdict = checkLinearizable(operations)
-    if (!verdict.accepted) throw new CheckFailure(this.name, verdict.explanation)
+    const result = checkLinearizable(operations)
+    if (!result.accepted) throw new CheckFailure(this.name, result.explanation)
   }
 }

@@ -9,7 +9,7 @@ import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 interface Seen {
-  readonly life: number
+  readonly startCount: number
   readonly ledTerm: number | undefined
   readonly committed: number
   readonly confState: ConfState
@@ -39,10 +39,11 @@ export class CommitRule implements Checker {
     const { term, committed, persistedIndex } = status
     const before = this.#seen.get(member)
     const ledTerm = role === 'leader' ? term : undefined
-    const life = member.lifeCount
-    this.#seen.set(member, { life, ledTerm, committed, confState })
+    const startCount = member.startCount
+    this.#seen.set(member, { startCount, ledTerm, committed, confState })
     // What it commits in the event in which it becomes leader it may have learned before.
-    if (before?.life !== life || ledTerm === undefined || before.ledTerm !== ledTerm) return
+    if (before?.startCount !== startCount || ledTerm === undefined || before.ledTerm !== ledTerm)
+      return
     if (committed === before.committed) return
     const entryTerm = raft.termAt(committed)
     if (entryTerm !== term) {
@@ -65,7 +66,7 @@ function isByMajority(
   { voters, votersOutgoing }: ConfState,
   has: (id: MemberId) => boolean,
 ): boolean {
-  const isHalf = (ids: readonly MemberId[]): boolean =>
+  const hasMajority = (ids: readonly MemberId[]): boolean =>
     ids.length === 0 || 2 * ids.filter(has).length > ids.length
-  return isHalf(voters) && isHalf(votersOutgoing)
+  return hasMajority(voters) && hasMajority(votersOutgoing)
 }

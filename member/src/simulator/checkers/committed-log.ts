@@ -12,7 +12,7 @@ export class CommittedLog implements Checker {
   /** By index, the term in which the entry was committed. It may be later than the entry's own (§5.4.2). */
   readonly #commitTerms: number[] = [0]
   /** How far each member's log was compared, in its present life. */
-  readonly #compared = new Map<SimMember, { readonly life: number; readonly index: number }>()
+  readonly #compared = new Map<SimMember, { readonly startCount: number; readonly index: number }>()
 
   get committed(): number {
     return this.#terms.length - 1
@@ -20,7 +20,7 @@ export class CommittedLog implements Checker {
 
   onEvent(member: SimMember, _view: View, { committed }: Status): void {
     const last = this.#compared.get(member)
-    const from = last?.life === member.lifeCount ? last.index : 0
+    const from = last?.startCount === member.startCount ? last.index : 0
     if (committed === from) return
     if (committed < from) {
       throw new CheckFailure(this.name, `${member.name} takes back its commit ${from}`)
@@ -28,7 +28,7 @@ export class CommittedLog implements Checker {
     for (let index = from + 1; index <= committed; index++) this.#compare(member, index)
     const commitTerm = member.member!.driver.raft.termAt(committed) ?? 0
     while (this.#commitTerms.length <= committed) this.#commitTerms.push(commitTerm)
-    this.#compared.set(member, { life: member.lifeCount, index: committed })
+    this.#compared.set(member, { startCount: member.startCount, index: committed })
   }
 
   onLog(member: SimMember, fields: Readonly<Record<string, unknown>>, message: string): void {

@@ -31,8 +31,8 @@ export class FeatureLevel implements Checker {
     for (const { name, member } of current) {
       const level = member?.stateMachine.level
       if (level === undefined || level >= this.#acknowledged) continue
-      const told = `${this.#acknowledged} was acknowledged`
-      throw new CheckFailure(this.name, `${name} is at level ${level}, ${told}`)
+      const expected = `${this.#acknowledged} was acknowledged`
+      throw new CheckFailure(this.name, `${name} is at level ${level}, ${expected}`)
     }
   }
 

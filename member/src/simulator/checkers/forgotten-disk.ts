@@ -21,10 +21,10 @@ export class ForgottenDisk implements Checker {
   /** By who has seen it, in its present life, and then of whom. */
   readonly #seen = new Map<
     SimMember,
-    { readonly life: number; readonly of: Map<SimMember, Seen> }
+    { readonly startCount: number; readonly of: Map<SimMember, Seen> }
   >()
 
-  onHeard(from: SimMember, by: SimMember, _view: View, message?: PeerMessage): void {
+  onReceived(from: SimMember, by: SimMember, _view: View, message?: PeerMessage): void {
     // One that is asking whether it is known itself hears nothing yet.
     if (message === undefined || by.member === undefined || !by.hasLog) return
     // These speak of a term that nobody is in yet.
@@ -73,9 +73,9 @@ export class ForgottenDisk implements Checker {
 
   #seenBy(by: SimMember): Map<SimMember, Seen> {
     const known = this.#seen.get(by)
-    if (known?.life === by.lifeCount) return known.of
+    if (known?.startCount === by.startCount) return known.of
     const of = new Map<SimMember, Seen>()
-    this.#seen.set(by, { life: by.lifeCount, of })
+    this.#seen.set(by, { startCount: by.startCount, of })
     return of
   }
 }

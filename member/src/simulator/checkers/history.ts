@@ -49,7 +49,7 @@ export interface Operation {
   readonly endedMs: number | undefined
 }
 
-export type Verdict =
+export type CheckResult =
   | { readonly accepted: true }
   /** `explanation` is for people: the key, and the operations around the first that fits nowhere. */
   | { readonly accepted: false; readonly explanation: string }

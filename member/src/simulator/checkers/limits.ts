@@ -2,7 +2,7 @@
 // acknowledged, and nothing that leaves the state at its quota or beyond. Only requests whose member had one and the same limits all the while are judged.
 
 import type { SimMember } from '../member.ts'
-import type { Answer } from '../workload.ts'
+import type { CompletedRequest } from '../workload.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class Limits implements Checker {
@@ -15,7 +15,7 @@ export class Limits implements Checker {
     if (!this.#used.has(store.revision)) this.#used.set(store.revision, quotaUsedBytes)
   }
 
-  onAnswer({ via, request, outcome, startedMs }: Answer, { plan }: View): void {
+  onResponse({ via, request, outcome, startedMs }: CompletedRequest, { plan }: View): void {
     if (!plan.operates || request.type !== 'put' || outcome.type !== 'done') return
     if (startedMs < via.limitsSinceMs || outcome.response.type !== 'put') return
     const { requestBytesMax, quotaBytes } = via.settings

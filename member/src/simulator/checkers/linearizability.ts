@@ -8,7 +8,7 @@
 // oldest of the same kind that has not taken effect needs to be tried.
 
 import { invariant } from '../../../../lib/assert.ts'
-import { describeOperation, mayWrite, type Operation, type Verdict } from './history.ts'
+import { describeOperation, mayWrite, type Operation, type CheckResult } from './history.ts'
 import {
   ABSENT,
   describeState,
@@ -23,12 +23,12 @@ import { checkRevisionOrder } from './revision-order.ts'
 const STEPS_MAX = 2_000_000
 
 /** Whether the history is that of one store that was empty at its start. Serializable reads are checked by revision only. */
-export function checkLinearizable(operations: readonly Operation[]): Verdict {
+export function checkLinearizable(operations: readonly Operation[]): CheckResult {
   const order = checkRevisionOrder(operations)
   if (!order.accepted) return order
   for (const [key, ofKey] of byKey(operations)) {
-    const verdict = checkKey(key, ofKey)
-    if (!verdict.accepted) return verdict
+    const result = checkKey(key, ofKey)
+    if (!result.accepted) return result
   }
   return { accepted: true }
 }
@@ -111,7 +111,7 @@ interface Node {
   readonly state: KeyState
 }
 
-function checkKey(key: string, operations: readonly Operation[]): Verdict {
+function checkKey(key: string, operations: readonly Operation[]): CheckResult {
   const problem = problemOf(operations)
   const { required } = problem
   const tried = new Set<string>()

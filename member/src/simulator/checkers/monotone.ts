@@ -10,7 +10,7 @@ import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 interface Seen {
-  readonly life: number
+  readonly startCount: number
   readonly term: number
   readonly committed: number
   readonly applied: number
@@ -21,14 +21,14 @@ export class Monotone implements Checker {
   readonly name = 'monotone'
   readonly #seen = new Map<SimMember, Seen>()
   /** The highest term that left each member. */
-  readonly #shown = new Map<MemberId, number>()
+  readonly #sentTerms = new Map<MemberId, number>()
   readonly #disks = new Map<MemberId, number>()
 
   onMessage(message: PeerMessage): void {
     const { type, from, term } = message
     // These speak of a term that nobody is in yet.
     if (type === 'MsgPreVote' || type === 'MsgPreVoteResp') return
-    if (term > (this.#shown.get(from) ?? 0)) this.#shown.set(from, term)
+    if (term > (this.#sentTerms.get(from) ?? 0)) this.#sentTerms.set(from, term)
   }
 
   onEvent(member: SimMember, _view: View, { term, committed }: Status): void {
@@ -36,22 +36,22 @@ export class Monotone implements Checker {
     const applied = stateMachine.appliedIndex
     const { revision } = stateMachine.store
     const before = this.#seen.get(member)
-    const life = member.lifeCount
-    if (before?.life !== life) this.#exchanged(member)
-    this.#mustNotFall(member, 'term', this.#shown.get(member.id) ?? 0, term)
-    if (before?.life === life) {
+    const startCount = member.startCount
+    if (before?.startCount !== startCount) this.#resetIfDiskChanged(member)
+    this.#mustNotFall(member, 'term', this.#sentTerms.get(member.id) ?? 0, term)
+    if (before?.startCount === startCount) {
       this.#mustNotFall(member, 'term', before.term, term)
       this.#mustNotFall(member, 'commit index', before.committed, committed)
       this.#mustNotFall(member, 'applied index', before.applied, applied)
       this.#mustNotFall(member, 'revision', before.revision, revision)
     }
-    this.#seen.set(member, { life, term, committed, applied, revision })
+    this.#seen.set(member, { startCount, term, committed, applied, revision })
   }
 
-  #exchanged({ id, exchangeCount }: SimMember): void {
+  #resetIfDiskChanged({ id, exchangeCount }: SimMember): void {
     const isAnother = exchangeCount !== (this.#disks.get(id) ?? exchangeCount)
     this.#disks.set(id, exchangeCount)
-    if (isAnother) this.#shown.delete(id)
+    if (isAnother) this.#sentTerms.delete(id)
   }
 
   #mustNotFall(member: SimMember, what: string, before: number, after: number): void {

@@ -98,7 +98,7 @@ export class OneCluster implements Checker {
   readonly name = NAME
   readonly #record = new OneClusterRecord()
   /** What was looked at last of each member. */
-  readonly #seen = new Map<SimMember, { readonly life: number; readonly epoch: number }>()
+  readonly #seen = new Map<SimMember, { readonly startCount: number; readonly epoch: number }>()
   /** Since when a life of one member hears another that it knows to be removed. */
   readonly #knownSinceMs = new Map<string, number>()
   /** On which disk a member was when it had a vote. */
@@ -118,8 +118,8 @@ export class OneCluster implements Checker {
     // One that waits to be added knows nothing yet.
     if (confState.voters.length === 0) return
     const seen = this.#seen.get(member)
-    if (seen?.life === member.lifeCount && seen.epoch === epoch) return
-    this.#seen.set(member, { life: member.lifeCount, epoch })
+    if (seen?.startCount === member.startCount && seen.epoch === epoch) return
+    this.#seen.set(member, { startCount: member.startCount, epoch })
     const { clusterId, memberId, incarnation } = identity
     const members = membersOf(stateMachine)
     for (const id of [...confState.voters, ...confState.votersOutgoing]) {
@@ -134,14 +134,14 @@ export class OneCluster implements Checker {
     this.#record.acknowledge(change)
   }
 
-  onHeard(from: SimMember, by: SimMember, { nowMs }: View): void {
+  onReceived(from: SimMember, by: SimMember, { nowMs }: View): void {
     const known = by.member
     if (known === undefined) return
     if (known.identity.clusterId !== from.identity.clusterId) {
       fail(`${by.name} listens to ${from.name}, which is of another cluster`)
     }
     if (!known.stateMachine.removed.has(from.id)) return
-    const key = `${by.name} ${by.lifeCount} ${from.id}`
+    const key = `${by.name} ${by.startCount} ${from.id}`
     const sinceMs = this.#knownSinceMs.get(key) ?? nowMs
     this.#knownSinceMs.set(key, sinceMs)
     if (nowMs - sinceMs <= GRACE_MS) return

@@ -10,7 +10,7 @@ export class PreVote implements Checker {
   /** By candidate and term: who would vote for it. */
   readonly #granted = new Map<string, Set<MemberId>>()
   /** By candidate and term: the leader asked for it. */
-  readonly #asked = new Set<string>()
+  readonly #transfers = new Set<string>()
 
   onMessage(message: PeerMessage, view: View): void {
     if (message.type === 'MsgPreVoteResp' && !message.reject) {
@@ -19,22 +19,22 @@ export class PreVote implements Checker {
       this.#granted.set(key, granted.add(message.from))
     }
     // Its first requests may find nobody connected: those that follow do not say any more who wanted the election.
-    if (message.type === 'MsgTimeoutNow') this.#asked.add(`${message.to} ${message.term + 1}`)
+    if (message.type === 'MsgTimeoutNow') this.#transfers.add(`${message.to} ${message.term + 1}`)
     if (message.type === 'MsgVote') this.#check(message, view)
   }
 
   #check({ from, term, transfer }: MsgVote, { members, nameOf }: View): void {
     const key = `${from} ${term}`
-    if (transfer) this.#asked.add(key)
+    if (transfer) this.#transfers.add(key)
     const candidate = members.find(({ id }) => id === from)?.member
-    if (candidate === undefined || this.#asked.has(key)) return
+    if (candidate === undefined || this.#transfers.has(key)) return
     const { voters, votersOutgoing } = candidate.driver.raft.confState
     const granted = this.#granted.get(key)
-    const isHalf = (ids: readonly MemberId[]): boolean => {
+    const hasMajority = (ids: readonly MemberId[]): boolean => {
       const count = ids.filter((id) => id === from || granted?.has(id) === true).length
       return ids.length === 0 || 2 * count > ids.length
     }
-    if (isHalf(voters) && isHalf(votersOutgoing)) return
+    if (hasMajority(voters) && hasMajority(votersOutgoing)) return
     throw new CheckFailure(
       this.name,
       `${nameOf(from)} asks for votes in term ${term} without a majority's leave`,

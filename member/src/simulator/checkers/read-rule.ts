@@ -8,14 +8,15 @@ import { CheckFailure, type Checker, type View } from './checker.ts'
 export class ReadRule implements Checker {
   readonly name = 'read rule'
   /** By the read's name: when it was asked first. */
-  readonly #askedMs = new Map<string, number>()
+  readonly #requestedMs = new Map<string, number>()
   /** By leader and term, and then by member: when it last confirmed a round of that leader. */
   readonly #confirmedMs = new Map<string, Map<MemberId, number>>()
 
   onMessage(message: PeerMessage, view: View): void {
     switch (message.type) {
       case 'MsgReadIndex':
-        if (!this.#askedMs.has(message.context)) this.#askedMs.set(message.context, view.nowMs)
+        if (!this.#requestedMs.has(message.context))
+          this.#requestedMs.set(message.context, view.nowMs)
         return
       case 'MsgHeartbeatResp': {
         if (message.context === '') return
@@ -33,15 +34,17 @@ export class ReadRule implements Checker {
 
   #check({ from, term, context }: MsgReadIndexResp, { members, nameOf }: View): void {
     const leader = members.find(({ id }) => id === from)?.member
-    const askedMs = this.#askedMs.get(context)
-    if (leader === undefined || askedMs === undefined) return
+    const requestedMs = this.#requestedMs.get(context)
+    if (leader === undefined || requestedMs === undefined) return
     const { voters, votersOutgoing } = leader.driver.raft.confState
     const confirmed = this.#confirmedMs.get(`${from} ${term}`)
-    const isHalf = (ids: readonly MemberId[]): boolean => {
-      const count = ids.filter((id) => id === from || (confirmed?.get(id) ?? -1) >= askedMs).length
+    const hasMajority = (ids: readonly MemberId[]): boolean => {
+      const count = ids.filter(
+        (id) => id === from || (confirmed?.get(id) ?? -1) >= requestedMs,
+      ).length
       return ids.length === 0 || 2 * count > ids.length
     }
-    if (isHalf(voters) && isHalf(votersOutgoing)) return
+    if (hasMajority(voters) && hasMajority(votersOutgoing)) return
     const what = 'without asking whether it still leads'
     throw new CheckFailure(this.name, `${nameOf(from)} answers a read of term ${term} ${what}`)
   }

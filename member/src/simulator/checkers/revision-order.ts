@@ -3,7 +3,7 @@
 // Serializable reads are checked here: they may be old, never invented, and nothing acknowledged up to their own revision
 // may be missing from them.
 
-import { describeOperation, type Operation, type ReadValue, type Verdict } from './history.ts'
+import { describeOperation, type Operation, type ReadValue, type CheckResult } from './history.ts'
 
 interface Write {
   readonly operation: Operation
@@ -13,7 +13,7 @@ interface Write {
   readonly value: string | undefined
 }
 
-export function checkRevisionOrder(operations: readonly Operation[]): Verdict {
+export function checkRevisionOrder(operations: readonly Operation[]): CheckResult {
   const explanation = checkRealTime(operations) ?? checkWrites(operations) ?? checkReads(operations)
   return explanation === undefined ? { accepted: true } : { accepted: false, explanation }
 }

@@ -8,7 +8,7 @@ import type { SimProcess } from './process.ts'
 
 export interface DiskSpeed {
   /** A flush takes between one and two of these, in milliseconds. */
-  readonly flushMs: number
+  readonly fsyncMs: number
   /** Any other change takes up to so much. */
   readonly changeMs: number
   /** What each change to a snapshot takes beside that, up to so much: the log goes on meanwhile. */
@@ -25,11 +25,7 @@ export interface ArmedFault {
 }
 
 const ROOT = '/data'
-const FLUSHES: ReadonlySet<Operation['kind']> = new Set([
-  'flush',
-  'writeAndFlush',
-  'flushDirectory',
-])
+const FSYNCS: ReadonlySet<Operation['kind']> = new Set(['flush', 'writeAndFlush', 'flushDirectory'])
 /** Changes of one snapshot that take their time on a disk that is well. Only small limits make more: a flush for each kilobyte. */
 const SLOW_SNAPSHOT_CHANGES = 32
 
@@ -46,7 +42,7 @@ export class SimDisk {
   /** How many times slower than `speed` at present. */
   slowness = 1
   /** What each flush takes in addition at present, in milliseconds. */
-  flushDelayMs = 0
+  fsyncDelayMs = 0
   #wasSlow = false
   #hung: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined
   #process: SimProcess | undefined
@@ -58,7 +54,7 @@ export class SimDisk {
     this.#prng = options.prng
     this.#onCrash = options.onCrash
     this.speed = options.speed
-    this.#fs = this.#attended(new MemoryFileSystem())
+    this.#fs = this.#withFaults(new MemoryFileSystem())
   }
 
   get fs(): MemoryFileSystem {
@@ -69,7 +65,7 @@ export class SimDisk {
   exchange(earlier?: MemoryFileSystem): void {
     this.#fs.kill()
     const fs = earlier?.clone() ?? new MemoryFileSystem()
-    this.#fs = this.#attended(fs)
+    this.#fs = this.#withFaults(fs)
   }
 
   /** Where the member keeps its data on it. */
@@ -110,7 +106,7 @@ export class SimDisk {
     this.fs.capacityBytes = used
   }
 
-  makeRoom(): void {
+  freeSpace(): void {
     this.fs.capacityBytes = Number.POSITIVE_INFINITY
   }
 
@@ -147,7 +143,7 @@ export class SimDisk {
     return this.fs.capacityBytes !== Number.POSITIVE_INFINITY
   }
 
-  #attended(fs: MemoryFileSystem): MemoryFileSystem {
+  #withFaults(fs: MemoryFileSystem): MemoryFileSystem {
     fs.fault = (operation) => this.#faultOf(operation)
     fs.delay = (operation) => this.#delay(operation)
     return fs
@@ -155,9 +151,9 @@ export class SimDisk {
 
   #faultOf(operation: Operation): Fault | undefined {
     if (this.#armed.length === 0 || !isChange(operation)) return undefined
-    const isFlush = operation.kind === 'flush' || operation.kind === 'writeAndFlush'
+    const isFsync = operation.kind === 'flush' || operation.kind === 'writeAndFlush'
     for (const armed of this.#armed) {
-      if (armed.type === 'flushError' && !isFlush) continue
+      if (armed.type === 'flushError' && !isFsync) continue
       armed.countdown--
       if (armed.countdown > 0) continue
       this.#armed = this.#armed.filter((other) => other !== armed)
@@ -175,14 +171,14 @@ export class SimDisk {
     const process = this.#process
     if (process === undefined || !isChange(operation)) return
     const underWay = this.#underWay.add(operation)
-    const { flushMs, changeMs } = this.speed
-    const isFlush = FLUSHES.has(operation.kind)
+    const { fsyncMs, changeMs } = this.speed
+    const isFsync = FSYNCS.has(operation.kind)
     const share = this.#prng.next(1024) / 1024
-    const ms = isFlush ? flushMs * (1 + share) : changeMs * share
+    const ms = isFsync ? fsyncMs * (1 + share) : changeMs * share
     if (this.#hung !== undefined || this.slowness > 1) this.#wasSlow = true
     if (this.#hung !== undefined) await this.#hung.promise
     if (this.slowness > 1) this.#wasSlow = true
-    const delayMs = isFlush ? this.flushDelayMs : 0
+    const delayMs = isFsync ? this.fsyncDelayMs : 0
     await process.sleep(this.#durationMs(operation, ms * this.slowness + delayMs, share))
     underWay.delete(operation)
   }

@@ -6,7 +6,7 @@
 import { basename, dirname } from 'node:path'
 import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
 import type { DirectoryLock, FileHandle, FileSystem } from '../../wal/file-system.ts'
-import { stretchOf, within } from './memory-image.ts'
+import { paddedBytesOf, within } from './memory-image.ts'
 import { MemoryDirectory, MemoryInode, type Survival } from './memory-inode.ts'
 
 export type OperationKind =
@@ -79,7 +79,7 @@ export class MemoryFileSystem implements FileSystem {
   #locks = new Set<string>()
   #operationCount = 0
   /** Handles and locks of an earlier life are dead. */
-  #life = 1
+  #generation = 1
   #isDead = false
   readonly #openFiles = new Set<MemoryFile>()
 
@@ -110,7 +110,7 @@ export class MemoryFileSystem implements FileSystem {
 
   /** The process ends: open files and locks are gone, unflushed state stays visible and unflushed. */
   kill(): void {
-    this.#life++
+    this.#generation++
     this.#isDead = false
     this.#locks.clear()
     this.#openFiles.clear()
@@ -133,7 +133,7 @@ export class MemoryFileSystem implements FileSystem {
   lose(path: string): void {
     const directory = this.#directory(dirname(path))
     directory.unlink(basename(path))
-    directory.flush()
+    directory.fsync()
   }
 
   /** What reads show at present: a copy. */
@@ -142,8 +142,8 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /** Whether nothing unflushed is left in the file (its name aside). */
-  isFlushed(path: string): boolean {
-    return this.#find(path).isFlushed
+  isSynced(path: string): boolean {
+    return this.#find(path).isSynced
   }
 
   names(path: string): string[] {
@@ -204,7 +204,7 @@ export class MemoryFileSystem implements FileSystem {
   flushDirectory(path: string): Promise<void> {
     return this.#perform({ kind: 'flushDirectory', path }, () => {
       const directory = this.#directory(path)
-      return () => directory.flush()
+      return () => directory.fsync()
     })
   }
 
@@ -217,9 +217,9 @@ export class MemoryFileSystem implements FileSystem {
         })
       }
       this.#locks.add(directory)
-      const life = this.#life
+      const generation = this.#generation
       const release = async (): Promise<void> => {
-        if (life === this.#life) this.#locks.delete(directory)
+        if (generation === this.#generation) this.#locks.delete(directory)
       }
       return () => ({ release })
     })
@@ -227,18 +227,18 @@ export class MemoryFileSystem implements FileSystem {
 
   // For MemoryFile
 
-  get life(): number {
-    return this.#life
+  get generation(): number {
+    return this.#generation
   }
 
   /** Runs `start` at once (its effects are unflushed), waits, then runs what it returned. */
   async perform<T>(
-    request: { kind: OperationKind; path: string; bytes?: number; life: number },
+    request: { kind: OperationKind; path: string; bytes?: number; generation: number },
     start: (keptBytes: number) => () => T,
     onError?: () => void,
   ): Promise<T> {
-    const { kind, path, bytes = 0, life } = request
-    if (this.#isDead || life !== this.#life) throw new SimulatedCrash(`${kind} ${path}`)
+    const { kind, path, bytes = 0, generation } = request
+    if (this.#isDead || generation !== this.#generation) throw new SimulatedCrash(`${kind} ${path}`)
     this.#operationCount++
     const operation = { number: this.#operationCount, kind, path, bytes }
     const fault = this.fault?.(operation)
@@ -258,7 +258,7 @@ export class MemoryFileSystem implements FileSystem {
     const finish = start(bytes)
     // Even without a delay nothing completes in the caller's own turn.
     await this.delay?.(operation)
-    if (this.#isDead || life !== this.#life) throw new SimulatedCrash(`${kind} ${path}`)
+    if (this.#isDead || generation !== this.#generation) throw new SimulatedCrash(`${kind} ${path}`)
     return finish()
   }
 
@@ -279,7 +279,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   #perform<T>(request: { kind: OperationKind; path: string }, start: () => () => T): Promise<T> {
-    return this.perform({ ...request, life: this.#life }, start)
+    return this.perform({ ...request, generation: this.#generation }, start)
   }
 
   #opened(options: ConstructorParameters<typeof MemoryFile>[1]): MemoryFile {
@@ -306,7 +306,7 @@ class MemoryFile implements FileHandle {
   readonly #fs: MemoryFileSystem
   readonly #inode: MemoryInode
   readonly #isWritable: boolean
-  readonly #life: number
+  readonly #generation: number
   #isClosed = false
 
   constructor(
@@ -317,7 +317,7 @@ class MemoryFile implements FileHandle {
     this.#fs = fs
     this.#inode = options.inode
     this.#isWritable = options.isWritable
-    this.#life = fs.life
+    this.#generation = fs.generation
   }
 
   read(buffer: Uint8Array, position: number): Promise<number> {
@@ -332,19 +332,19 @@ class MemoryFile implements FileHandle {
 
   writeAndFlush(buffers: readonly Uint8Array[], position: number): Promise<void> {
     const end = position + buffers.reduce((sum, buffer) => sum + buffer.length, 0)
-    const isFlushed = (): void => this.#inode.flushRange(position, end)
-    const isLost = (): void => this.#inode.loseRange(position, end)
-    return this.#write('writeAndFlush', { buffers, position }, isFlushed, isLost)
+    const onSynced = (): void => this.#inode.fsyncRange(position, end)
+    const onLost = (): void => this.#inode.loseRange(position, end)
+    return this.#write('writeAndFlush', { buffers, position }, onSynced, onLost)
   }
 
   flush(): Promise<void> {
     return this.#fs.perform(
-      { kind: 'flush', path: this.path, life: this.#life },
+      { kind: 'flush', path: this.path, generation: this.#generation },
       () => {
         this.#mustBeOpen()
-        return this.#inode.beginFlush()
+        return this.#inode.beginFsync()
       },
-      () => this.#inode.loseUnflushed(),
+      () => this.#inode.loseUnsynced(),
     )
   }
 
@@ -373,10 +373,10 @@ class MemoryFile implements FileHandle {
     onWritten: () => void,
     onError?: () => void,
   ): Promise<void> {
-    const bytes = stretchOf(request.buffers)
+    const bytes = paddedBytesOf(request.buffers)
     const { position } = request
     return this.#fs.perform(
-      { kind, path: this.path, bytes: bytes.length, life: this.#life },
+      { kind, path: this.path, bytes: bytes.length, generation: this.#generation },
       (keptBytes) => {
         this.#mustBeOpen()
         if (!this.#isWritable) throw failed('file is open for reading', this.path)
@@ -395,7 +395,7 @@ class MemoryFile implements FileHandle {
   }
 
   #perform<T>(kind: OperationKind, start: () => () => T): Promise<T> {
-    return this.#fs.perform({ kind, path: this.path, life: this.#life }, () => {
+    return this.#fs.perform({ kind, path: this.path, generation: this.#generation }, () => {
       this.#mustBeOpen()
       return start()
     })

@@ -2,7 +2,7 @@
 // of a file are counted and not stored.
 
 /** `length` bytes: those of `head`, then zeros. */
-export interface Stretch {
+export interface PaddedBytes {
   readonly head: Uint8Array
   readonly length: number
 }
@@ -12,7 +12,7 @@ const ZEROS = Buffer.alloc(1024 * 1024)
 const ZEROS_MIN = 1024
 
 /** A copy of the buffers, one after the other. */
-export function stretchOf(buffers: readonly Uint8Array[]): Stretch {
+export function paddedBytesOf(buffers: readonly Uint8Array[]): PaddedBytes {
   const last = buffers.at(-1)
   const isZeros =
     last !== undefined && last.length >= ZEROS_MIN && ZEROS.subarray(0, last.length).equals(last)
@@ -21,10 +21,10 @@ export function stretchOf(buffers: readonly Uint8Array[]): Stretch {
 }
 
 /** As `subarray`, for positions that are not negative. */
-export function within(stretch: Stretch, from: number, to = stretch.length): Stretch {
-  if (from === 0 && to >= stretch.length) return stretch
-  const length = Math.max(0, Math.min(to, stretch.length) - from)
-  return { head: stretch.head.subarray(from, from + length), length }
+export function within(bytes: PaddedBytes, from: number, to = bytes.length): PaddedBytes {
+  if (from === 0 && to >= bytes.length) return bytes
+  const length = Math.max(0, Math.min(to, bytes.length) - from)
+  return { head: bytes.head.subarray(from, from + length), length }
 }
 
 /** Bytes that can be written anywhere; what lies between is zero. */
@@ -34,7 +34,7 @@ export class Image {
   #stored = 0
   size = 0
 
-  write({ head, length }: Stretch, position: number): void {
+  write({ head, length }: PaddedBytes, position: number): void {
     if (length === 0) return
     const end = position + head.length
     if (head.length > 0) {
@@ -53,7 +53,7 @@ export class Image {
   }
 
   /** Valid until the next change. */
-  view(from: number, to: number): Stretch {
+  view(from: number, to: number): PaddedBytes {
     const length = Math.max(0, Math.min(to, this.size) - from)
     return { head: this.#bytes.subarray(from, Math.min(from + length, this.#stored)), length }
   }

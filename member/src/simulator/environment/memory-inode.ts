@@ -2,7 +2,7 @@
 // two, each of which a power loss may keep, drop or tear on its own.
 
 import type { Prng } from '../../../../lib/prng.ts'
-import { Image, type Stretch, within } from './memory-image.ts'
+import { Image, type PaddedBytes, within } from './memory-image.ts'
 
 /** What becomes of the unflushed when power is lost: all kept, none, or any subset with torn writes as the Prng says. */
 export type Survival = 'all' | 'none' | Prng
@@ -12,7 +12,7 @@ const SECTOR_BYTES = 512
 interface PendingWrite {
   readonly type: 'write'
   readonly position: number
-  readonly bytes: Stretch
+  readonly bytes: PaddedBytes
 }
 
 interface PendingTruncate {
@@ -32,7 +32,7 @@ export class MemoryInode {
     return this.#current.size
   }
 
-  get isFlushed(): boolean {
+  get isSynced(): boolean {
     return this.#pending.length === 0
   }
 
@@ -50,7 +50,7 @@ export class MemoryInode {
   }
 
   /** It keeps `bytes`, which nobody changes any more. */
-  write(bytes: Stretch, position: number): void {
+  write(bytes: PaddedBytes, position: number): void {
     if (bytes.length === 0) return
     this.#current.write(bytes, position)
     this.#pending.push({ type: 'write', position, bytes })
@@ -62,18 +62,18 @@ export class MemoryInode {
   }
 
   /** Returns what makes durable the changes made so far, and none of those made while the flush is under way. */
-  beginFlush(): () => void {
-    const flushing = new Set(this.#pending)
+  beginFsync(): () => void {
+    const syncing = new Set(this.#pending)
     return () => {
-      for (const change of this.#pending) if (flushing.has(change)) this.#apply(change)
-      this.#pending = this.#pending.filter((change) => !flushing.has(change))
+      for (const change of this.#pending) if (syncing.has(change)) this.#apply(change)
+      this.#pending = this.#pending.filter((change) => !syncing.has(change))
     }
   }
 
   /** Makes the bytes of a range durable as they are, and nothing else. */
-  flushRange(from: number, to: number): void {
+  fsyncRange(from: number, to: number): void {
     if (this.#pending.some((change) => change.type === 'truncate')) {
-      this.beginFlush()()
+      this.beginFsync()()
       return
     }
     this.#durable.write(this.#current.view(from, to), from)
@@ -81,13 +81,13 @@ export class MemoryInode {
   }
 
   /** A flush failed: what it was to make durable never will be, although reads show it. */
-  loseUnflushed(): void {
+  loseUnsynced(): void {
     this.#pending = []
   }
 
   /** The same of a write that was to be durable at once. */
   loseRange(from: number, to: number): void {
-    if (this.#pending.some((change) => change.type === 'truncate')) return this.loseUnflushed()
+    if (this.#pending.some((change) => change.type === 'truncate')) return this.loseUnsynced()
     this.#pending = (this.#pending as PendingWrite[]).flatMap((change) => without(change, from, to))
   }
 
@@ -180,7 +180,7 @@ export class MemoryDirectory {
     if (inode !== undefined) this.#make({ type: 'rename', name, to, inode })
   }
 
-  flush(): void {
+  fsync(): void {
     this.#durable = new Map(this.current)
     this.#pending = []
   }

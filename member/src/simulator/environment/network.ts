@@ -9,7 +9,7 @@ import { LARGE_MESSAGE_BYTES, type NodeMessage } from '../../transport/transport
 import type { PeerIdentity } from '../../transport/options.ts'
 import type { Fields, Judgement } from '../../transport/handshake.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../../wire/raft-codec.ts'
-import { describeWire, type Parcel } from '../describe.ts'
+import { describeWire, type Packet } from '../describe.ts'
 import { PairTable } from './pair-table.ts'
 import type { SimProcess } from './process.ts'
 import type { Trace } from '../trace.ts'
@@ -25,7 +25,7 @@ export interface NetworkProfile {
   /** Whether messages of a link may overtake each other, and reach a later life of the receiver. */
   readonly reorders: boolean
   /** How late a double may be. */
-  readonly doubleLateMs: number
+  readonly duplicateLateMs: number
   /** Whether what is sent into a cut arrives when it heals, as TCP would have it. */
   readonly holds: boolean
 }
@@ -39,15 +39,15 @@ export interface Endpoint {
   /** What it says of itself when it calls. */
   hello(to: MemberId): Fields
   /** Whether it lets the caller in who says this. */
-  judge(hello: Fields): Judgement
+  validateHello(hello: Fields): Judgement
   /** Whether anything may pass between it and this caller, who was let in. */
-  meet(peer: PeerIdentity): boolean
+  acceptsContact(peer: PeerIdentity): boolean
   /** Where it is reached. */
   readonly urls: readonly string[]
   /** Whether one of these is where it would call that member. */
   reaches(peer: MemberId, urls: readonly string[]): boolean
   /** Who called said that it is reached there. */
-  heardFrom(peer: MemberId, urls: readonly string[]): void
+  recordPeerUrls(peer: MemberId, urls: readonly string[]): void
   /** Takes in a caller that it let in. */
   admit(peer: MemberId): void
   /** It was told that it is removed. */
@@ -74,7 +74,7 @@ interface Link {
   isCut: boolean
   /** Invariant: nothing sent in order arrives before it. */
   lastAtMs: number
-  held: { readonly parcel: Parcel; readonly generation: number }[]
+  held: { readonly packet: Packet; readonly generation: number }[]
 }
 
 interface Connection {
@@ -110,13 +110,13 @@ export class SimNetwork {
   /** Between these nothing is lost or doubled, and delays are the shortest. */
   clean: ReadonlySet<MemberId> | undefined
   /** Doubles made before this moment do not arrive any more. */
-  #doublesSinceMs = 0
+  #duplicatesSinceMs = 0
   lostCount = 0
   doubledCount = 0
   /** Sees each message of a core as it is sent. */
   onSend: (message: PeerMessage) => void = () => undefined
   /** Sees who listens to whom, message by message. */
-  onHeard: (from: MemberId, by: MemberId, message?: PeerMessage) => void = () => undefined
+  onReceived: (from: MemberId, by: MemberId, message?: PeerMessage) => void = () => undefined
 
   constructor(options: {
     world: World
@@ -150,7 +150,7 @@ export class SimNetwork {
     const { generation } = this.#connection(from, to)
     this.#world.schedule({
       delayMs: KEEP_ALIVE_TIMEOUT_MS,
-      run: () => this.#world.act(() => this.#silent(from, to, generation)),
+      run: () => this.#world.act(() => this.#timeOut(from, to, generation)),
     })
   }
 
@@ -158,7 +158,7 @@ export class SimNetwork {
     const link = this.#link(from, to)
     if (!link.isCut) return
     link.isCut = false
-    for (const { parcel, generation } of link.held.splice(0)) this.#carry(parcel, generation)
+    for (const { packet, generation } of link.held.splice(0)) this.#carry(packet, generation)
     this.#dial(from, to)
   }
 
@@ -171,8 +171,8 @@ export class SimNetwork {
   }
 
   /** Doubles still on their way are lost: nothing old turns up any more. */
-  loseDoubles(): void {
-    this.#doublesSinceMs = this.#world.nowMs
+  dropDuplicates(): void {
+    this.#duplicatesSinceMs = this.#world.nowMs
   }
 
   /** The connection between two breaks and is made anew; what was on its way is lost. */
@@ -188,7 +188,7 @@ export class SimNetwork {
 
   join(transport: Endpoint): void {
     this.#endpoints.set(transport.id, transport)
-    this.review(transport)
+    this.updateConnections(transport)
   }
 
   /** A process is gone. `isNoticed`: its system closed its connections. */
@@ -201,7 +201,7 @@ export class SimNetwork {
   }
 
   /** Its set of peers has changed. */
-  review(transport: Endpoint): void {
+  updateConnections(transport: Endpoint): void {
     for (const other of this.#endpoints.values()) {
       if (other === transport) continue
       const isMutual = transport.knows(other.id) && other.knows(transport.id)
@@ -220,17 +220,17 @@ export class SimNetwork {
     return this.isUp(a, b) && !this.isCut(a, b) && !this.isCut(b, a)
   }
 
-  send(parcel: Parcel): void {
-    if (parcel.kind === 'raft') this.onSend(decodePeerMessage(parcel.bytes, parcel))
-    const connection = this.#connection(parcel.from, parcel.to)
+  send(packet: Packet): void {
+    if (packet.kind === 'raft') this.onSend(decodePeerMessage(packet.bytes, packet))
+    const connection = this.#connection(packet.from, packet.to)
     const { generation } = connection
-    const wire = this.#wires.of(parcel.from, parcel.to)
-    if (wire.isFree) return this.#depart(parcel, generation)
+    const wire = this.#wires.of(packet.from, packet.to)
+    if (wire.isFree) return this.#depart(packet, generation)
     wire.transmit({
-      bytes: parcel.bytes.length,
+      bytes: packet.bytes.length,
       isAborted: () => !connection.isUp || connection.generation !== generation,
-      onPart: () => this.#handPart(parcel),
-      onSent: () => this.#depart(parcel, generation),
+      onPart: () => this.#deliverPart(packet),
+      onSent: () => this.#depart(packet, generation),
     })
   }
 
@@ -245,65 +245,65 @@ export class SimNetwork {
 
   // Inside
 
-  #depart(parcel: Parcel, generation: number): void {
-    const link = this.#link(parcel.from, parcel.to)
-    if (!link.isCut) this.#carry(parcel, generation)
+  #depart(packet: Packet, generation: number): void {
+    const link = this.#link(packet.from, packet.to)
+    if (!link.isCut) this.#carry(packet, generation)
     else if (this.profile.holds && link.held.length < HELD_MAX)
-      link.held.push({ parcel, generation })
-    else this.#lose(parcel, 'cut')
+      link.held.push({ packet, generation })
+    else this.#lose(packet, 'cut')
   }
 
-  #handPart({ from, to, bytes }: Parcel): void {
+  #deliverPart({ from, to, bytes }: Packet): void {
     const target = this.#endpoints.get(to)
     if (bytes.length < LARGE_MESSAGE_BYTES || this.isCut(from, to)) return
     if (target?.process.isPaused === false) this.#world.act(() => target.receivePart(from))
   }
 
-  #carry(parcel: Parcel, generation: number): void {
-    const { reorders, doubleLateMs } = this.profile
-    const isClean = this.clean?.has(parcel.from) === true && this.clean.has(parcel.to)
+  #carry(packet: Packet, generation: number): void {
+    const { reorders, duplicateLateMs } = this.profile
+    const isClean = this.clean?.has(packet.from) === true && this.clean.has(packet.to)
     const lost = isClean ? 0 : this.profile.lost
     const doubled = isClean ? 0 : this.profile.doubled
-    if (this.#prng.next(1024) < lost) return this.#lose(parcel, 'lost')
-    const link = this.#link(parcel.from, parcel.to)
+    if (this.#prng.next(1024) < lost) return this.#lose(packet, 'lost')
+    const link = this.#link(packet.from, packet.to)
     const now = this.#world.nowMs
     const delayMs = isClean ? this.profile.delayMinMs : this.#delay()
     const atMs = reorders ? now + delayMs : Math.max(link.lastAtMs + 0.001, now + delayMs)
     link.lastAtMs = Math.max(link.lastAtMs, atMs)
-    this.#arriveAt(parcel, atMs - now, reorders ? undefined : generation)
+    this.#arriveAt(packet, atMs - now, reorders ? undefined : generation)
     if (this.#prng.next(1024) >= doubled) return
     this.doubledCount++
     const madeAtMs = now
     this.#world.schedule({
-      delayMs: this.#prng.next(Math.max(1, doubleLateMs)),
+      delayMs: this.#prng.next(Math.max(1, duplicateLateMs)),
       run: () => {
-        if (madeAtMs >= this.#doublesSinceMs) this.#arrive(parcel, undefined)
+        if (madeAtMs >= this.#duplicatesSinceMs) this.#arrive(packet, undefined)
       },
     })
   }
 
-  #arriveAt(parcel: Parcel, delayMs: number, generation: number | undefined): void {
-    this.#world.schedule({ delayMs, run: () => this.#arrive(parcel, generation) })
+  #arriveAt(packet: Packet, delayMs: number, generation: number | undefined): void {
+    this.#world.schedule({ delayMs, run: () => this.#arrive(packet, generation) })
   }
 
-  #arrive(parcel: Parcel, generation: number | undefined): void {
-    const { from, to } = parcel
+  #arrive(packet: Packet, generation: number | undefined): void {
+    const { from, to } = packet
     const connection = this.#connection(from, to)
     if (generation !== undefined && generation !== connection.generation)
-      return this.#lose(parcel, 'closed')
+      return this.#lose(packet, 'closed')
     const target = this.#endpoints.get(to)
-    if (target === undefined) return this.#lose(parcel, 'gone')
+    if (target === undefined) return this.#lose(packet, 'gone')
     const { process } = target
-    if (process.isPaused) return process.defer(() => this.#hand(parcel, target))
-    this.#hand(parcel, target)
+    if (process.isPaused) return process.defer(() => this.#deliver(packet, target))
+    this.#deliver(packet, target)
   }
 
-  #hand(parcel: Parcel, target: Endpoint): void {
-    const { from, to, kind, bytes } = parcel
+  #deliver(packet: Packet, target: Endpoint): void {
+    const { from, to, kind, bytes } = packet
     if (this.#trace.isFull) {
       this.#trace.detail(
         this.#nameOf(to),
-        `<- ${this.#nameOf(from)} ${describeWire(parcel, this.#nameOf)}`,
+        `<- ${this.#nameOf(from)} ${describeWire(packet, this.#nameOf)}`,
       )
     }
     this.#world.act(() => {
@@ -312,11 +312,11 @@ export class SimNetwork {
     })
   }
 
-  #lose(parcel: Parcel, why: string): void {
+  #lose(packet: Packet, why: string): void {
     this.lostCount++
     if (!this.#trace.isFull) return
-    const { from, to } = parcel
-    const what = describeWire(parcel, this.#nameOf)
+    const { from, to } = packet
+    const what = describeWire(packet, this.#nameOf)
     this.#trace.detail(this.#nameOf(from), `x> ${this.#nameOf(to)} ${why}: ${what}`)
   }
 
@@ -342,14 +342,14 @@ export class SimNetwork {
     if (one.process.isPaused || other.process.isPaused) return this.#dial(a, b)
     if (!one.knows(b) && !other.knows(a)) return
     // Whoever knows the other calls; who is called calls back. Both judge.
-    const areIn = [this.#isLetIn(one, other), this.#isLetIn(other, one)]
-    if (areIn.includes(false)) return this.#dial(a, b, REDIAL_MS)
+    const areAdmitted = [this.#isAdmitted(one, other), this.#isAdmitted(other, one)]
+    if (areAdmitted.includes(false)) return this.#dial(a, b, REDIAL_MS)
     // One of them has to find the other, and says then where it is found itself.
     if (!one.reaches(b, other.urls) && !other.reaches(a, one.urls)) {
       return this.#dial(a, b, REDIAL_MS)
     }
-    one.heardFrom(b, other.urls)
-    other.heardFrom(a, one.urls)
+    one.recordPeerUrls(b, other.urls)
+    other.recordPeerUrls(a, one.urls)
     one.admit(b)
     other.admit(a)
     connection.isUp = true
@@ -358,10 +358,10 @@ export class SimNetwork {
     other.peerUp(a)
   }
 
-  #isLetIn(caller: Endpoint, host: Endpoint): boolean {
-    const judged = host.judge(caller.hello(host.id))
-    if (judged.accepted) return host.meet(judged.identity)
-    if (judged.refusal.reason === 'removed' && caller.knows(host.id)) caller.refused()
+  #isAdmitted(caller: Endpoint, host: Endpoint): boolean {
+    const result = host.validateHello(caller.hello(host.id))
+    if (result.accepted) return host.acceptsContact(result.identity)
+    if (result.refusal.reason === 'removed' && caller.knows(host.id)) caller.refused()
     return false
   }
 
@@ -388,7 +388,7 @@ export class SimNetwork {
     }
   }
 
-  #silent(from: MemberId, to: MemberId, generation: number): void {
+  #timeOut(from: MemberId, to: MemberId, generation: number): void {
     const connection = this.#connection(from, to)
     const isCut = this.isCut(from, to) || this.isCut(to, from)
     if (!isCut || connection.generation !== generation) return

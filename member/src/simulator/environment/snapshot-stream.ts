@@ -11,7 +11,7 @@ const IDLE_MS = 5000
 const SLOW_PIECES = 32
 const WINDOW_BYTES = 64 * 1024
 
-type Answer = 'done' | { readonly error: unknown }
+type Response = 'done' | { readonly error: unknown }
 
 export class SnapshotStream implements Stream {
   readonly #network: SimNetwork
@@ -25,7 +25,7 @@ export class SnapshotStream implements Stream {
   #isBroken = false
   #wakeReceiver: () => void = () => undefined
   #wakeSender: () => void = () => undefined
-  #answer: Answer | undefined
+  #response: Response | undefined
   #lastProgressMs: number
 
   constructor(options: { network: SimNetwork; from: Endpoint; to: Endpoint }) {
@@ -75,7 +75,7 @@ export class SnapshotStream implements Stream {
         this.#isComplete = true
         this.#wakeReceiver()
       })
-      await this.#answered()
+      await this.#awaitResponse()
     } finally {
       signal.removeEventListener('abort', onAbort)
       this.break()
@@ -84,19 +84,19 @@ export class SnapshotStream implements Stream {
     }
   }
 
-  async #answered(): Promise<void> {
-    while (this.#answer === undefined) {
+  async #awaitResponse(): Promise<void> {
+    while (this.#response === undefined) {
       this.#mustBeOpen()
       await new Promise<void>((resolve) => {
         this.#wakeSender = resolve
       })
     }
-    if (this.#answer !== 'done') throw this.#answer.error
+    if (this.#response !== 'done') throw this.#response.error
   }
 
   /** In the receiver's process. */
   #receive(): void {
-    const answer = (value: Answer): void => {
+    const respond = (value: Response): void => {
       const { world } = this.#network
       world.schedule({
         delayMs: this.#network.delayMs(),
@@ -104,14 +104,14 @@ export class SnapshotStream implements Stream {
         run: () =>
           world.act(() => {
             if (this.#isBroken || !this.#network.isOpen(this.#from.id, this.#to.id)) return
-            this.#answer = value
+            this.#response = value
             this.#wakeSender()
           }),
       })
     }
     this.#to.receiveSnapshot(this.#from.id, this.#chunks()).then(
-      () => answer('done'),
-      (error: unknown) => answer({ error }),
+      () => respond('done'),
+      (error: unknown) => respond({ error }),
     )
   }
 

@@ -41,7 +41,7 @@ export class SimTransport implements Transport, Endpoint {
   readonly #isRemoved: (peer: MemberId) => boolean
   readonly #onRemoved: () => void
   readonly #onContact: (peer: PeerIdentity) => boolean
-  readonly #lives = new Map<MemberId, string | undefined>()
+  readonly #directoryIds = new Map<MemberId, string | undefined>()
   #handler: TransportHandler | undefined
 
   constructor(options: {
@@ -101,7 +101,7 @@ export class SimTransport implements Transport, Endpoint {
       if (this.#peers.has(guest) || this.#isRemoved(guest)) this.#guests.delete(guest)
       else this.#peers.add(guest)
     }
-    if (this.#handler !== undefined) this.#network.review(this)
+    if (this.#handler !== undefined) this.#network.updateConnections(this)
   }
 
   send(messages: readonly PeerMessage[]): void {
@@ -139,7 +139,7 @@ export class SimTransport implements Transport, Endpoint {
 
   peerStatus(peer: MemberId): PeerConnectionStatus {
     const connected = this.#peers.has(peer) && this.#network.isUp(this.id, peer)
-    const life = this.#lives.get(peer)
+    const life = this.#directoryIds.get(peer)
     const backlogBytes = this.#network.backlogBytes(this.id, peer)
     return { connected, lastHeardMs: this.#lastHeardMs.get(peer), life, backlogBytes }
   }
@@ -159,7 +159,7 @@ export class SimTransport implements Transport, Endpoint {
     return urls.some((url) => known.includes(url))
   }
 
-  heardFrom(peer: MemberId, urls: readonly string[]): void {
+  recordPeerUrls(peer: MemberId, urls: readonly string[]): void {
     this.#stated.set(peer, urls)
   }
 
@@ -168,12 +168,12 @@ export class SimTransport implements Transport, Endpoint {
     return Object.fromEntries(fields.map(([name, value]) => [name.toLowerCase(), value]))
   }
 
-  judge(hello: Fields): Judgement {
+  validateHello(hello: Fields): Judgement {
     return judgeHello(this.#self, hello, this.#known)
   }
 
-  meet(peer: PeerIdentity): boolean {
-    this.#lives.set(peer.memberId, peer.life)
+  acceptsContact(peer: PeerIdentity): boolean {
+    this.#directoryIds.set(peer.memberId, peer.life)
     return this.#onContact(peer)
   }
 
@@ -188,11 +188,11 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   receive(from: MemberId, message: PeerMessage): void {
-    if (this.#hears(from, message)) this.#handler?.onMessage(message)
+    if (this.#accepts(from, message)) this.#handler?.onMessage(message)
   }
 
   receiveNode(from: MemberId, message: NodeMessage): void {
-    if (this.#hears(from)) this.#handler?.onNodeMessage(from, message)
+    if (this.#accepts(from)) this.#handler?.onNodeMessage(from, message)
   }
 
   receivePart(from: MemberId): void {
@@ -231,10 +231,10 @@ export class SimTransport implements Transport, Endpoint {
     return this.#handler !== undefined && this.process.isAlive
   }
 
-  #hears(from: MemberId, message?: PeerMessage): boolean {
+  #accepts(from: MemberId, message?: PeerMessage): boolean {
     if (!this.#isRunning || !this.#peers.has(from)) return false
     this.#lastHeardMs.set(from, this.process.monotonicMs())
-    this.#network.onHeard(from, this.id, message)
+    this.#network.onReceived(from, this.id, message)
     return true
   }
 }

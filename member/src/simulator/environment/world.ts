@@ -102,17 +102,17 @@ export class World {
     // With callbacks: they cost less than a promise for each event.
     return new Promise((resolve, reject) => {
       let last: Event | undefined
-      const goOn = (): void => {
+      const resume = (): void => {
         try {
-          if (last !== undefined) this.#look(last.owner)
+          if (last !== undefined) this.#notifyObservers(last.owner)
           last = last !== undefined && isDone() ? undefined : this.#runUntilDrain(untilMs)
           if (last === undefined) resolve()
-          else afterDrain(goOn)
+          else afterDrain(resume)
         } catch (error) {
           reject(error)
         }
       }
-      afterDrain(goOn)
+      afterDrain(resume)
     })
   }
 
@@ -132,7 +132,7 @@ export class World {
     return undefined
   }
 
-  #look(owner: Owner | undefined): void {
+  #notifyObservers(owner: Owner | undefined): void {
     this.#mustDrain = false
     for (const observer of this.#observers) this.#guard(() => observer(owner))
   }

@@ -10,8 +10,8 @@ import type { SimMember } from '../member.ts'
 export type DiskLoss = Extract<FaultAction, { type: 'wipe' | 'loseDisk' }>
 
 /** Between two looks at whether the others have all that a disk may forget, and how many there are. */
-const LOOK_MS = 40
-const LOOKS_MAX = 100
+const POLL_MS = 40
+const POLLS_MAX = 100
 
 export class DiskLosses {
   readonly #cluster: SimCluster
@@ -30,14 +30,14 @@ export class DiskLosses {
     this.#isOver = isOver
   }
 
-  happen(member: SimMember, action: DiskLoss): void {
+  inject(member: SimMember, action: DiskLoss): void {
     if (action.type === 'wipe') return this.#wipe(member, [action.downMs])
     const { how, downMs, file, ageMs } = action
     switch (how) {
       case 'whole':
         return this.#wipe(member, downMs)
       case 'part':
-        return this.#onceSpared(member, LOOKS_MAX, () => {
+        return this.#onceReplicated(member, POLLS_MAX, () => {
           member.crash(undefined)
           const lost = member.loseFile(file)
           this.#restart(member, `has lost ${lost ?? 'nothing'}`, downMs)
@@ -48,7 +48,7 @@ export class DiskLosses {
         const { diskNumber } = member
         this.#after(ageMs, member, () => {
           if (member.diskNumber !== diskNumber) return
-          this.#onceSpared(member, LOOKS_MAX, () => {
+          this.#onceReplicated(member, POLLS_MAX, () => {
             member.crash(undefined)
             member.rollBack(copy)
             this.#restart(member, 'has an old copy of its disk', downMs)
@@ -61,9 +61,9 @@ export class DiskLosses {
   /** If a majority of disks is left, and somebody can tell it that the cluster exists. */
   #wipe(member: SimMember, downMs: readonly number[]): void {
     const cluster = this.#cluster
-    if (!this.#canBeTold(member)) return
-    if (member.isBuried || !member.hasTakenPart) return
-    if (!cluster.canDecide((other) => other !== member && isWhole(other))) return
+    if (!this.#canDetectWipe(member)) return
+    if (member.isRemoved || !member.hasTakenPart) return
+    if (!cluster.hasQuorum((other) => other !== member && isIntact(other))) return
     member.crash(undefined)
     member.wipe()
     this.#restart(member, 'comes back with a blank disk', downMs)
@@ -72,7 +72,7 @@ export class DiskLosses {
   /** One time for the member alone; of several, the others lose their power too, and each has its own. */
   #restart(member: SimMember, what: string, downMs: readonly number[]): void {
     const { members, trace } = this.#cluster
-    trace.tell(member.name, what)
+    trace.log(member.name, what)
     const first = members.indexOf(member)
     for (const [i, ms] of downMs.entries()) {
       const other = members[(first + i) % members.length]!
@@ -83,29 +83,29 @@ export class DiskLosses {
   }
 
   /** Its membership file; else founders with a log: where those that it needs may all be blank, nothing tells it from a new one. */
-  #canBeTold(member: SimMember): boolean {
+  #canDetectWipe(member: SimMember): boolean {
     const { plan, operator, fileLagMs, members } = this.#cluster
-    if (plan.isOperated && operator.edition(fileLagMs).phase === 'Running') return true
-    if (!this.#cluster.isFounder(member)) return true
-    const founders = members.filter((other) => this.#cluster.isFounder(other))
-    const blank = founders.filter((other) => other !== member && !other.hasLog)
-    return blank.length < Math.floor(founders.length / 2)
+    if (plan.hasMembershipFile && operator.fileVersion(fileLagMs).phase === 'Running') return true
+    if (!this.#cluster.isInitialMember(member)) return true
+    const initialMembers = members.filter((other) => this.#cluster.isInitialMember(other))
+    const blank = initialMembers.filter((other) => other !== member && !other.hasLog)
+    return blank.length < Math.floor(initialMembers.length / 2)
   }
 
   /** As soon as each other member is in its term, with all that it has: then no majority needs what its disk forgets. */
-  #onceSpared(member: SimMember, looks: number, run: () => void): void {
-    if (looks === 0 || this.#isOver() || member.isGone || member.isDamaged) return
-    if (this.#isSpared(member)) return run()
-    this.#after(LOOK_MS, member, () => this.#onceSpared(member, looks - 1, run))
+  #onceReplicated(member: SimMember, pollsLeft: number, run: () => void): void {
+    if (pollsLeft === 0 || this.#isOver() || member.isGone || member.isDamaged) return
+    if (this.#isReplicated(member)) return run()
+    this.#after(POLL_MS, member, () => this.#onceReplicated(member, pollsLeft - 1, run))
   }
 
-  #isSpared(member: SimMember): boolean {
+  #isReplicated(member: SimMember): boolean {
     const own = member.member?.driver.raft.status()
     if (own === undefined) return false
     return this.#cluster.current.every((other) => {
       const raft = other.member?.driver.raft
       if (other === member) return true
-      if (raft === undefined || !isWhole(other) || other.isDamaged) return false
+      if (raft === undefined || !isIntact(other) || other.isDamaged) return false
       const { term, committed, persistedIndex } = raft.status()
       const isSettled = raft.role === 'leader' || raft.role === 'follower'
       return isSettled && term === own.term && Math.min(committed, persistedIndex) >= own.lastIndex
@@ -113,6 +113,6 @@ export class DiskLosses {
   }
 }
 
-function isWhole({ isGone, isPatched }: SimMember): boolean {
-  return !isGone && !isPatched
+function isIntact({ isGone, mayHaveLostData }: SimMember): boolean {
+  return !isGone && !mayHaveLostData
 }

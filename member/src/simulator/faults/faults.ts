@@ -17,12 +17,12 @@ type ActionOf<Type extends FaultAction['type']> = Extract<FaultAction, { type: T
 /** Bytes that are looked at when a place for damage is chosen. */
 const PAGE_BYTES = 4096
 /** Between two looks at a member that is to start again once it has stopped. */
-const STOP_LOOK_MS = 50
+const STOP_POLL_MS = 50
 
 export class FaultInjector {
   readonly #cluster: SimCluster
   readonly #prng: Prng
-  readonly #calm: NetworkProfile
+  readonly #baseProfile: NetworkProfile
   readonly #operations: Operations
   readonly #diskLosses: DiskLosses
   readonly #moments: Moments
@@ -31,19 +31,19 @@ export class FaultInjector {
   /** No new fault begins. */
   #isOver = false
   /** Faults that were over before they could happen: their member was down, full, damaged. */
-  happenedCount = 0
+  injectedCount = 0
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster
     this.#prng = cluster.fork()
-    this.#calm = cluster.plan.network
+    this.#baseProfile = cluster.plan.network
     const after = (ms: number, member: SimMember, run: () => void): void =>
       this.#after(ms, [member], run)
     this.#operations = new Operations(cluster, after)
     this.#diskLosses = new DiskLosses(cluster, after, () => this.#isOver)
-    this.#moments = new Moments(cluster, (action) => this.#happen({ atMs: cluster.nowMs, action }))
+    this.#moments = new Moments(cluster, (action) => this.#inject({ atMs: cluster.nowMs, action }))
     cluster.restartDelayMs = (member) =>
-      this.#isLeftAlone(member) ? undefined : 50 + this.#prng.next(2000)
+      this.#staysFaulty(member) ? undefined : 50 + this.#prng.next(2000)
   }
 
   /** Lets each of these happen at its time. */
@@ -51,7 +51,7 @@ export class FaultInjector {
     const { world } = this.#cluster
     for (const fault of faults) {
       const delayMs = fault.atMs - world.nowMs
-      world.schedule({ delayMs, run: () => world.act(() => this.#happen(fault)) })
+      world.schedule({ delayMs, run: () => world.act(() => this.#inject(fault)) })
     }
   }
 
@@ -62,38 +62,38 @@ export class FaultInjector {
     this.#healthy = new Set(healthy)
     // Whoever leads may need one of the others, and that one a snapshot.
     for (const { disk } of members) disk.hurrySnapshots()
-    this.#cluster.tell(`healthy from now on: ${healthy.map(({ name }) => name).join(' ')}`)
+    this.#cluster.log(`healthy from now on: ${healthy.map(({ name }) => name).join(' ')}`)
     for (const one of healthy) for (const other of healthy) network.heal(one.id, other.id)
     // A connection delays, it does not lose for ever: what a storm of losses stands for passes.
-    network.profile = this.#calm
+    network.profile = this.#baseProfile
     network.bytesPerMs = Infinity
-    network.loseDoubles()
+    network.dropDuplicates()
     this.#cluster.fileLagMs = 0
     network.clean = new Set(healthy.map(({ id }) => id))
-    for (const member of healthy) this.#cure(member)
+    for (const member of healthy) this.#heal(member)
   }
 
   /** Ends everything. */
   healAll(): void {
     const { network, members } = this.#cluster
     this.#isOver = true
-    this.#cluster.tell('everything heals')
+    this.#cluster.log('everything heals')
     this.#healthy = new Set()
     network.healAll()
-    network.profile = { ...this.#calm, lost: 0, doubled: 0 }
+    network.profile = { ...this.#baseProfile, lost: 0, doubled: 0 }
     network.bytesPerMs = Infinity
     network.clean = undefined
     this.#healthy = undefined
-    for (const member of members) this.#cure(member)
+    for (const member of members) this.#heal(member)
   }
 
-  #cure(member: SimMember): void {
+  #heal(member: SimMember): void {
     const { disk } = member
     disk.release()
     disk.slowness = 1
     disk.hurrySnapshots()
     disk.disarm()
-    disk.makeRoom()
+    disk.freeSpace()
     this.#operations.settle(member)
     member.process?.resume()
     this.#startOnceDown(member)
@@ -102,17 +102,17 @@ export class FaultInjector {
   /** Whoever is about to end as it was told to is started right after that, not when its fault would have been over. */
   #startOnceDown(member: SimMember): void {
     if (member.state !== 'stopping') return member.start()
-    this.#after(STOP_LOOK_MS, [member], () => this.#startOnceDown(member))
+    this.#after(STOP_POLL_MS, [member], () => this.#startOnceDown(member))
   }
 
-  #isLeftAlone(member: SimMember): boolean {
+  #staysFaulty(member: SimMember): boolean {
     return this.#healthy !== undefined && !this.#healthy.has(member)
   }
 
-  #happen(fault: Fault): void {
+  #inject(fault: Fault): void {
     if (this.#healthy !== undefined) return
-    this.#cluster.tell(`FAULT ${describeFault(fault)}`)
-    this.happenedCount++
+    this.#cluster.log(`FAULT ${describeFault(fault)}`)
+    this.injectedCount++
     const { action } = fault
     switch (action.type) {
       case 'kill':
@@ -136,16 +136,16 @@ export class FaultInjector {
       case 'exchange':
       case 'finalize':
       case 'move':
-        return this.#operations.happen(action)
+        return this.#operations.inject(action)
       case 'wipe':
       case 'loseDisk':
-        return this.#diskLosses.happen(this.#memberAt(action.member), action)
+        return this.#diskLosses.inject(this.#memberAt(action.member), action)
       case 'await':
         return this.#moments.expect(action)
       case 'narrow':
         return this.#narrow(action)
       case 'startRemoved': {
-        const gone = this.#cluster.members.filter(({ isBuried }) => isBuried)
+        const gone = this.#cluster.members.filter(({ isRemoved }) => isRemoved)
         return gone[action.member % Math.max(1, gone.length)]?.start()
       }
       case 'partition':
@@ -170,7 +170,7 @@ export class FaultInjector {
   #after(ms: number, members: readonly SimMember[], undo: () => void): void {
     const { world } = this.#cluster
     const run = (): void => {
-      if (members.some((member) => this.#isLeftAlone(member))) return
+      if (members.some((member) => this.#staysFaulty(member))) return
       world.act(undo)
     }
     world.schedule({ delayMs: ms, run })
@@ -204,10 +204,10 @@ export class FaultInjector {
     const process = member?.process
     if (member === undefined || process === undefined || process.isPaused) return
     process.pause()
-    this.#cluster.trace.tell(member.name, 'is paused')
+    this.#cluster.trace.log(member.name, 'is paused')
     this.#after(ms, [member], () => {
       if (!process.isAlive) return
-      this.#cluster.trace.tell(member.name, 'goes on')
+      this.#cluster.trace.log(member.name, 'goes on')
       process.resume()
     })
   }
@@ -308,9 +308,13 @@ export class FaultInjector {
 
   #storm({ lost, delayMs, ms }: ActionOf<'storm'>): void {
     const { network } = this.#cluster
-    network.profile = { ...this.#calm, lost, delayMaxMs: this.#calm.delayMaxMs + delayMs }
+    network.profile = {
+      ...this.#baseProfile,
+      lost,
+      delayMaxMs: this.#baseProfile.delayMaxMs + delayMs,
+    }
     this.#after(ms, [], () => {
-      if (this.#healthy === undefined) network.profile = this.#calm
+      if (this.#healthy === undefined) network.profile = this.#baseProfile
     })
   }
 
@@ -352,7 +356,7 @@ export class FaultInjector {
         })
       case 'fillDisk':
         disk.fill()
-        return this.#after(action.ms, [member], () => disk.makeRoom())
+        return this.#after(action.ms, [member], () => disk.freeSpace())
       case 'rot':
         return this.#rot(member, action)
       default:
@@ -376,7 +380,7 @@ export class FaultInjector {
     const place = at % 3 === 0 ? at % Math.min(used, PAGE_BYTES) : at % used
     member.disk.fs.damage(path, place, 1 << (at % 8))
     member.isDamaged = true
-    this.#cluster.trace.tell(member.name, `byte ${place} of ${path} is damaged`)
+    this.#cluster.trace.log(member.name, `byte ${place} of ${path} is damaged`)
   }
 }
 

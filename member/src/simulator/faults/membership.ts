@@ -20,12 +20,12 @@ const ATTEMPTS_MAX = 8
 
 const UNKNOWN = { wasDone: false, mayBeDone: false }
 
-interface Asked {
+interface PendingChange {
   readonly change: MembershipChange
   readonly call: MembershipCall
   readonly isStale: boolean
   /** Of the first attempts so many get no answer that arrives. */
-  lostAnswers: number
+  lostResponses: number
   attempts: number
   /** An answer was lost that said it was done. */
   wasDone: boolean
@@ -50,8 +50,8 @@ export function changeMembership(
     // Every other call says which membership it means.
     ...(isStale ? { expectedEpoch: epoch + 1 } : which % 2 === 0 ? { expectedEpoch: epoch } : {}),
   }
-  const lostAnswers = [0, 0, 0, 1, 1, 2][which % 6]!
-  attempt(cluster, { change: wanted, call, isStale, lostAnswers, attempts: 0, ...UNKNOWN })
+  const lostResponses = [0, 0, 0, 1, 1, 2][which % 6]!
+  attempt(cluster, { change: wanted, call, isStale, lostResponses, attempts: 0, ...UNKNOWN })
 }
 
 /** A member is reached elsewhere from now on; of the answers some are lost. */
@@ -60,18 +60,18 @@ export function updatePeerUrl(
   options: {
     readonly id: MemberId
     readonly peerUrl: string
-    readonly lostAnswers: number
-    readonly onEnd: NonNullable<Asked['onEnd']>
+    readonly lostResponses: number
+    readonly onEnd: NonNullable<PendingChange['onEnd']>
   },
 ): void {
-  const { id, peerUrl, lostAnswers, onEnd } = options
+  const { id, peerUrl, lostResponses, onEnd } = options
   const change: MembershipChange = { type: 'update', id, peerUrls: [peerUrl] }
   const call = { timeoutMs: TIMEOUT_MS }
   attempt(cluster, {
     change,
     call,
     isStale: false,
-    lostAnswers,
+    lostResponses,
     attempts: 0,
     ...UNKNOWN,
     onEnd,
@@ -79,41 +79,41 @@ export function updatePeerUrl(
 }
 
 /** One call to whoever leads now; its outcome is looked at even if nobody hears it. */
-function attempt(cluster: SimCluster, asked: Asked): void {
+function attempt(cluster: SimCluster, pending: PendingChange): void {
   const { leader, world } = cluster
   const { process } = leader ?? {}
-  if (asked.attempts++ >= ATTEMPTS_MAX) return
-  if (leader?.member === undefined || process === undefined) return later(cluster, asked)
+  if (pending.attempts++ >= ATTEMPTS_MAX) return
+  if (leader?.member === undefined || process === undefined) return later(cluster, pending)
   const { member } = leader
   let isOver = false
   const again = (why: string): void => {
     if (isOver) return
     isOver = true
-    asked.mayBeDone = true
+    pending.mayBeDone = true
     forget()
-    cluster.trace.tell(leader.name, `membership: no answer (${why}), asked again`)
-    later(cluster, asked)
+    cluster.trace.log(leader.name, `membership: no answer (${why}), asked again`)
+    later(cluster, pending)
   }
   const forget = process.onKill(() => again('it died'))
   const run = async (): Promise<void> => {
     try {
-      const { epoch } = await member.membership.change(asked.change, asked.call)
-      if (asked.isStale) throw new Error('a stale change of membership was made')
+      const { epoch } = await member.membership.change(pending.change, pending.call)
+      if (pending.isStale) throw new Error('a stale change of membership was made')
       if (isOver) return
-      if (asked.lostAnswers > 0) {
-        asked.lostAnswers--
-        asked.wasDone = true
+      if (pending.lostResponses > 0) {
+        pending.lostResponses--
+        pending.wasDone = true
         return again('it was lost')
       }
       isOver = true
       forget()
-      cluster.trace.tell(leader.name, `changed its membership, epoch ${epoch}`)
+      cluster.trace.log(leader.name, `changed its membership, epoch ${epoch}`)
       cluster.onMembership({
         epoch,
-        what: JSON.stringify(asked.change),
-        holds: (members) => holds(asked.change, members),
+        what: JSON.stringify(pending.change),
+        holds: (members) => holds(pending.change, members),
       })
-      asked.onEnd?.({ index: member.stateMachine.appliedIndex })
+      pending.onEnd?.({ index: member.stateMachine.appliedIndex })
     } catch (error) {
       if (!(error instanceof RaftbaseError)) return world.fail(error)
       if (error.code === 'OUTCOME_UNKNOWN' || error.code === 'SHUTTING_DOWN') {
@@ -121,29 +121,29 @@ function attempt(cluster: SimCluster, asked: Asked): void {
       }
       // Certain of this call, not of those before it.
       const isOfThisCall = error.code === 'TIMEOUT' || error.code === 'NOT_LEADER'
-      if (asked.change.type === 'update' && isOfThisCall && asked.mayBeDone) {
+      if (pending.change.type === 'update' && isOfThisCall && pending.mayBeDone) {
         return again(error.code)
       }
       isOver = true
       forget()
-      cluster.trace.tell(leader.name, `membership: ${error.code}, ${error.message}`)
-      const isSo = holds(asked.change, membersOf(member.stateMachine))
+      cluster.trace.log(leader.name, `membership: ${error.code}, ${error.message}`)
+      const isInEffect = holds(pending.change, membersOf(member.stateMachine))
       // Where somebody is reached may have changed again meanwhile.
-      const changesBack = asked.change.type === 'update' || asked.change.type === 'addLearner'
-      if (!asked.wasDone || !isSo || changesBack || error.code === 'NOT_LEADER') {
-        asked.onEnd?.('refused')
+      const changesBack = pending.change.type === 'update' || pending.change.type === 'addLearner'
+      if (!pending.wasDone || !isInEffect || changesBack || error.code === 'NOT_LEADER') {
+        pending.onEnd?.('refused')
         return
       }
       const what = `what was done and is so is refused as ${error.code}`
-      world.fail(new CheckFailure('one cluster', `${what}: ${JSON.stringify(asked.change)}`))
+      world.fail(new CheckFailure('one cluster', `${what}: ${JSON.stringify(pending.change)}`))
     }
   }
   void run()
 }
 
-function later(cluster: SimCluster, asked: Asked): void {
+function later(cluster: SimCluster, pending: PendingChange): void {
   const { world } = cluster
-  world.schedule({ delayMs: RETRY_MS, run: () => world.act(() => attempt(cluster, asked)) })
+  world.schedule({ delayMs: RETRY_MS, run: () => world.act(() => attempt(cluster, pending)) })
 }
 
 /** Whether a membership is one in which the change was made. A joint one is on its way there. */
@@ -181,7 +181,7 @@ function changeOf(
     case 'add':
     case 'addAgain': {
       if (members.size >= MEMBERS_MAX) return undefined
-      const gone = change === 'add' ? undefined : someoneGone(cluster, which)
+      const gone = change === 'add' ? undefined : pickRemovedMember(cluster, which)
       const { id, identity, peerUrl } = cluster.join(gone)
       return { type: 'addLearner', id, name: identity.name, peerUrls: [peerUrl] }
     }
@@ -200,7 +200,7 @@ function changeOf(
     }
     case 'removedId': {
       // Its id is used up: whoever leads has to say so.
-      const gone = someoneGone(cluster, which)
+      const gone = pickRemovedMember(cluster, which)
       if (gone === undefined) return undefined
       const { id, identity, peerUrl } = gone
       return { type: 'addLearner', id, name: identity.name, peerUrls: [peerUrl] }
@@ -212,9 +212,9 @@ function changeOf(
 }
 
 /** A member that was removed, with everybody who had its name since. */
-function someoneGone({ members }: SimCluster, which: number): SimMember | undefined {
+function pickRemovedMember({ members }: SimCluster, which: number): SimMember | undefined {
   const taken = new Set(
-    members.filter(({ isBuried }) => !isBuried).map(({ identity }) => identity.name),
+    members.filter(({ isRemoved }) => !isRemoved).map(({ identity }) => identity.name),
   )
   const gone = members.filter(({ identity }) => !taken.has(identity.name))
   return gone[which % Math.max(1, gone.length)]

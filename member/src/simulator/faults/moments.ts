@@ -23,13 +23,13 @@ const IS_AT: Readonly<Record<Moment, (member: SimMember) => boolean>> = {
 
 export class Moments {
   readonly #cluster: SimCluster
-  readonly #happen: (action: FaultAction) => void
+  readonly #inject: (action: FaultAction) => void
   #awaited: readonly Awaited[] = []
 
-  constructor(cluster: SimCluster, happen: (action: FaultAction) => void) {
+  constructor(cluster: SimCluster, inject: (action: FaultAction) => void) {
     this.#cluster = cluster
-    this.#happen = happen
-    cluster.world.observe((owner) => this.#look(owner))
+    this.#inject = inject
+    cluster.world.observe((owner) => this.#check(owner))
   }
 
   expect(action: Awaited): void {
@@ -41,7 +41,7 @@ export class Moments {
     return this.#awaited.some((action) => action.moment === moment)
   }
 
-  #look(owner: Owner | undefined): void {
+  #check(owner: Owner | undefined): void {
     if (owner === undefined || this.#awaited.length === 0) return
     const { members, world, trace } = this.#cluster
     const member = members.find(({ process }) => process === owner)
@@ -50,9 +50,9 @@ export class Moments {
     if (now.length === 0) return
     this.#awaited = this.#awaited.filter((action) => !now.includes(action))
     for (const action of now) {
-      trace.tell(member.name, `is at the moment ${action.moment}`)
+      trace.log(member.name, `is at the moment ${action.moment}`)
       const subject = this.#subject(action, member)
-      const run = (): void => this.#happen(this.#consequence(action, subject))
+      const run = (): void => this.#inject(this.#consequence(action, subject))
       world.schedule({ delayMs: action.lateMs, run: () => world.act(run) })
     }
   }

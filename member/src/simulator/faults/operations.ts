@@ -24,7 +24,7 @@ interface Finalize {
   /** Undefined: as far as all know. */
   readonly level: number | undefined
   readonly expectedEpoch: number | undefined
-  lostAnswers: number
+  lostResponses: number
   attempts: number
   via: number
 }
@@ -45,7 +45,7 @@ export class Operations {
     this.#after = after
   }
 
-  happen(action: Operation): void {
+  inject(action: Operation): void {
     const { members } = this.#cluster
     switch (action.type) {
       case 'configure':
@@ -57,7 +57,7 @@ export class Operations {
           level: action.level === 0 ? undefined : action.level,
           // Some mean a membership, and not all of those the present one.
           expectedEpoch: [undefined, undefined, 0, this.#cluster.newest?.epoch][action.which % 4],
-          lostAnswers: [0, 0, 1, 2][action.which % 4]!,
+          lostResponses: [0, 0, 1, 2][action.which % 4]!,
           attempts: 0,
           via: action.which,
         })
@@ -77,20 +77,20 @@ export class Operations {
   }
 
   #exchange(member: SimMember, { level, downMs }: Extract<Operation, { type: 'exchange' }>): void {
-    if (!member.isUp || member.isBuried || member.isGone) return
+    if (!member.isUp || member.isRemoved || member.isGone) return
     member.crash(undefined)
     member.exchange(level)
-    this.#cluster.trace.tell(member.name, `is exchanged for a program of level ${level}`)
+    this.#cluster.trace.log(member.name, `is exchanged for a program of level ${level}`)
     this.#after(downMs, member, () => member.start())
   }
 
-  #finalize(asked: Finalize): void {
+  #finalize(pending: Finalize): void {
     const { members, world, trace } = this.#cluster
-    if (asked.attempts++ >= ATTEMPTS_MAX) return
-    const via = members[asked.via++ % members.length]!
+    if (pending.attempts++ >= ATTEMPTS_MAX) return
+    const via = members[pending.via++ % members.length]!
     const { member, process } = via
     const later = (): void => {
-      world.schedule({ delayMs: RETRY_MS, run: () => world.act(() => this.#finalize(asked)) })
+      world.schedule({ delayMs: RETRY_MS, run: () => world.act(() => this.#finalize(pending)) })
     }
     if (member === undefined || process === undefined) return later()
     let isOver = false
@@ -101,7 +101,7 @@ export class Operations {
       later()
     }
     const forget = process.onKill(again)
-    const { level, expectedEpoch } = asked
+    const { level, expectedEpoch } = pending
     const request = {
       ...(level === undefined ? {} : { level }),
       ...(expectedEpoch === undefined ? {} : { expectedEpoch }),
@@ -111,17 +111,17 @@ export class Operations {
         const done = await member.finalize(request, { timeoutMs: TIMEOUT_MS })
         // What was raised is raised, whether or not somebody hears of it.
         this.#cluster.onFinalized(done.level)
-        if (asked.lostAnswers-- > 0) return again()
+        if (pending.lostResponses-- > 0) return again()
         isOver = true
         forget()
-        trace.tell(via.name, `finalized: level ${done.level}`)
+        trace.log(via.name, `finalized: level ${done.level}`)
       } catch (error) {
         if (!(error instanceof RaftbaseError)) return world.fail(error)
         const isUnknown = error.code === 'OUTCOME_UNKNOWN' || error.code === 'SHUTTING_DOWN'
         if (isUnknown) return again()
         isOver = true
         forget()
-        trace.tell(via.name, `finalize: ${error.code}`)
+        trace.log(via.name, `finalize: ${error.code}`)
       }
     }
     void run()
@@ -132,13 +132,13 @@ export class Operations {
   /** One at a time, and only while the cluster knows where everybody is: several at once would lose each other. */
   #move(member: SimMember, { isTold, waitMs, downMs }: Extract<Operation, { type: 'move' }>): void {
     const cluster = this.#cluster
-    if (this.#isMoving || !isMovable(cluster, member) || !isEverybodyWhereTheyAre(cluster)) return
+    if (this.#isMoving || !isMovable(cluster, member) || !areAllUrlsCurrent(cluster)) return
     this.#isMoving = true
     const { name, incarnation } = member.identity
     const url = urlOf({ name: `${name}-m${++this.#moveCount}`, incarnation })
     const before = member.peerUrl
     member.peerUrl = url
-    cluster.trace.tell(
+    cluster.trace.log(
       member.name,
       `is to be reached at ${url}${isTold ? '' : ', which nobody is told'}`,
     )
@@ -152,7 +152,7 @@ export class Operations {
     updatePeerUrl(cluster, {
       id: member.id,
       peerUrl: url,
-      lostAnswers: this.#moveCount % 3,
+      lostResponses: this.#moveCount % 3,
       onEnd: (end) => {
         if (end === 'refused') {
           this.#isMoving = false
@@ -174,7 +174,7 @@ function isMovable({ current }: SimCluster, member: SimMember): boolean {
   return member.member.isReady() && recordedUrl(member, member.id) === member.listensAt
 }
 
-function isEverybodyWhereTheyAre({ leader, current }: SimCluster): boolean {
+function areAllUrlsCurrent({ leader, current }: SimCluster): boolean {
   if (leader?.member === undefined) return false
   return current.every(
     (member) =>

@@ -9,7 +9,7 @@ import type { ConfState, MemberId } from '../../raft/types.ts'
 import type { SimMember } from '../member.ts'
 import type { World } from '../environment/world.ts'
 
-const LOOK_MS = 500
+const RECONCILE_MS = 500
 
 /** What the newest change of membership made of it. */
 export interface NewestMembership {
@@ -23,13 +23,13 @@ export interface SimOperatorOptions {
   readonly world: World
   readonly token: string
   readonly clusterId: string
-  readonly founders: readonly InitialMember[]
+  readonly initialMembers: readonly InitialMember[]
   readonly members: () => readonly SimMember[]
   /** The membership after the latest change that anybody showed. */
   readonly newest: () => NewestMembership | undefined
 }
 
-interface Edition {
+interface FileVersion {
   readonly atMs: number
   readonly phase: MembershipPhase
   readonly text: string
@@ -37,20 +37,20 @@ interface Edition {
 
 export class SimOperator {
   readonly #options: SimOperatorOptions
-  readonly #editions: Edition[] = []
+  readonly #versions: FileVersion[] = []
   #written = ''
   #hasStopped = false
 
   constructor(options: SimOperatorOptions) {
     this.#options = options
     this.#write()
-    this.#lookLater()
+    this.#scheduleReconcile()
   }
 
   /** As a file that is late by so much has it; the first edition is everywhere from the beginning. */
-  edition(lagMs: number): Edition {
+  fileVersion(lagMs: number): FileVersion {
     const { nowMs } = this.#options.world
-    return this.#editions.findLast(({ atMs }) => atMs <= nowMs - lagMs) ?? this.#editions[0]!
+    return this.#versions.findLast(({ atMs }) => atMs <= nowMs - lagMs) ?? this.#versions[0]!
   }
 
   /** Somebody is about to join. */
@@ -62,56 +62,56 @@ export class SimOperator {
     this.#hasStopped = true
   }
 
-  #lookLater(): void {
+  #scheduleReconcile(): void {
     this.#options.world.schedule({
-      delayMs: LOOK_MS,
+      delayMs: RECONCILE_MS,
       run: () => {
         if (this.#hasStopped) return
         this.#write()
-        this.#lookLater()
+        this.#scheduleReconcile()
       },
     })
   }
 
   #write(): void {
-    const { token, clusterId, founders, world } = this.#options
+    const { token, clusterId, initialMembers, world } = this.#options
     const { phase, formed } = this.#stage()
-    const members = phase === 'Running' ? this.#today() : founders.map(founderEntry)
+    const members = phase === 'Running' ? this.#currentEntries() : initialMembers.map(initialEntry)
     const described = JSON.stringify([phase, formed, members])
     if (described === this.#written) return
     this.#written = described
-    const initialCluster = describeInitialCluster(founders)
+    const initialCluster = describeInitialCluster(initialMembers)
     const content = { schema: 1, cluster: 'sim', token, phase, clusterId, initialCluster, members }
-    const epoch = this.#editions.length + 1
+    const epoch = this.#versions.length + 1
     const text = JSON.stringify({ ...content, ...(formed ? { formed } : {}), epoch })
-    this.#editions.push({ atMs: world.nowMs, phase, text })
+    this.#versions.push({ atMs: world.nowMs, phase, text })
   }
 
   #stage(): { readonly phase: MembershipPhase; readonly formed: boolean } {
-    if (this.#editions.at(-1)?.phase === 'Running') return { phase: 'Running', formed: false }
-    const { founders, members, newest } = this.#options
+    if (this.#versions.at(-1)?.phase === 'Running') return { phase: 'Running', formed: false }
+    const { initialMembers, members, newest } = this.#options
     const started = members().filter(({ hasTakenPart }) => hasTakenPart).length
     // A founder that was removed before its first start will never take part.
     const removed = members()
-      .slice(0, founders.length)
+      .slice(0, initialMembers.length)
       .filter(({ id, hasTakenPart }) => !hasTakenPart && newest()?.removed.has(id)).length
-    if (started + removed >= founders.length) return { phase: 'Running', formed: false }
-    return { phase: 'Bootstrapping', formed: 2 * started > founders.length }
+    if (started + removed >= initialMembers.length) return { phase: 'Running', formed: false }
+    return { phase: 'Bootstrapping', formed: 2 * started > initialMembers.length }
   }
 
   /** The newest membership that it ever saw, and those who wait to join; of two of one name the newer. */
-  #today(): readonly MembershipEntry[] {
-    const { members, newest, founders } = this.#options
+  #currentEntries(): readonly MembershipEntry[] {
+    const { members, newest, initialMembers } = this.#options
     const latest = newest()
     const isVoter = (id: MemberId, name: string): boolean => {
-      if (latest === undefined) return founders.some((founder) => founder.name === name)
+      if (latest === undefined) return initialMembers.some((initial) => initial.name === name)
       const { voters, votersOutgoing } = latest.confState
       return voters.includes(id) || votersOutgoing.includes(id)
     }
     const entries = new Map<string, MembershipEntry>()
-    for (const [ordinal, { identity, id, peerUrl, isBuried }] of members().entries()) {
+    for (const [ordinal, { identity, id, peerUrl, isRemoved }] of members().entries()) {
       const { name, incarnation } = identity
-      if (isBuried || latest?.removed.has(id) === true) continue
+      if (isRemoved || latest?.removed.has(id) === true) continue
       const state = isVoter(id, name) ? 'Voter' : 'Learner'
       entries.set(name, { name, ordinal, incarnation, state, peerUrl })
     }
@@ -119,6 +119,6 @@ export class SimOperator {
   }
 }
 
-function founderEntry({ name, peerUrls }: InitialMember, ordinal: number): MembershipEntry {
+function initialEntry({ name, peerUrls }: InitialMember, ordinal: number): MembershipEntry {
   return { name, ordinal, incarnation: 1, state: 'Voter', peerUrl: peerUrls[0]! }
 }
