@@ -103,6 +103,8 @@ type DriverSurroundings =
   | 'unappliedBytesMax'
   | 'flushSlowMs'
   | 'flushHungMs'
+  | 'fsyncSlowMs'
+  | 'fsyncHungMs'
   | 'restore'
 
 export function createDriver(
