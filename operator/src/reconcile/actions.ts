@@ -1,5 +1,6 @@
-// What a pass may do, and what a plan consists of. Every action names the object it means by uid, so that a plan made from
-// old facts is refused by the API server instead of hitting something else. Types, and how they read in golden files.
+// The actions that a reconcile can take, the plan that holds them, and their descriptions in golden
+// files. Every action identifies its object by UID, so the API server rejects an action from a
+// stale plan instead of applying it to another object.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { OPERATOR_USER, type RecordState, ROOT_USER } from '../api/auth.ts'
@@ -13,17 +14,20 @@ import type { Observed } from './observed.ts'
 export type Action =
   | { readonly type: 'addFinalizer' }
   | { readonly type: 'removeFinalizer' }
-  /** `create`: there is none. `update`: we want it different. `drift`: somebody else has changed it. */
+  /**
+   * `why` is `create` if the object is missing, `update` if the desired state has changed, and
+   * `drift` if another writer has changed the object.
+   */
   | {
       readonly type: 'apply'
       readonly title: string
       readonly resource: ResourceType
       readonly object: KubeObject
       readonly why: 'create' | 'update' | 'drift'
-      /** As it was when this was decided; absent: there was none. */
+      /** The live object at planning time. Absent if it did not exist. */
       readonly over?: KubeObject
     }
-  /** What is made once and never written again. */
+  /** Creates an object that is never written again. */
   | {
       readonly type: 'create'
       readonly title: string
@@ -36,12 +40,20 @@ export type Action =
       readonly resource: ResourceType
       readonly name: string
       readonly uid: string
-      /** Nothing depends on it: without the right to, it stays. */
+      /**
+       * Nothing depends on the deletion, so the object stays if the operator lacks the permission.
+       */
       readonly isOptional?: true
-      /** `Orphan`: its pods go on. `Foreground`: it is gone when they are. */
+      /**
+       * With `Orphan`, the object's pods keep running. With `Foreground`, it disappears only after
+       * them.
+       */
       readonly propagation?: 'Orphan' | 'Foreground'
     }
-  /** This RaftCluster, or nobody while it is protected. What is applied says it itself. */
+  /**
+   * Makes this RaftCluster the owner, or removes the owner under deletion protection. Applied
+   * objects do not need this, because they carry their owner reference.
+   */
   | {
       readonly type: 'setOwner'
       readonly resource: ResourceType
@@ -55,7 +67,7 @@ export type Action =
       readonly uid: string
       readonly labels: Readonly<Record<string, string | null>>
     }
-  /** A pod that never will run as it is, or that has to take a new template or volume. */
+  /** Deletes a pod that can never run as it is, or that needs a new template or volume. */
   | {
       readonly type: 'replacePod'
       readonly name: string
@@ -71,7 +83,7 @@ export type Action =
     }
   /** Ends the pod of a Job that an injected sidecar keeps running. */
   | { readonly type: 'stopPod'; readonly name: string; readonly uid: string }
-  /** Asked of the leader, and refused by it when the membership is another one by then. */
+  /** A request to the leader, which rejects it if the membership has changed in the meantime. */
   | {
       readonly type: 'changeMembership'
       readonly leader: string
@@ -84,7 +96,7 @@ export type Action =
       readonly secret: string
       readonly order: CertificateOrder
       readonly why: string
-      /** The Secret that is written over; absent: there is none. */
+      /** The Secret to overwrite. Absent if it does not exist yet. */
       readonly over?: { readonly uid: string; readonly resourceVersion?: string }
     }
   | AuthAction
@@ -92,7 +104,7 @@ export type Action =
       readonly type: 'recordAuth'
       readonly secret: string
       readonly state: RecordState
-      /** The Secret that is written over; absent: there is none. */
+      /** The Secret to overwrite. Absent if it does not exist yet. */
       readonly over?: { readonly uid: string; readonly resourceVersion?: string }
     }
   | {
@@ -100,18 +112,18 @@ export type Action =
       readonly name: string
       readonly uid: string
       readonly replicas: number
-      /** The StatefulSet that the number follows from, where it does. */
+      /** The version of the StatefulSet from which `replicas` was derived, if it was. */
       readonly resourceVersion?: string
     }
   | { readonly type: 'deleteClaim'; readonly name: string; readonly uid: string }
-  /** A claim that the API server does not let grow is marked as such. */
+  /** If the API server refuses the expansion, the claim is annotated as not expandable. */
   | {
       readonly type: 'growClaim'
       readonly name: string
       readonly uid: string
       readonly size: string
     }
-  /** Notes on the StatefulSet what only the status knows. */
+  /** Copies the fields that only the status holds to an annotation of the StatefulSet. */
   | {
       readonly type: 'remember'
       readonly name: string
@@ -119,44 +131,52 @@ export type Action =
       readonly memory: string
     }
 
-/** Asked of a member, at its client port. Passwords are filled in where it is carried out: a plan has no secrets. */
+/**
+ * A request to a member's client port. Plans hold no secrets, so passwords are added at execution.
+ */
 export interface AuthAction {
   readonly type: 'changeAuth'
   readonly member: string
   readonly baseUrl: string
   readonly change: AuthChange
-  /** Who logs in for it; absent while auth is off. */
+  /** The user that logs in to make the change. Absent while auth is off. */
   readonly as?: AuthUser
 }
 
 export type AuthUser = 'root' | 'operator'
 
 export type AuthChange =
-  /** With its password and the role root, whatever there was under its name. */
+  /** Creates the user with its password and the root role, replacing any user of that name. */
   | { readonly type: 'putUser'; readonly user: AuthUser }
   | { readonly type: 'setRootPassword' }
   | { readonly type: 'deleteOperator' }
   | { readonly type: 'enable' }
   | { readonly type: 'disable' }
 
-/** Keys and certificates are made where the order is carried out: a plan has no secrets. */
+/** Plans hold no secrets, so keys and certificates are generated when the order is executed. */
 type CertificateOrder =
-  /** `from`: the Secret it is taken from instead of being made. */
+  /** `from` names a Secret from which the CA is copied instead of being generated. */
   | { readonly kind: 'newAuthority'; readonly from?: string }
   | { readonly kind: 'nextAuthority'; readonly wish?: string; readonly from?: string }
   | { readonly kind: 'promoteAuthority' }
   | { readonly kind: 'forgetPrevious' }
   | { readonly kind: 'redateAuthority'; readonly field: 'tls' | 'next' }
-  /** `beside`: the authorities that this Secret trusts so far are trusted as well. */
+  /** `beside` names a Secret whose currently trusted CAs stay trusted as well. */
   | { readonly kind: 'leaf'; readonly leaf: LeafOrder; readonly beside?: string }
   | { readonly kind: 'trust'; readonly beside?: string }
-  /** What the user gives, as it was judged: `given` says of which Secret, certificate and authorities. */
+  /**
+   * Copies what the user provides. `given` identifies the Secret, certificate and CAs that were
+   * validated.
+   */
   | { readonly kind: 'givenLeaf'; readonly given: GivenLeafFacts; readonly beside?: string }
   | { readonly kind: 'givenTrust'; readonly given: GivenLeafFacts; readonly beside?: string }
 
-/** Ids say who is meant, names are for people. */
+/** IDs identify the members. Names are only for messages. */
 export type MembershipChange =
-  /** A learner. The incarnation is the first to try: one that was used is refused, and the next is tried. */
+  /**
+   * Adds a learner. `incarnation` is the first to try: if it is rejected as already used, the next
+   * one is tried.
+   */
   | {
       readonly type: 'add'
       readonly name: string
@@ -175,7 +195,7 @@ export type MembershipChange =
       readonly removed: string
       readonly promoted: string
     }
-  /** What an older version would not understand may be used from then on. */
+  /** Raises the feature level, which enables features that older versions do not understand. */
   | { readonly type: 'finalize'; readonly level: number }
   | { readonly type: 'activate'; readonly name: string; readonly version: number }
   | { readonly type: 'transfer'; readonly target: string }
@@ -185,9 +205,12 @@ export interface PlannedEvent {
   readonly reason: EventReason
   readonly action: string
   readonly message: string
-  /** The member it is about; its pod gets the event too. */
+  /** The member that the event concerns. Its pod gets the event too. */
   readonly member?: string
-  /** What tells it from the one before of the same reason and member, which is not repeated for some minutes. */
+  /**
+   * Distinguishes this event from the last one with the same reason and member, which is not
+   * repeated for some minutes.
+   */
   readonly occasion?: string
 }
 
@@ -196,17 +219,19 @@ export type Next =
   | { readonly kind: 'done' }
 
 export interface Plan {
-  /** Written before the first action: what it latches has to be on record before anything follows from it. */
+  /**
+   * Written before the first action, so that latched decisions are stored before they take effect.
+   */
   readonly status: RaftClusterStatus
   readonly events: readonly PlannedEvent[]
-  /** In order; the first that fails ends the pass. */
+  /** Executed in order. The first failure ends the reconcile. */
   readonly actions: readonly Action[]
   readonly next: Next
-  /** What kept something waiting that was to be done. */
+  /** The safety check that blocked pending work. */
   readonly denied?: Gate
 }
 
-/** What a step has to say. Steps run in their order until one stops. */
+/** The result of one planning step. Steps run in order until one stops the reconcile. */
 export interface StepResult {
   readonly actions: readonly Action[]
   readonly stop?: Next
@@ -222,9 +247,12 @@ export function stop(seconds: number, reason: string, actions: readonly Action[]
 
 export const NOTHING: StepResult = { actions: [] }
 
-/** What {@link heldBy} calls labels and annotations of pods. */
+/** The title that {@link heldBy} returns for pod labels and annotations. */
 export const POD_MARKS = 'labels of pods'
-/** The same for what is noted on the StatefulSet, for the owners of Secrets, and for what is in them. */
+/**
+ * The titles for the status annotation on the StatefulSet, and for the owners and contents of
+ * Secrets.
+ */
 export const STATUS_NOTE = 'note of the status'
 export const SECRET_OWNERS = 'owners of Secrets'
 export const CERTIFICATE_SECRETS = 'certificates'
@@ -232,8 +260,9 @@ export const VOLUME_SIZES = 'sizes of volumes'
 export const AUTH_RECORD = 'record of auth'
 
 /**
- * What does without this action when it is refused in a cluster that has formed, while everything else goes on: no later plan has
- * it as long as this is held. Undefined: nothing may go on.
+ * Returns the title under which this action is held back if the API server rejects it in a cluster
+ * that has formed. Plans omit the action while the title is held, and all other work continues.
+ * Returns undefined if a rejection blocks everything.
  */
 export function heldBy(action: Action): string | undefined {
   switch (action.type) {
@@ -259,12 +288,12 @@ export function heldBy(action: Action): string | undefined {
   }
 }
 
-/** Whether it was refused lately, and is left for now. */
+/** True if a write with this title was rejected recently and is skipped for now. */
 export function isHeld({ rejection }: Pick<Observed, 'rejection'>, title: string): boolean {
   return rejection?.held?.includes(title) === true
 }
 
-/** One line for logs and golden files. */
+/** Returns one line for logs and golden files. */
 export function describeAction(action: Action): string {
   switch (action.type) {
     case 'addFinalizer':

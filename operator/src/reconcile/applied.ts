@@ -1,6 +1,7 @@
-// What the API server made of what was applied, for as long as this process lives. An admission policy may rewrite a field, and
-// somebody else may write it each time after us: neither is written again and again, and nothing waits for it. After a restart
-// each difference costs one apply, which changes nothing where nothing has been changed.
+// Remembers, in memory, what the API server stored for each applied object. An admission policy may
+// mutate a field, and another writer may overwrite it after every apply. In both cases the operator
+// avoids endless rewrites and does not wait for the field. After a restart, each difference costs
+// one apply, which has no effect on an unchanged object.
 
 import type { Clock } from '../../../lib/clock.ts'
 import { isSameJson } from '../api/canonical.ts'
@@ -10,10 +11,10 @@ import { APPLIED_ANNOTATION } from '../api/labels.ts'
 import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedFacts } from './observed.ts'
 
-/** So often the same is written again within {@link CONTEST_MS}, before somebody else is left to it. */
+/** After this many rewrites within {@link CONTEST_MS}, the object is left to the other writer. */
 const REWRITES_MAX = 3
 const CONTEST_MS = 10 * 60_000
-/** Before it is tried once more. */
+/** How long a contested object is left alone before the next attempt. */
 const REST_MS = 5 * 60_000
 
 type Apply = Extract<Action, { type: 'apply' }>
@@ -22,23 +23,23 @@ interface Entry {
   readonly mark: string | undefined
   readonly stored: unknown
   readonly resourceVersion: string | undefined
-  /** Fields that the API server stored otherwise, as they were told. */
+  /** The paths of the fields that the API server stored differently, as last reported. */
   readonly told: string
-  /** How often somebody else has changed it since it was wanted like this. */
+  /** How often another writer has changed the object since its desired state last changed. */
   readonly rewrites: number
   readonly atMs: number
 }
 
 export class AppliedObjects {
   readonly #clock: Clock
-  /** By uid of the RaftCluster, then by title of the child. */
+  /** Keyed by the UID of the RaftCluster, then by the title of the child. */
   readonly #entries = new Map<string, Map<string, Entry>>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** By title. */
+  /** Returns the cluster's applied objects by title. */
   of(uid: string): ReadonlyMap<string, AppliedFacts> {
     const nowMs = this.#clock.monotonicMs()
     return new Map(
@@ -53,7 +54,10 @@ export class AppliedObjects {
     this.#entries.delete(uid)
   }
 
-  /** `stored`: what the API server answered; `before`: as it was when the write was decided. What is worth telling. */
+  /**
+   * Records an apply and returns the events to emit. `stored` is the API server's response, and
+   * `before` is the object at planning time.
+   */
   record(
     uid: string,
     action: Apply,
@@ -64,12 +68,13 @@ export class AppliedObjects {
     this.#entries.set(uid, entries)
     const known = entries.get(title)
     const { resourceVersion } = stored.metadata
-    // It was decided on an older sight of the object, and had been done.
+    // The apply was planned from a stale copy of the object and had already been done.
     if (known !== undefined && known.resourceVersion === resourceVersion) return []
     const mark = object.metadata.annotations?.[APPLIED_ANNOTATION]
     const wanted = wantedOf(object)
     const kept = storedOf(stored, wanted)
-    // Its version proves nothing: where a policy changes a field, the API server notes the time of an apply without effect.
+    // The resource version proves nothing: if a policy mutates a field, the API server records the
+    // time even of an apply that has no effect.
     const isWritten = before === undefined || !isSameJson(storedOf(before, wanted), kept)
     const left = differences(stored, wanted)
     const atMs = this.#clock.monotonicMs()
@@ -95,7 +100,7 @@ export class AppliedObjects {
   }
 }
 
-/** Identity and preconditions are no wishes. */
+/** The UID and resource version are preconditions, not desired state. */
 function wantedOf({ metadata, ...rest }: KubeObject): unknown {
   const { uid: _uid, resourceVersion: _version, ...wanted } = metadata
   return { ...rest, metadata: wanted }

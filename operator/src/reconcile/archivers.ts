@@ -1,5 +1,5 @@
-// Observes the archiver of each cluster that has one. A pass starts a request for its report and
-// uses the answer to an earlier one, so an unreachable archiver never delays a reconcile.
+// Observes the archiver of each cluster that has one. A reconcile starts a request for its report
+// and uses the response to an earlier one, so an unreachable archiver never delays a reconcile.
 
 import { parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -17,13 +17,13 @@ import type { ArchiverObserved } from './observed.ts'
 import { readJobPod } from './pod-facts.ts'
 
 const PODS_MAX = 100
-/** Passes come every ten seconds, so an older answer means that some have been missed. */
+/** Reconciles run every ten seconds, so an older response means that some have been missed. */
 const ANSWER_AGE_MS_MAX = 45_000
 /** A refused write is repeated after this time, or at once when the spec changes. */
 const RETRY_MS = 60_000
 
 interface Contact {
-  /** The archiver last answered at this time, or was first looked for. */
+  /** When the archiver last responded, or when it was first observed. */
   heardAtMs: number
   request?: Promise<void> | undefined
   last?: { readonly podUid: string | undefined; readonly answer: ArchiverAnswer }

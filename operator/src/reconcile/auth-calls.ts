@@ -1,5 +1,6 @@
-// What the operator asks a member about users: whether auth is on and which passwords it takes, and the changes of a plan. Each
-// change can be repeated from its beginning, wherever it was cut off. A refusal is an answer, not an error.
+// Auth requests to a member: querying whether auth is on and which passwords work, and executing
+// the changes of a plan. Each change can be repeated from the start, wherever it was interrupted. A
+// rejection is returned as a result, not thrown.
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -22,14 +23,15 @@ interface Asking {
   readonly signal: AbortSignal
 }
 
-/** Why a question has no answer. */
+/** Why a request got no usable response. */
 interface Silence {
   readonly silence: string
 }
 
 /**
- * A login costs the member a hash and an entry of its log. So the logins of `before`, which were made with the same passwords,
- * count as long as no user has changed.
+ * Reports whether auth is on and which passwords work. A login costs the member a password hash and
+ * a log entry, so the results in `before`, which used the same passwords, are reused as long as no
+ * user has changed.
  */
 export async function askAbout(
   asking: Asking,
@@ -66,10 +68,10 @@ async function tryOperator(asking: Asking): Promise<AuthReport['operator'] | Sil
   return user.roles?.includes(ROOT_USER) === true ? 'accepted' : 'rejected'
 }
 
-/** Why it did not happen, or why that is not known; undefined when it did. */
+/** Returns undefined on success, and otherwise why the change failed or its outcome is unknown. */
 export async function changeAuth(action: AuthAction, asking: Asking): Promise<string | undefined> {
   for (const [request, harmless] of requestsOf(action, asking.passwords)) {
-    // A change of a user may end the tokens given out before it.
+    // Log in for each request, because changing a user may invalidate earlier tokens.
     const session = action.as === undefined ? undefined : await login(asking, action.as)
     if (session !== undefined && session.kind !== 'done') return session.detail
     const answer = await call(asking, request, session?.token)
@@ -79,18 +81,19 @@ export async function changeAuth(action: AuthAction, asking: Asking): Promise<st
   return undefined
 }
 
-/** In order, each with the refusal that says that it was done before. */
+/** Returns the requests in order, each with the rejection that means it was already done. */
 function requestsOf(
   { change, as }: AuthAction,
   passwords: Passwords,
 ): readonly (readonly [AuthRequest, AuthRefusal?])[] {
   const of = (user: AuthUser) => ({ user: USER_NAMES[user], password: passwordOf(passwords, user) })
-  // A password that is set and not taken must end as a refusal, or each pass would set it again.
+  // If a password is set but does not work, the change must fail, or every reconcile would set it
+  // again.
   const verified = (user: AuthUser) =>
     as === undefined ? [] : [[{ type: 'login', ...of(user) }] as const]
   switch (change.type) {
     case 'putUser': {
-      // Made anew, because a user who was made without a password never gets one.
+      // The user is recreated, because one that was created without a password can never get one.
       const user = USER_NAMES[change.user]
       return [
         [{ type: 'addRole', role: ROOT_USER }, 'exists'],

@@ -1,5 +1,6 @@
-// Observes and carries out what `spec.auth` needs: reads the two Secrets, asks the leader, writes the record. The passwords stay
-// here; a plan sees only whether they work. What was found is used for half a minute, unless this process has changed it since.
+// Observes and executes what `spec.auth` needs: it reads the two Secrets, queries the leader and
+// writes the record. Passwords stay in this module, and a plan sees only whether they work.
+// Observations are cached for half a minute, unless this process makes a change.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -29,13 +30,17 @@ import { headOf, withoutNulls } from './certificates.ts'
 import type { AuthObserved, Observed, PodFacts, Refusal } from './observed.ts'
 
 const READ_AGAIN_MS = 30_000
-/** While something is still to be done, by us or by somebody else. */
+/** The cache lifetime while the operator or the user still has something to do. */
 const READ_WAITING_MS = 3000
-/** A member that does not answer holds each pass up that asks it. */
+/**
+ * The cache lifetime after a member did not respond, because each such request delays a reconcile.
+ */
 const READ_SILENT_MS = 10_000
-/** So long the last report stands in for a missing one: an election is no news about users. */
+/**
+ * How long the last report substitutes for a missing one. An election does not change the users.
+ */
 const REPORT_LIFE_MS = 90_000
-/** After a refusal, everything else has its turn for so long. */
+/** After a rejection, auth changes pause for this long so that other work can proceed. */
 const HELD_MS = 5000
 const REFUSAL_LIFE_MS = 60_000
 
@@ -47,19 +52,19 @@ interface Found {
 }
 
 interface Remembered extends Found {
-  /** Of the spec that it was read for. */
+  /** The serialized `spec.auth` for which this was read. */
   readonly wish: string
   readonly untilMs: number
-  /** When a member said what `facts.report` holds; undefined once this process has changed something. */
+  /** When a member sent `facts.report`. Undefined once this process has made a change. */
   readonly reportedAtMs: number | undefined
 }
 
-/** What a pass has read of the Secrets. */
+/** What a reconcile has read from the Secrets. */
 interface AuthSecrets {
   readonly found: Found
-  /** `USER:PASSWORD` for the REST API. Without it, the operator's certificate has to do. */
+  /** `USER:PASSWORD` for the REST API. Without it, the operator relies on its certificate. */
   readonly login: string | undefined
-  /** Where nothing had to be read: what an earlier pass has found. */
+  /** The cached observation of an earlier reconcile, if nothing had to be read. */
   readonly remembered: Remembered | undefined
 }
 
@@ -71,7 +76,7 @@ interface AuthKeeperOptions {
 
 export class AuthKeeper {
   readonly #options: AuthKeeperOptions
-  /** Both by uid of the RaftCluster. */
+  /** Both maps are keyed by the UID of the RaftCluster. */
   readonly #remembered = new Map<string, Remembered>()
   readonly #refusals = new Map<string, Refusal & { readonly atMs: number }>()
 
@@ -79,7 +84,10 @@ export class AuthKeeper {
     this.#options = options
   }
 
-  /** Comes before members are asked anything. Undefined for a cluster without `spec.auth`, once auth is off again. */
+  /**
+   * Call this before any request to members. Returns undefined for a cluster without `spec.auth`,
+   * once auth is off again.
+   */
   async read(cluster: RaftCluster, signal: AbortSignal): Promise<AuthSecrets | undefined> {
     const { uid } = cluster.metadata
     const { auth } = cluster.spec
@@ -108,7 +116,7 @@ export class AuthKeeper {
     return { ...known.facts, ...defined({ refusal: this.#refusalOf(uid) }) }
   }
 
-  /** Why it did not happen; undefined when it did. */
+  /** Returns undefined on success, and otherwise why the change failed. */
   async change(
     action: AuthAction,
     { metadata: { uid } }: RaftCluster,
@@ -122,7 +130,7 @@ export class AuthKeeper {
     return message
   }
 
-  /** Throws a KubeError when it did not happen. */
+  /** Throws a KubeError if the write fails. */
   async record(
     { secret: name, state, over }: Extract<Action, { type: 'recordAuth' }>,
     cluster: RaftCluster,
@@ -142,7 +150,10 @@ export class AuthKeeper {
     await api.create(SECRETS, { ...secret, data: withoutNulls(data) }, { signal })
   }
 
-  /** The next pass looks anew. This one goes on with the passwords that its plan was made for. */
+  /**
+   * Invalidates the cache for the next reconcile, and returns the passwords for which the current
+   * plan was made.
+   */
   outdate(uid: string): Passwords {
     const known = this.#remembered.get(uid)
     if (known === undefined) return {}
@@ -168,7 +179,8 @@ export class AuthKeeper {
     const { namespace, name } = cluster.metadata
     const get = (secret: string) =>
       this.#options.api.get(SECRETS, { namespace, name: secret }, { signal })
-    // The record first: a password that is older than the record would look like a new one.
+    // Read the record first, because a password that was read before it could be mistaken for a new
+    // one.
     const secret = await get(authRecordName(name))
     const reference = cluster.spec.auth?.rootCredentialsSecretRef?.name
     const { password: root, problem } =
@@ -203,7 +215,7 @@ export class AuthKeeper {
     const before = reportedAtMs === undefined ? undefined : known?.facts.report
     let silence: string | undefined
     if (pod !== undefined && baseUrl !== undefined) {
-      // Root's password is never sent in the clear.
+      // The root password is never sent without TLS.
       const sent = pod.isSecure === true ? passwords : defined({ operator: passwords.operator })
       const { caller } = this.#options
       const answer = await askAbout({ caller, baseUrl, passwords: sent, signal }, before)
@@ -239,7 +251,9 @@ function wishOf({ spec }: RaftCluster): string {
   return JSON.stringify(spec.auth ?? {})
 }
 
-/** The pod that says in this pass that it leads, serves, and knows users. */
+/**
+ * Returns the pod whose member reports in this reconcile that it leads, is ready and supports auth.
+ */
 function leaderOf({ pods, statusCache }: Seen): PodFacts | undefined {
   const leading = statusCache
     .filter(({ ageSeconds, report }) => ageSeconds === 0 && report?.role === 'leader')

@@ -1,5 +1,6 @@
-// What is written when a plan orders a certificate: fields of a Secret, its marks, and what is told of it. Everything that an
-// order was decided on is compared with what is there now, because another operator may have been faster.
+// Computes the Secret data, annotations and events for a certificate order. The inputs of the order
+// are first compared with the current Secrets, because another operator process may have acted
+// first.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -30,27 +31,27 @@ export type CertificateAction = Extract<Action, { type: 'writeCertificate' }>
 
 export interface Written {
   readonly data: SecretData
-  /** Null removes one. */
+  /** A null value removes the annotation. */
   readonly annotations: Readonly<Record<string, string | null>>
 }
 
-/** As things are when the order is carried out. */
+/** The state at the time when the order is executed. */
 interface FoundSecrets {
   readonly cluster: RaftCluster
   readonly authority: KubeObject | undefined
-  /** The user's, or cert-manager's. */
+  /** The Secret provided by the user or by cert-manager. */
   readonly given: KubeObject | undefined
   readonly basis: KubeObject | undefined
   readonly nowMs: number
 }
 
-/** The Secret of somebody else that something is taken from. */
+/** Returns the name of the provided Secret from which the order copies. */
 export function sourceOf({ order }: CertificateAction): string | undefined {
   if ('given' in order) return order.given.secret
   return 'from' in order ? order.from : undefined
 }
 
-/** The Secret of ours whose content it is decided on. */
+/** Returns the name of the operator's own Secret on whose contents the order depends. */
 export function basisOf({ order, secret }: CertificateAction): string | undefined {
   switch (order.kind) {
     case 'nextAuthority':
@@ -85,7 +86,7 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
   const isBeside = 'beside' in order
   const beside = isBeside ? basis : undefined
   if (order.kind === 'newAuthority') {
-    // A wish that is older than the authority itself is fulfilled.
+    // A new CA satisfies any rotation request that predates it.
     const wish = wishes?.[ROTATE_ANNOTATION]
     const rotated = wish === undefined ? {} : { [ROTATE_ANNOTATION]: wish }
     const annotations = { ...since, ...rotated, ...markOf(order.from) }
@@ -118,7 +119,7 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
     case 'leaf':
     case 'trust': {
       const leaf = order.kind === 'leaf' ? newLeaf(authority, order.leaf, nowMs) : {}
-      // The mark stays until the given authorities are trusted no more.
+      // The annotation stays until the provided CAs are no longer trusted.
       const annotations = { ...since, ...(isBeside ? {} : UNMARKED) }
       return { data: { ...leaf, ...trustOf(authority, beside) }, annotations }
     }

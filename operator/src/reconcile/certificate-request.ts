@@ -1,4 +1,5 @@
-// How far cert-manager is with what it is asked for, in words that say who has to do something. Reads only.
+// Observes the Certificate requested from cert-manager, and describes any problem so that it is
+// clear who must act. This module only reads.
 
 import { defined } from '../../../lib/defined.ts'
 import { givenAuthority, issuerOf, requestName } from '../api/certificates.ts'
@@ -15,7 +16,7 @@ interface Look {
   readonly signal: AbortSignal
 }
 
-/** Undefined for a cluster that does not use it. */
+/** Returns undefined for a cluster that does not use cert-manager. */
 export async function lookAtRequest(
   cluster: RaftCluster,
   look: Look,
@@ -25,7 +26,7 @@ export async function lookAtRequest(
   const { api, signal } = look
   try {
     const live = await api.get(CERTIFICATES, { namespace, name: requestName(name) }, { signal })
-    // Absent is the object or its kind: only a list tells which.
+    // Either the object or its kind is missing, and only a list request can tell which.
     if (live === undefined) await api.list(CERTIFICATES, { namespace, limit: 1, signal })
     if (live !== undefined && !belongsTo(live, cluster.metadata)) {
       const problem = `Certificate ${requestName(name)} does not belong to this RaftCluster`
@@ -48,8 +49,8 @@ export async function lookAtRequest(
 }
 
 /**
- * The Certificate of a cluster that cert-manager gave its authority once and that comes from elsewhere now. Only such a
- * cluster costs a request; one whose user names what cert-manager makes keeps it.
+ * Returns the leftover Certificate of a cluster whose CA used to come from cert-manager. Only such
+ * a cluster costs a request. The Certificate is kept if the spec names the Secret that it produces.
  */
 export async function lookAtFormerRequest(
   cluster: RaftCluster,
@@ -65,13 +66,14 @@ export async function lookAtFormerRequest(
     const isGoing = live?.metadata.deletionTimestamp !== undefined
     return live === undefined || isGoing || !isControlledBy(live, uid) ? undefined : live
   } catch (error) {
-    // Without the right it stays until the RaftCluster goes, and takes it along.
+    // Without the permission, the Certificate stays until it is garbage-collected with the
+    // RaftCluster.
     if (isKubeError(error, 'forbidden')) return undefined
     throw error
   }
 }
 
-/** Of the Certificate, and where it is not ready, of who should sign it. */
+/** Returns why the Certificate is not ready, preferring a problem with its issuer. */
 async function troubleOf(
   cluster: RaftCluster,
   live: KubeObject | undefined,
@@ -99,7 +101,7 @@ async function issuerTrouble(
     if (ready?.status === 'True') return undefined
     return `${kind} ${name} is not ready: ${ready?.message ?? 'it has no status yet'}`
   } catch (error) {
-    // An operator of some namespaces may not look at what is in none: the Certificate says enough.
+    // A namespace-scoped operator may not read a ClusterIssuer. The Certificate's status is enough.
     if (isKubeError(error, 'forbidden')) return undefined
     throw error
   }

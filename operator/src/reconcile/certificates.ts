@@ -1,5 +1,6 @@
-// Reads the Secrets of a cluster, and writes the certificates that a plan orders. They are read one by one, by name: nobody
-// lists Secrets. What was read is used for half a minute, unless this process has written since.
+// Reads a cluster's TLS Secrets and writes the certificates that a plan orders. Secrets are read
+// individually by name, and never listed. They are cached for half a minute, unless this process
+// writes one.
 
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -43,14 +44,14 @@ import { lookAtFormerRequest, lookAtRequest } from './certificate-request.ts'
 import type { SecretFacts, TlsObserved } from './observed.ts'
 
 const READ_AGAIN_MS = 30_000
-/** While somebody else has to do something first. */
+/** The cache lifetime while the operator waits for the user or cert-manager. */
 const READ_WAITING_MS = 3000
 
 interface Remembered {
   readonly atMs: number
-  /** Names of the Secrets: another spec may want others. */
+  /** Identifies the Secrets that were read, because a changed spec may need others. */
   readonly names: string
-  /** Certificates are parsed and checked once, not in each pass. */
+  /** Certificates are parsed and validated once, not in every reconcile. */
   readonly found: CertificatesFound
 }
 
@@ -59,7 +60,9 @@ interface CertificatesFound {
   readonly credentials: MemberCredentials | undefined
 }
 
-/** What the operator shows and trusts when it asks members of a cluster. */
+/**
+ * The certificate that the operator presents to a cluster's members, and the CAs that it trusts.
+ */
 interface MemberCredentials {
   readonly ca: string
   readonly cert: string
@@ -73,20 +76,23 @@ interface CertificatesOptions {
 
 export class Certificates {
   readonly #options: CertificatesOptions
-  /** By uid of the RaftCluster. */
+  /** Keyed by the UID of the RaftCluster. */
   readonly #remembered = new Map<string, Remembered>()
-  /** By uid of the RaftCluster. */
+  /** Keyed by the UID of the RaftCluster. */
   readonly #parsed = new Map<string, ReadSecrets>()
 
   constructor(options: CertificatesOptions) {
     this.#options = options
   }
 
-  /** Undefined for a cluster that has none. */
+  /** Returns undefined for a cluster without certificates. */
   async look(
     cluster: RaftCluster,
     options: {
-      /** Pods of the cluster have TLS, whatever its spec says by now: the operator has to ask them. */
+      /**
+       * True if any pod uses TLS. The operator then needs its certificate, whatever the spec says
+       * now.
+       */
       readonly isAsked: boolean
       readonly signal: AbortSignal
     },
@@ -108,7 +114,7 @@ export class Certificates {
     this.#parsed.delete(uid)
   }
 
-  /** What is worth telling. Throws a KubeError when it did not happen. */
+  /** Returns the events to emit. Throws a KubeError if the write fails. */
   async write(
     action: CertificateAction,
     cluster: RaftCluster,
@@ -166,7 +172,10 @@ export class Certificates {
     )
   }
 
-  /** Without the right to read Secrets there is a cluster to be told so, and nothing else. */
+  /**
+   * A missing permission to read Secrets is reported on the cluster and does not fail the
+   * reconcile.
+   */
   async #readIfAllowed(
     cluster: RaftCluster,
     uses: readonly LeafUse[],
@@ -253,7 +262,10 @@ export class Certificates {
   }
 }
 
-/** Of the certificates that are looked at. Pods outlive a spec that wants TLS: they are asked with what there was. */
+/**
+ * Lists the certificates to read. Pods can outlive a spec with TLS, and the operator then reaches
+ * them with its existing certificate.
+ */
 function usesOf(cluster: RaftCluster, { isAsked }: { readonly isAsked: boolean }) {
   const uses = leavesOf(cluster).map(({ use }) => use)
   return isAsked && !uses.includes('operator') ? [...uses, 'operator' as const] : uses
@@ -285,7 +297,7 @@ function authorityOf(
   }
 }
 
-/** Nothing is there yet that could be removed. */
+/** Drops the removals, which are meaningless in a new object. */
 export function withoutNulls(fields: Written['annotations']): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(fields).flatMap(([key, value]) => (value === null ? [] : [[key, value]])),

@@ -1,5 +1,5 @@
-// Carries out a change of the membership: asks the leader, and says what came of it. A refusal is an answer, not an error: the
-// next pass looks at what is true by then.
+// Sends a membership change to the leader and returns the outcome. A rejection is returned as a
+// result, not thrown, because the next reconcile observes the cluster again.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { ChangeAnswer, MembershipCaller } from '../member-client/member-client.ts'
@@ -7,12 +7,12 @@ import { type Action, describeChange, type MembershipChange, type PlannedEvent }
 
 type Change = Extract<Action, { type: 'changeMembership' }>
 
-/** Names that have been members so often are not a cluster's. */
+/** Bounds the search. No name in a real cluster has had this many incarnations. */
 const INCARNATIONS_TRIED_MAX = 1000
 
 interface ChangeOutcome {
   readonly events: readonly PlannedEvent[]
-  /** Why it did not happen, or why that is not known; undefined when it did. */
+  /** Why the change failed or its outcome is unknown. Undefined on success. */
   readonly refusal?: string
 }
 
@@ -33,7 +33,10 @@ export async function changeMembership(
   return { events: [], refusal: `${what}${answer.detail}` }
 }
 
-/** An id is used once: which ones were is known to the members alone. */
+/**
+ * Tries successive incarnations, because an ID can be used only once and only the members know
+ * which have been used.
+ */
 async function addUnused(
   change: Extract<MembershipChange, { type: 'add' }>,
   ask: (incarnation: number) => Promise<ChangeAnswer>,

@@ -1,5 +1,6 @@
-// Carries out one action. Each names its object by uid, so that a decision made from old facts fails with a conflict
-// instead of hitting another object of the same name. What is gone already counts as done.
+// Executes one action. Each action identifies its object by UID, so a stale decision fails with a
+// conflict instead of affecting another object of the same name. If the object is already gone, the
+// action counts as done.
 
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
@@ -21,7 +22,7 @@ import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
 import { checkPodTemplate } from './check-pod-template.ts'
 
-/** What is asked of the API server. */
+/** The actions that are plain requests to the API server. */
 type KubeAction = Exclude<
   Action,
   { readonly type: 'changeMembership' | 'writeCertificate' | 'changeAuth' | 'recordAuth' }
@@ -30,12 +31,12 @@ type KubeAction = Exclude<
 interface ExecuteContext {
   readonly api: KubeApi
   readonly cluster: RaftCluster
-  /** Remembers what became of each write. */
+  /** Records the result of each apply. */
   readonly applied: AppliedObjects
   readonly signal: AbortSignal
 }
 
-/** What is worth telling about it. Throws a KubeError when it did not happen. */
+/** Returns the events to emit. Throws a KubeError if the action fails. */
 export async function execute(
   action: KubeAction,
   context: ExecuteContext,
@@ -101,7 +102,7 @@ export async function execute(
   }
 }
 
-/** A kind that is not installed is a refusal: waiting does not help there. */
+/** A kind that is not installed counts as a rejection, because waiting does not help. */
 async function create(
   { resource, object }: Extract<Action, { type: 'create' }>,
   { api, signal }: ExecuteContext,
@@ -115,7 +116,10 @@ async function create(
   }
 }
 
-/** The API server says best whether a claim can grow: it knows the class, which the operator may not read everywhere. */
+/**
+ * The API server decides whether a claim can expand. It knows the StorageClass, which not every
+ * installation of the operator may read.
+ */
 async function growClaim(
   action: Extract<Action, { type: 'growClaim' }>,
   context: ExecuteContext,
@@ -132,7 +136,7 @@ async function growClaim(
   }
 }
 
-/** Changes the object that is meant and no other; one that is gone needs no change. */
+/** Patches only the object with the given UID. An object that is gone needs no change. */
 async function patchNamed(
   { api, cluster, signal }: ExecuteContext,
   type: ResourceType,
@@ -155,7 +159,8 @@ async function patchFinalizers(
     RAFT_CLUSTERS,
     { namespace, name },
     { metadata: { finalizers } },
-    // A merge patch writes the whole list: somebody else's finalizer must not get lost.
+    // A merge patch replaces the whole list, so the version check protects other controllers'
+    // finalizers.
     { fieldManager: FIELD_MANAGER, preconditions: { uid, resourceVersion }, signal },
   )
 }

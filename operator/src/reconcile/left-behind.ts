@@ -1,13 +1,17 @@
-// A namespace that is being deleted takes the operator's rights in it away along with everything else, in no order. What
-// is left then is its RaftCluster, held by a finalizer that nobody else removes: it is let go. There is nothing to wait for:
-// pods and volumes go with the namespace, whatever the RaftCluster says about them.
+// Deleting a namespace removes the operator's permissions in it along with everything else, in no
+// particular order. The RaftCluster may then remain, held by a finalizer that only the operator
+// removes, so the operator releases it. There is nothing to wait for: pods and volumes are deleted
+// with the namespace, regardless of the RaftCluster's spec.
 
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { NAMESPACES } from '../api/resource-types.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 
-/** Whether `error` says that the operator has lost its rights because the cluster's namespace is being deleted. */
+/**
+ * True if `error` means that the operator lost its permissions because the cluster's namespace is
+ * being deleted.
+ */
 export async function isLeftBehind(
   error: unknown,
   cluster: RaftCluster,

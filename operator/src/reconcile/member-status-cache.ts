@@ -1,5 +1,6 @@
-// What members said last: asked anew in each pass, all at once, and remembered for as long as the same pod lives. The only
-// thing the operator remembers between passes that decides what the status says; without it, it asks again.
+// Caches the members' last status reports. Each reconcile queries all members concurrently, and a
+// report is kept for as long as the same pod exists. This is the only in-memory state between
+// reconciles that determines the status, and if it is lost the operator just queries again.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -9,8 +10,9 @@ import type { MemberAnswer, MemberClient } from '../member-client/member-client.
 import type { MemberReport, MemberObservation, PodFacts, StorageReport } from './observed.ts'
 
 /**
- * How long a pass waits for a member that answered lately. One that hangs must not hold up what the others say, the name
- * of a new leader above all; its answer still counts when it comes.
+ * How long a reconcile waits for a member that responded recently. A hung member must not delay the
+ * others' reports, especially the name of a new leader. Its response is still cached when it
+ * arrives.
  */
 const PATIENCE_MS = 500
 
@@ -18,7 +20,7 @@ interface Remembered {
   readonly podUid: string
   readonly report: MemberReport
   readonly seenAtMs: number
-  /** When the first request was sent that it has not answered since. */
+  /** When the first request since the report was sent that got no response. */
   silentSinceMs?: number
 }
 
@@ -28,7 +30,7 @@ type PeerReport = MemberReport['peers'][number]
 
 type Answer =
   | { readonly kind: 'answered'; readonly report: MemberReport }
-  /** `gone`: nobody listens there, so that what it said before counts no more. */
+  /** `gone` means that the member is not listening there, so its earlier report is discarded. */
   | { readonly kind: 'silent' | 'gone'; readonly silence: string }
 
 interface MemberStatusCacheOptions {
@@ -39,7 +41,10 @@ interface MemberStatusCacheOptions {
 
 export class MemberStatusCache {
   readonly #options: MemberStatusCacheOptions
-  /** By uid of the RaftCluster, then by name of the member. Bounded by the members there are. */
+  /**
+   * Keyed by the UID of the RaftCluster, then by member name. The number of members bounds its
+   * size.
+   */
   readonly #remembered = new Map<string, Map<string, Remembered>>()
 
   constructor(options: MemberStatusCacheOptions) {
@@ -108,7 +113,7 @@ export class MemberStatusCache {
     if (baseUrl === undefined) return { kind: 'gone', silence: 'its pod has no address' }
     const { client } = this.#options
     const first = await client.status(baseUrl, { signal })
-    // A connection that was kept open breaks when its process ends, and also when it was idle for too long.
+    // A keep-alive connection breaks when the process exits, but also after being idle too long.
     const isBroken = first.kind === 'silent' && first.reason === 'failed'
     return answerOf(pod, isBroken ? await client.status(baseUrl, { signal }) : first)
   }
@@ -130,7 +135,7 @@ function answerOf(pod: PodFacts, answer: MemberAnswer): Answer {
 
 type Silence = Extract<MemberAnswer, { kind: 'silent' }>['reason']
 
-/** `detail`: a code of the system, or words. */
+/** `detail` is a system error code or a description. */
 const SILENCES: Readonly<Record<Silence, (detail: string) => string>> = {
   timeout: (detail) => detail,
   refused: (detail) => `nothing listens at its API port (${detail})`,

@@ -1,6 +1,7 @@
-// What there is of a cluster's PodMonitor and PrometheusRule, and whether there can be any: their kinds are the Prometheus
-// operator's, which may come and go, and the right to them is given or not. A cluster does not wait for what watches it: what was
-// read is used for minutes, and what cannot be read or written is told instead of failing the pass. Reads only.
+// Observes a cluster's PodMonitor and PrometheusRule, and whether they can exist at all: their CRDs
+// belong to the Prometheus operator, which may be installed or removed, and the operator may lack
+// permissions for them. A cluster never waits for its monitoring. Reads are cached for minutes, and
+// a failed read or write is reported instead of failing the reconcile. This module only reads.
 
 import type { Clock } from '../../../lib/clock.ts'
 import { conditionOf } from '../api/conditions.ts'
@@ -11,15 +12,20 @@ import { isKubeError, saidBy } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { MonitorFacts, MonitorsObserved } from './observed.ts'
 
-/** What somebody else deletes or changes is set back within this time. */
+/** A deletion or change by another writer is reverted within this time. */
 const READ_AGAIN_MS = 5 * 60_000
-/** A kind or a right that was missing, for all clusters: hundreds of them must not each ask anew. */
+/**
+ * How long a missing kind or permission is cached for all clusters, so that hundreds of them do not
+ * each repeat the request.
+ */
 const MISSING_AGAIN_MS = 10_000
-/** Before what was refused is tried again: by a webhook that is down, for instance. */
+/**
+ * The delay before retrying a rejected request, for example one that hit an unavailable webhook.
+ */
 const TRY_AGAIN_MS = 60_000
 
 type Problem = NonNullable<MonitorFacts['problem']>
-/** What there is, or why there can be none. */
+/** The live object, or why none can exist. */
 type Found = Pick<MonitorFacts, 'live' | 'problem'>
 
 interface Missing {
@@ -31,7 +37,7 @@ interface Refused {
   readonly message: string
   readonly atMs: number
   readonly generation: number
-  /** It could not even be read; what there was the last time it could. */
+  /** Set if even the read failed. It holds the result of the last successful read. */
   readonly unread?: Found
 }
 
@@ -43,18 +49,18 @@ interface Remembered {
 
 export class Monitors {
   readonly #options: { readonly api: KubeApi; readonly clock: Clock }
-  /** By uid of the RaftCluster and kind. */
+  /** Keyed by the UID of the RaftCluster and the kind. */
   readonly #remembered = new Map<string, Remembered>()
-  /** By uid of the RaftCluster and kind. */
+  /** Keyed by the UID of the RaftCluster and the kind. */
   readonly #refused = new Map<string, Refused>()
-  /** By kind, or by kind and namespace. */
+  /** Keyed by kind, or by namespace and kind. */
   readonly #missing = new Map<string, Missing>()
 
   constructor(options: { readonly api: KubeApi; readonly clock: Clock }) {
     this.#options = options
   }
 
-  /** Undefined for a cluster that has none and wants none. */
+  /** Returns undefined for a cluster that neither has nor requests monitors. */
   async look(cluster: RaftCluster, signal: AbortSignal): Promise<MonitorsObserved | undefined> {
     const { podMonitor, prometheusRule } = cluster.spec.monitoring
     const isWanted = podMonitor.enabled || prometheusRule.enabled
@@ -69,7 +75,7 @@ export class Monitors {
     }
   }
 
-  /** The cluster is gone, or has no monitors. */
+  /** Call this when the cluster is gone or has no monitors. */
   forget(uid: string): void {
     for (const type of [POD_MONITORS, PROMETHEUS_RULES]) {
       this.#remembered.delete(entryOf(uid, type))
@@ -77,13 +83,13 @@ export class Monitors {
     }
   }
 
-  /** It was written or deleted, or somebody else was faster: drops the cached copy. */
+  /** Drops the cached copy after the object was written or deleted, or after a write conflict. */
   written({ metadata: { uid } }: RaftCluster, type: ResourceType): void {
     this.#remembered.delete(entryOf(uid, type))
     this.#refused.delete(entryOf(uid, type))
   }
 
-  /** It is said, and tried again later, or at once when the spec has changed. */
+  /** Records a rejected write. It is reported, and retried later or as soon as the spec changes. */
   refused(
     { metadata: { uid, generation } }: RaftCluster,
     type: ResourceType,
@@ -145,7 +151,7 @@ export class Monitors {
     const { api } = this.#options
     const live = await api.get(type, { namespace, name }, { signal })
     if (live !== undefined) return { live }
-    // Absent is the object or its kind: only a list tells which.
+    // Either the object or its kind is missing, and only a list request can tell which.
     await api.list(type, { namespace, limit: 1, signal })
     return {}
   }

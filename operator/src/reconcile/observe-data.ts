@@ -1,5 +1,6 @@
-// What a pass has to know about a cluster's data beside its members: its backups, the Jobs of its restore, and whether the
-// StorageClass exists that its volumes shall move to. The API server is asked only while one of them is waited for. Reads only.
+// Observes a cluster's backups, its restore Jobs, and whether the StorageClass exists to which its
+// volumes should move. The API server is queried only while the cluster waits for one of these.
+// This module only reads.
 
 import { parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -32,7 +33,7 @@ import { releaseIn, releaseOf } from './operations/release.ts'
 import { versionIn } from './operations/revision.ts'
 import { readJobPod } from './pod-facts.ts'
 
-/** Far more than a Job makes. */
+/** Far more pods than a Job creates. */
 const PODS_MAX = 100
 
 interface Look extends EventQuery {
@@ -143,7 +144,9 @@ function stateOf(job: KubeObject): JobFacts['state'] {
   return (['Complete', 'Failed'] as const).find(holds) ?? 'Active'
 }
 
-/** An operator that is installed for some namespaces may not read StorageClasses: it does not know then. */
+/**
+ * A namespace-scoped operator may not read StorageClasses. It then cannot tell, and returns false.
+ */
 async function isClassMissing(
   { spec }: RaftCluster,
   claims: readonly ClaimFacts[],

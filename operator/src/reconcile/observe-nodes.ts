@@ -1,6 +1,7 @@
-// Whether a member that is unwell is so because of its node: the node is not ready, or it does not exist any more and took a
-// local disk with it. Read only for such members, straight from the API server, and only when the operator has been given the
-// right to: nodes and volumes are outside of any namespace. Reads only.
+// Observes whether an unhealthy member's node is the cause: the node is not ready, or it no longer
+// exists and a local disk was lost with it. Nodes and PersistentVolumes are cluster-scoped, so they
+// are read only if the operator has the permission, only for such members, and directly from the
+// API server.
 
 import type { KubeObject } from '../api/kube-object.ts'
 import { NODES, VOLUMES } from '../api/resource-types.ts'
@@ -15,7 +16,7 @@ interface Look {
   readonly signal: AbortSignal
 }
 
-/** Of the nodes on which pods are that do not answer. */
+/** Returns the state of the nodes whose pods do not respond. */
 export async function observeNodes(
   pods: readonly PodFacts[],
   statusCache: readonly MemberObservation[],
@@ -48,7 +49,10 @@ async function nodeOf(name: string, { api, signal }: Look): Promise<NodeFacts> {
   return { name, state: 'NotReady', since: ready.lastTransitionTime }
 }
 
-/** With the hosts that are gone, for those whose volume can be used nowhere else. */
+/**
+ * Returns the claims, with `stranded` set on those whose volume is usable only on hosts that no
+ * longer exist.
+ */
 export async function withStranded(
   claims: readonly ClaimFacts[],
   pods: readonly PodFacts[],
@@ -80,7 +84,7 @@ async function anyExists(hosts: readonly string[], { api, signal }: Look): Promi
   return pages.some(({ items }) => items.length > 0)
 }
 
-/** The hosts a volume can be used on; empty when that is not a matter of single hosts. */
+/** Returns the hosts on which a volume can be used, or none if it is not tied to specific hosts. */
 function hostsOf(volume: KubeObject): readonly string[] {
   const spec = (volume['spec'] ?? {}) as {
     readonly nodeAffinity?: {

@@ -1,6 +1,7 @@
-// Gathers what a pass has to know: the RaftCluster, everything under its names, its pods and volumes, and what its members
-// say. Caches answer where being late is harmless; as long as a cluster may still have to be made, and when it is being
-// deleted, the API server itself is asked. Reads only.
+// Gathers the inputs of a reconcile: the RaftCluster, the objects with its names, its pods and
+// claims, and its members' reports. Caches are used where staleness is harmless. While a cluster
+// may still need a bootstrap, or is being deleted, the API server is queried directly. This module
+// only reads.
 
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -34,7 +35,10 @@ import type { ClaimFacts, Observed, PodFacts, Refusal, Rejection, TlsObserved } 
 import { readClaim, readPod } from './pod-facts.ts'
 import type { MemberStatusCache } from './member-status-cache.ts'
 
-/** Members of a cluster are few; more pods or volumes under its label are somebody else's, and are not looked at. */
+/**
+ * A cluster has few members. Pods or claims with its label beyond this number are unrelated, and
+ * are ignored.
+ */
 const LIST_LIMIT = 500
 
 export interface ObserveOptions {
@@ -47,13 +51,13 @@ export interface ObserveOptions {
   readonly auth: AuthKeeper
   readonly monitors: Monitors
   readonly archivers: Archivers
-  /** Whether it may read nodes and volumes. */
+  /** True if the operator may read nodes and PersistentVolumes. */
   readonly readsNodes: boolean
-  /** Told how each member is asked. */
+  /** Receives the credentials with which to reach each member. */
   readonly trust: Pick<MemberTrust, 'use'>
 }
 
-/** The RaftCluster as it is now; undefined when there is none. */
+/** Returns the current RaftCluster, or undefined if it does not exist. */
 export async function observeCluster(
   key: ObjectKey,
   { api, caches }: ObserveOptions,
@@ -78,8 +82,9 @@ export async function observe(
 ): Promise<Observed> {
   const careful = needsCare(cluster)
   const { signal, rejection, refusal, electingSeconds } = pass
-  // What is made last is read first, volumes before the StatefulSet and that before the membership: a cluster that another
-  // operator is making at this moment must not look like one that has lost its beginning.
+  // Read in reverse order of creation: claims, then the StatefulSet, then the membership file. A
+  // cluster that another operator process is creating right now must not look as if it had lost its
+  // earlier objects.
   const [pods, bound] = await Promise.all([
     observePods(cluster, options, { careful, signal }),
     observeClaims(cluster, options, { careful, signal }),
@@ -88,7 +93,7 @@ export async function observe(
   const { uid, namespace } = cluster.metadata
   const statefulSet = children.get(STATEFUL_SET.title)
   const query = { api: options.api, namespace, nowMs: options.clock.wallMs(), signal }
-  // Events are read before the members are asked, so that a slow list does not age their reports.
+  // Events are read before the members are queried, so that a slow list does not age their reports.
   const obstacles = await observeObstacles(statefulSet, { pods, claims: bound }, query)
   const secrets = await options.auth.read(cluster, signal)
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
@@ -141,7 +146,10 @@ async function observeObstacles(
   return new Map([...refusals, ...warnings.flat()])
 }
 
-/** Of a cluster with certificates: what they are, so that its members can be asked too. */
+/**
+ * Reads the cluster's certificates, if it has any, and registers the credentials for reaching its
+ * members.
+ */
 async function observeTls(
   cluster: RaftCluster,
   pods: readonly PodFacts[],
@@ -161,7 +169,7 @@ async function observeTls(
   return found?.facts
 }
 
-/** Whether a decision of this pass could destroy something if it came from an old cache. */
+/** True if a decision based on a stale cache could destroy something. */
 function needsCare({ metadata, status }: RaftCluster): boolean {
   const isUnderWay =
     status.clusterId === undefined ||
@@ -175,7 +183,10 @@ interface Look {
   readonly signal: AbortSignal
 }
 
-/** What a cache does not have may be there without our label: the API server says whether the name is free. */
+/**
+ * An object that is not in the cache may exist without the operator's label, so the API server is
+ * asked whether the name is free.
+ */
 async function observeChildren(
   cluster: RaftCluster,
   { api, caches, render: { newestRenderer } }: ObserveOptions,
@@ -212,13 +223,15 @@ async function observePods(
     .toSorted((left, right) => left.ordinal - right.ordinal)
 }
 
-/** Controlled by something that is no StatefulSet: it only carries our label. */
+/**
+ * True if the pod's controller is not a StatefulSet, so that it merely carries the cluster's label.
+ */
 function isOfAnother(pod: KubeObject): boolean {
   const owner = pod.metadata.ownerReferences?.find(({ controller }) => controller === true)
   return owner !== undefined && owner.kind !== 'StatefulSet'
 }
 
-/** A volume that an earlier cluster left may carry no label at all: it is asked for by its name. */
+/** A claim left by an earlier cluster may have no label, so it is also fetched by name. */
 async function observeClaims(
   cluster: RaftCluster,
   options: ObserveOptions,

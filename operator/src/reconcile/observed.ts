@@ -1,5 +1,6 @@
-// What one pass knows, gathered by observe.ts and the only input of plan.ts. Facts, no judgements: a member that is silent
-// is said to be silent, not to be down. Types only.
+// The types of what one reconcile observes. observe.ts gathers it, and it is the only input of
+// plan.ts. It holds observations, not conclusions: a member that does not respond is recorded as
+// such, not as down.
 
 import type { ApplicationReport } from '../../../lib/contracts/application.ts'
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
@@ -19,7 +20,7 @@ import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import type { RenderOptions } from '../resources/render.ts'
 
-/** What a member said of itself in `GET /v1/status`: the part that decisions and status rest on. */
+/** The part of a member's `GET /v1/status` response on which decisions and the status depend. */
 export interface MemberReport {
   readonly clusterId?: string
   readonly memberId?: string
@@ -35,38 +36,38 @@ export interface MemberReport {
       | 'ForeignCluster'
       | 'Corrupt'
       | 'AwaitingReplacement'
-    /** Of what is wrong with it, or of an order that it refuses. */
+    /** Identifies the problem with the directory, or why the member rejects an order. */
     readonly code?: string
     readonly detail?: string
   }
-  /** It takes part: a linearizable read succeeded within the last seconds. */
+  /** True if the member has completed a linearizable read in the last few seconds. */
   readonly ready: boolean
   readonly notReadyReason?: string
   readonly alarms: readonly string[]
   readonly role?: 'follower' | 'preCandidate' | 'candidate' | 'leader' | 'learner'
   readonly term?: number
-  /** Raft id of the leader it knows. */
+  /** The Raft ID of the leader that the member knows. */
   readonly leader?: string
   readonly committed?: number
   readonly applied?: number
   readonly lastIndex?: number
   readonly lastLogTerm?: number
-  /** Only without a leader: since it last knew one. */
+  /** The time since the member last knew a leader. Set only while it has none. */
   readonly leaderlessSeconds?: number
   readonly membershipEpoch?: number
-  /** Of the cluster, as far as it has applied. */
+  /** The cluster's feature level, as far as this member has applied the log. */
   readonly featureLevel?: number
-  /** The highest that it understands. */
+  /** The highest feature level that this member supports. */
   readonly knownFeatureLevel?: number
   readonly application?: ApplicationReport
-  /** What it has read of membership.json. */
+  /** What the member has read from membership.json. */
   readonly membershipFile?: {
     readonly epoch?: number
     readonly listed?: 'Voter' | 'Learner' | 'absent'
   }
-  /** What it has taken over of its configuration file. */
+  /** Which configuration file the member has loaded. */
   readonly configFile?: { readonly epoch?: number; readonly problem?: string }
-  /** The certificates it has in force. */
+  /** The certificates that the member is using. */
   readonly tls?: Readonly<
     Partial<
       Record<
@@ -76,16 +77,16 @@ export interface MemberReport {
     >
   >
   readonly storage?: StorageReport
-  /** How far the others are, which a leader alone says, and whether they can be reached. */
+  /** Whether each peer is reachable, and its replication progress, which only a leader reports. */
   readonly peers: readonly {
     readonly id: string
     readonly match?: number
     readonly progress?: 'probe' | 'replicate' | 'snapshot'
     readonly active?: boolean
-    /** Why it cannot be reached; said by anybody. */
+    /** Why the peer is unreachable. Any member reports this. */
     readonly problem?: string
   }[]
-  /** The configuration it has applied. */
+  /** The membership that this member has applied. */
   readonly configuration: readonly {
     readonly id: string
     readonly name: string
@@ -93,24 +94,24 @@ export interface MemberReport {
   }[]
 }
 
-/** The space that it has, and how much of it is used; each only where it tells. */
+/** A member's capacity and usage. Each field is set only if the member reports it. */
 export interface StorageReport {
   readonly quotaBytes?: number
   readonly quotaUsedBytes?: number
-  /** Of its volume. */
+  /** The size of the member's volume. */
   readonly diskBytes?: number
   readonly diskFreeBytes?: number
 }
 
 export interface MemberObservation {
   readonly name: string
-  /** Its newest report, of this pass or an earlier one by the same pod. */
+  /** The newest report from this pod, received in this reconcile or an earlier one. */
   readonly report?: MemberReport
-  /** How old that report is; 0 for one of this pass. */
+  /** The age of the report, which is 0 if it was received in this reconcile. */
   readonly ageSeconds: number
-  /** The time since the first request that it has not answered after that report. */
+  /** The time since the first request after that report that got no response. */
   readonly silentSeconds?: number
-  /** Why there is no answer in this pass. */
+  /** Why there is no response in this reconcile. */
   readonly silence?: string
 }
 
@@ -122,7 +123,7 @@ export interface PodFacts {
   readonly createdAt?: string
   readonly node?: string
   readonly ip?: string
-  /** Its API has TLS, by what its container was started with. */
+  /** True if the container's arguments enable TLS for its API. */
   readonly isSecure?: boolean
   /** The peer URL that its member advertises. */
   readonly peerUrl?: string
@@ -132,35 +133,35 @@ export interface PodFacts {
   readonly lastExit?: string
   readonly lastExitAt?: string
   readonly isTerminating: boolean
-  /** By when it shall have ended, RFC 3339. */
+  /** When the pod should have terminated, in RFC 3339. */
   readonly endsBy?: string
-  /** Of the member's container. */
+  /** The state of the member's container. */
   readonly container: 'none' | 'waiting' | 'running' | 'terminated'
   /** Why another container of the pod is not ready, which keeps the pod out of its Services. */
   readonly sidecarTrouble?: string
-  /** Whether the container has ever run in this pod. */
+  /** True if the container has ever run in this pod. */
   readonly hasStarted: boolean
-  /** Since when its container has been running, RFC 3339. */
+  /** When the running container started, in RFC 3339. */
   readonly runningSince?: string
-  /** Why the pod is not scheduled or its container does not run, as Kubernetes calls it. */
+  /** Kubernetes' reason why the pod is not scheduled or its container is not running. */
   readonly reason?: string
   readonly message?: string
-  /** When its container was killed for its memory, if that is how it ended last; RFC 3339. */
+  /** When the container was OOM-killed, if that is how it last exited, in RFC 3339. */
   readonly killedForMemoryAt?: string
   readonly restarts: number
   /** `controller-revision-hash`. */
   readonly revision?: string
   readonly roleLabel?: string
   readonly voterLabel?: string
-  /** Of which membership document its kubelet was told. */
+  /** The membership file epoch of which the pod's kubelet was last notified. */
   readonly membershipEpoch?: string
-  /** Of which configuration file its kubelet was told. */
+  /** The configuration file epoch of which the pod's kubelet was last notified. */
   readonly configEpoch?: string
-  /** By which its container was made; 1 for one that does not say. */
+  /** The renderer revision of the pod's container. A pod without one counts as revision 1. */
   readonly renderer?: number
-  /** What its container may use, in bytes. */
+  /** The container's memory limit in bytes. */
   readonly memoryLimit?: number
-  /** Of which certificates. */
+  /** Identifies the certificates of which the pod's kubelet was last notified. */
   readonly certificatesTold?: string
 }
 
@@ -169,31 +170,34 @@ export interface ClaimFacts {
   readonly uid: string
   readonly ordinal: number
   readonly phase: 'Pending' | 'Bound' | 'Lost'
-  /** Name of the volume it is bound to. */
+  /** The name of the bound PersistentVolume. */
   readonly volume?: string
-  /** The hosts its volume can be used on, none of which exists any more. */
+  /** The hosts to which the volume is tied, if none of them exists any more. */
   readonly stranded?: string
-  /** Of whose data it is: the uid of a RaftCluster, or undefined when it does not say. */
+  /** The UID of the RaftCluster whose data this is. Undefined if the claim is not annotated. */
   readonly clusterUid?: string
   readonly isTerminating: boolean
   /** RFC 3339. */
   readonly createdAt?: string
   readonly storageClassName?: string
-  /** The size that it asks for, and the one that it has. */
+  /** The requested size, followed by the actual one. */
   readonly request?: string
   readonly capacity?: string
-  /** The operator has asked for more. */
+  /** The operator has requested an expansion. */
   readonly isEnlarged?: true
   readonly isNotExpandable?: true
-  /** Since when its volume is larger than its file system, RFC 3339. */
+  /** Since when the volume has been larger than its file system, in RFC 3339. */
   readonly fileSystemPendingSince?: string
-  /** What Kubernetes says of an enlargement that fails. */
+  /** Kubernetes' message about a failing expansion. */
   readonly resizeError?: string
-  /** The SHA-256 of the file that it was made for. */
+  /** The SHA-256 of the backup file for whose restore the claim was created. */
   readonly restoredFrom?: string
 }
 
-/** The Jobs of a restore and the RaftBackup that it names; only until the restore has ended. */
+/**
+ * The Jobs of a restore and the RaftBackup that it names. They are observed only until the restore
+ * ends.
+ */
 export interface RestoreObserved {
   readonly backup?: RaftBackup
   readonly jobs: readonly JobFacts[]
@@ -204,15 +208,15 @@ export type JobResult = BackupMessage
 export interface JobFacts {
   readonly name: string
   readonly uid: string
-  /** It was made for a RaftCluster of this name. */
+  /** True if the Job was created for a RaftCluster of this name. */
   readonly isOurs: boolean
   readonly lingering?: LingeringPod
-  /** Of what it was made from. */
+  /** The fingerprint of the inputs from which the Job was rendered. */
   readonly mark?: string
   readonly state: 'Active' | 'Complete' | 'Failed' | 'Terminating'
-  /** What the pod said that succeeded, or else the last one that ended. */
+  /** The result of the pod that succeeded, or else of the last one that ended. */
   readonly result?: JobResult
-  /** Why its newest pod does not run, or how it ended without a result. */
+  /** Why the Job's newest pod is not running, or how it ended without a result. */
   readonly trouble?: string
   /** This says why Kubernetes refused its next pod. */
   readonly refusal?: string
@@ -221,7 +225,7 @@ export interface JobFacts {
 export interface BackupsObserved {
   /** Absent while RaftBackups are not watched. */
   readonly health?: BackupHealth
-  /** The one that another version waits for, if it is there. */
+  /** The backup for which an upgrade is waiting, if it exists. */
   readonly beforeUpgrade?: RaftBackup
 }
 
@@ -238,101 +242,115 @@ export interface ArchiverObserved {
   readonly trouble?: string
 }
 
-/** A node on which a member is that does not answer. */
+/** The node of a member that does not respond. */
 export interface NodeFacts {
   readonly name: string
   readonly state: 'Ready' | 'NotReady' | 'Gone'
-  /** Since when it is not ready, RFC 3339. */
+  /** Since when the node has not been ready, in RFC 3339. */
   readonly since?: string
 }
 
-/** A write of an earlier pass that the API server refused for what it contains, or by its rules. */
+/** A write of an earlier reconcile that the API server rejected as invalid or forbidden. */
 export interface Rejection {
   readonly what: string
   readonly message: string
-  /** Whose write was refused lately, by title: it stays as it is for now, and everything else goes on. */
+  /** The titles of recently rejected writes. They are skipped for now, and other work continues. */
   readonly held?: readonly string[]
 }
 
-/** What was applied to an object last, and what the API server made of it. */
+/** The last apply of an object, and what the API server stored. */
 export interface AppliedFacts {
   readonly mark: string | undefined
-  /** The same fields, as they were stored. */
+  /** The applied fields as they were stored. */
   readonly stored: unknown
-  /** Somebody else changes it again each time: it is left alone for a while. */
+  /** True if another writer keeps changing the object, so that it is left alone for a while. */
   readonly isContested: boolean
 }
 
-/** A change of the membership that a member refused in an earlier pass, or never answered. */
+/** A membership change of an earlier reconcile that a member rejected or never responded to. */
 export interface Refusal {
   readonly what: string
   readonly message: string
 }
 
-/** The Secrets with certificates; only of a cluster that has some. */
+/** The Secrets with certificates. Only a cluster with TLS has these. */
 export interface TlsObserved {
   readonly authority?: SecretFacts & {
     readonly facts?: AuthorityFacts
-    /** For which wish of the user it was exchanged last. */
+    /** The value of the user's rotation annotation for which the CA was last rotated. */
     readonly rotatedFor?: string
-    /** The Secret that it was taken from last. */
+    /** The Secret from which the CA was last copied. */
     readonly takenFrom?: string
   }
-  /** It may not read Secrets there. */
+  /** Set if the operator may not read Secrets in the namespace. */
   readonly forbidden?: string
-  /** What cert-manager is asked for, of a cluster that uses it. */
+  /** The state of the request to cert-manager, if the cluster uses it. */
   readonly request?: RequestFacts
-  /** The Certificate of a cluster that does not use it any more. */
+  /** The leftover Certificate of a cluster that no longer uses cert-manager. */
   readonly formerRequest?: KubeObject
-  /** What the Secret holds, of a cluster whose authority is given. */
+  /** The contents of the source Secret, if the cluster's CA is provided. */
   readonly given?: {
     readonly secret: string
     readonly certificate?: CertificateFacts
     readonly problem?: string
   }
-  /** What the Secrets hold, where they hold certificates of members instead of an authority. */
+  /** The contents of the provided Secrets, if they hold member certificates instead of a CA. */
   readonly givenLeaves?: Readonly<Partial<Record<'peer' | 'server', GivenLeafFacts>>>
   readonly leaves: Readonly<Partial<Record<LeafUse, LeafSecretFacts>>>
 }
 
 export type LeafSecretFacts = SecretFacts & {
   readonly facts: LeafFacts
-  /** The user's Secret that it was taken from, or whose authorities are still trusted in it. */
+  /** The user's Secret from which the certificate was copied, or whose CAs it still trusts. */
   readonly takenFrom?: string
 }
 
-/** The Secrets of `spec.auth`, and what the leader says of users; only of a cluster that asks for them, or did. */
+/**
+ * The Secrets of `spec.auth` and the leader's report on users. Only a cluster that requests auth,
+ * or used to, has these.
+ */
 export interface AuthObserved {
-  /** It may not read Secrets there. */
+  /** Set if the operator may not read Secrets in the namespace. */
   readonly forbidden?: string
-  /** Why the user's Secret gives no password for root. */
+  /** Why the user's Secret has no usable root password. */
   readonly problem?: PasswordProblem
   readonly record?: SecretFacts & {
-    /** It holds a password for the operator: auth is the operator's to look after. */
+    /**
+     * True if the Secret holds the operator's password, which means that the operator manages auth.
+     */
     readonly isBegun: boolean
     readonly root: RootRecord
   }
-  /** The leader that has given the report; absent when an older report stands in. */
+  /** The leader that sent the report. Absent if an older report is reused. */
   readonly asked?: string
   readonly report?: AuthReport
   /** Why the leader gave no report. */
   readonly silence?: string
-  /** The last change, if it failed; `isRecent`: too lately to try again. */
+  /** The last change, if it failed. `isRecent` is true while it is too early to retry. */
   readonly refusal?: Refusal & { readonly isRecent: boolean }
 }
 
-/** A password is tried only while auth is on, and only where there is one. */
+/** A password is tried only if auth is on and the operator has one. */
 export interface AuthReport {
   readonly isEnabled: boolean
-  /** Rises with each change of a user or role. */
+  /** Increases with each change to a user or role. */
   readonly revision: number
-  /** `accepted`: it logs in with the record's password, and has the role root. */
+  /**
+   * `accepted` means that the operator's user can log in with the recorded password and has the
+   * root role.
+   */
   readonly operator?: 'accepted' | 'rejected'
-  /** With the password in the user's Secret. `noPassword`: the user was made without one. */
+  /**
+   * The result of a login with the password in the user's Secret. `noPassword` means that root was
+   * created without one.
+   */
   readonly root?: 'accepted' | 'rejected' | 'noPassword'
 }
 
-/** What there is of what the Prometheus operator is told; only of a cluster that asks for it, or did. */
+/**
+ * The objects for the Prometheus operator. Only a cluster that requests monitoring, or used to, has
+ * these.
+ */
 export interface MonitorsObserved {
   readonly podMonitor: MonitorFacts
   readonly prometheusRule: MonitorFacts
@@ -340,29 +358,31 @@ export interface MonitorsObserved {
 
 export interface MonitorFacts {
   readonly live?: KubeObject
-  /** Its kind does not exist, or the operator has no right to it. */
+  /** Set if the kind is not installed, or the operator lacks permissions for it. */
   readonly problem?: 'NotInstalled' | 'Forbidden'
-  /** What the API server said to the last write, which it refused; `isRecent`: too lately to try again. */
+  /**
+   * The API server's error for the last write. `isRecent` is true while it is too early to retry.
+   */
   readonly refusal?: { readonly message: string; readonly isRecent: boolean }
 }
 
 export interface RequestFacts {
-  /** The Certificate; undefined while there is none. */
+  /** The Certificate, if it exists. */
   readonly live?: KubeObject
-  /** Why nothing can be asked, or nothing comes. */
+  /** Why no certificate can be requested, or why none is issued. */
   readonly problem?: string
-  /** Nothing can be asked. */
+  /** True if no certificate can be requested. */
   readonly isBlocked: boolean
 }
 
 export interface SecretFacts {
   readonly uid: string
   readonly resourceVersion?: string
-  /** It belongs to this RaftCluster. */
+  /** True if the Secret belongs to this RaftCluster. */
   readonly isOurs: boolean
-  /** It has no owner: an earlier RaftCluster of the name left it. */
+  /** Set if the Secret has no owner because an earlier RaftCluster of this name left it. */
   readonly isOwnerless?: true
-  /** RFC 3339: since when its certificates are as they are. */
+  /** When the Secret's certificates last changed, in RFC 3339. */
   readonly since?: string
 }
 
@@ -371,15 +391,15 @@ export interface Observed {
   readonly now: string
   readonly cluster: RaftCluster
   readonly options: RenderOptions
-  /** By the title of its kind; absent when there is no object of that name. */
+  /** The child objects by title. A title is absent if no object has that name. */
   readonly children: ReadonlyMap<string, KubeObject>
-  /** By the title of its kind: what this process has written. */
+  /** What this process has applied, by title. */
   readonly applied?: ReadonlyMap<string, AppliedFacts>
   readonly pods: readonly PodFacts[]
   readonly claims: readonly ClaimFacts[]
-  /** One for each pod that has an address, and for each that had one lately. */
+  /** One entry for each pod that has an address or recently had one. */
   readonly statusCache: readonly MemberObservation[]
-  /** Only those that matter; none when the operator may not read nodes. */
+  /** Only the nodes of unresponsive members. Absent if the operator may not read nodes. */
   readonly nodes?: readonly NodeFacts[]
   /** Kubernetes' reasons for missing pods and for pending pods and claims, by their names. */
   readonly obstacles?: ReadonlyMap<string, string>
@@ -389,10 +409,12 @@ export interface Observed {
   readonly backups?: BackupsObserved
   readonly archiver?: ArchiverObserved
   readonly restore?: RestoreObserved
-  /** The StorageClass that the spec names does not exist. Absent also where the operator may not look. */
+  /**
+   * Set if the spec's StorageClass does not exist. It is also absent if the operator may not check.
+   */
   readonly isClassMissing?: true
   readonly rejection?: Rejection
   readonly refusal?: Refusal
-  /** The time since a pass of this process first reported the present election. */
+  /** The time since a reconcile of this process first reported the current election. */
   readonly electingSeconds?: number
 }

@@ -1,6 +1,7 @@
-// What an earlier RaftCluster of the same name left without an owner (`kubectl delete --cascade=orphan`) goes on under the new
-// one: its members keep the token they were made with, so that none of them restarts. Volumes that it kept without members
-// are taken over only where `spec.bootstrap.adopt` says so. Pure.
+// Adopts what an earlier RaftCluster of the same name left behind. Objects orphaned by `kubectl
+// delete --cascade=orphan` continue under the new RaftCluster, and the members keep their cluster
+// token so that none restarts. Retained volumes without members are adopted only if
+// `spec.bootstrap.adopt` is set.
 
 import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
@@ -11,9 +12,9 @@ import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
 import type { Freeze } from './freeze.ts'
 
 /**
- * What the members' identities are made of: the uid of the RaftCluster that they were made for. As latched, else as the
- * StatefulSet marks volumes with, where nobody can change it, else as the members were told, else as the
- * volumes say that are to be adopted.
+ * Returns the cluster token from which member IDs are derived: the UID of the RaftCluster for which
+ * the members were created. The sources, in order, are the status, the StatefulSet's immutable
+ * claim template, the membership file, and the volumes to adopt.
  */
 export function tokenOf(
   observed: Observed,
@@ -28,7 +29,7 @@ export function tokenOf(
   return known ?? keptToken(observed) ?? metadata.uid
 }
 
-/** Of the volumes that are to be adopted; undefined unless they all say the same. */
+/** Returns the token of the volumes to adopt, or undefined unless they all agree. */
 function keptToken({ cluster, claims }: Observed): string | undefined {
   if (cluster.spec.bootstrap?.adopt === undefined) return undefined
   const tokens = new Set(claims.map(({ clusterUid }) => clusterUid))
@@ -36,7 +37,10 @@ function keptToken({ cluster, claims }: Observed): string | undefined {
   return tokens.size === 1 && isWhole ? [...tokens][0] : undefined
 }
 
-/** Why the volumes that are there are not those of one cluster; undefined when they are, or nothing is to be adopted. */
+/**
+ * Returns why the existing volumes are not those of one cluster. Returns undefined if they are, or
+ * if no adoption is requested.
+ */
 export function whyNothingToAdopt(observed: Observed): string | undefined {
   const { cluster, claims } = observed
   if (cluster.spec.bootstrap?.adopt === undefined || keptToken(observed) !== undefined)
@@ -55,7 +59,7 @@ export function whyNothingToAdopt(observed: Observed): string | undefined {
   return `spec.bootstrap.adopt needs the volumes of one cluster, and ${found.join(', ')}: delete those that do not belong to it`
 }
 
-/** The ids that members have found on their volumes. */
+/** Returns the cluster IDs that members have found on their volumes. */
 export function idsOnVolumes(reports: readonly (MemberReport | undefined)[]): readonly string[] {
   const ids = reports.flatMap((report) =>
     report?.dataDirectory.state === 'Valid' ? (report.clusterId ?? []) : [],
@@ -64,8 +68,9 @@ export function idsOnVolumes(reports: readonly (MemberReport | undefined)[]): re
 }
 
 /**
- * The id of a cluster that is on record nowhere and cannot be computed. A member that runs is believed. Members that are told to
- * stay out have to agree, all of them: a volume from before a recovery must not bring its old cluster back.
+ * Returns the cluster ID that the members report, for when it is neither recorded nor computable.
+ * One running member is enough. Parked members must all agree, so that a volume from before a
+ * recovery cannot bring its old cluster back.
  */
 export function toldClusterId(
   { metadata, spec }: RaftCluster,
@@ -95,8 +100,8 @@ function markOfVolumes(statefulSet: KubeObject | undefined): string | undefined 
 }
 
 /**
- * Members are found under the addresses that their cluster was made with. What they follow from cannot be changed in a
- * RaftCluster, but a new one can say something else.
+ * Members keep the peer URLs with which their cluster was created. The fields that determine them
+ * are immutable in a RaftCluster, but a recreated one can have different values.
  */
 export function whyNotAdopted(
   cluster: RaftCluster,

@@ -1,5 +1,5 @@
-// Judges the user's program in each pod. Its health is kept apart from its member's, because a
-// member still votes while its program is not ready. Pure.
+// Assesses the user's program in each pod. Its health is kept apart from its member's, because a
+// member still votes while its program is not ready.
 
 import type { MachineStatus } from '../../api/application.ts'
 import type { MemberView } from './members.ts'
@@ -7,7 +7,7 @@ import type { Trouble } from './trouble.ts'
 
 const MACHINES_MAX = 100
 
-/** Returns undefined for a plain member, and for one that does not answer. */
+/** Returns undefined for a plain member, and for one that does not respond. */
 export function applicationTrouble(member: MemberView): Trouble | undefined {
   const notReady = member.report?.application?.notReady
   const failure = applicationFailure(member)
@@ -15,7 +15,7 @@ export function applicationTrouble(member: MemberView): Trouble | undefined {
   return { reason: 'ApplicationNotReady', message: `its program is not ready: ${notReady}` }
 }
 
-/** Returns a fault that waiting does not cure. */
+/** Returns a fault that waiting does not fix. */
 export function applicationFailure({ pod, report }: MemberView): Trouble | undefined {
   const declared = pod?.applicationVersion
   if (declared === undefined || report === undefined) return undefined

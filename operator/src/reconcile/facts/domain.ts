@@ -1,13 +1,17 @@
-// A correction of `spec.clusterDomain` before the cluster has formed. Founders that cannot reach
-// each other store nothing, so they can start again with other peer URLs. The cluster ID follows
-// those URLs, which keeps a member that did store the old ones out of the new cluster. Pure.
+// Handles a correction of `spec.clusterDomain` before the cluster has formed. Initial members that
+// cannot reach each other store nothing, so they can start again with other peer URLs. The cluster
+// ID is derived from those URLs, which keeps a member that did store the old ones out of the new
+// cluster.
 
 import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
 import { memberUrl, PORTS } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import type { PodFacts } from '../observed.ts'
 
-/** Whether the founders of an empty cluster were last told other peer URLs than the spec gives. */
+/**
+ * True if an empty cluster is bootstrapping and its membership file has other peer URLs than the
+ * spec implies.
+ */
 export function isDomainCorrected(
   cluster: RaftCluster,
   recorded: MembershipDocument | undefined,

@@ -1,5 +1,5 @@
-// Tells an election from an outage. Requests wait for a new leader, so a short election is no
-// failure of the cluster or of its members. Pure.
+// Distinguishes an election from an outage. Requests wait for a new leader, so a short election is
+// not a failure of the cluster or of its members.
 
 import { conditionOf } from '../../api/conditions.ts'
 import type { Observed } from '../observed.ts'
@@ -10,8 +10,8 @@ import type { MemberView } from './members.ts'
 const ELECTION_SECONDS = 5
 
 /**
- * The time counts from the first pass that found no leader. The last pass that found one may be
- * ten seconds old.
+ * The time counts from the first reconcile that found no leader, because the last one that found a
+ * leader may be ten seconds old.
  */
 export function isElecting(observed: Observed, { serves, heard, quorum }: Electorate): boolean {
   const before = conditionOf(observed.cluster.status.conditions, 'QuorumAvailable')

@@ -1,5 +1,5 @@
-// Who leads, and whether there is a quorum: judged from what a majority of the voters says, never from one of them alone.
-// Pure.
+// Determines the leader and whether there is a quorum. Both are derived from the reports of a
+// majority of the voters, never from a single member.
 
 import { quorumOf } from '../../../../member/src/console/page/health.ts'
 import type { MemberView } from './members.ts'
@@ -8,25 +8,30 @@ import { type Roster, votersOf } from './roster.ts'
 export interface Leadership {
   readonly member: MemberView
   readonly term: number
-  /** Voters that say so, itself among them. */
+  /** The number of voters that name this leader, including the leader itself. */
   readonly confirmedBy: number
 }
 
 export interface Electorate {
   readonly voters: number
   readonly quorum: number
-  /** Voters whose reports are recent. */
+  /** The number of voters with a recent report. */
   readonly heard: number
   readonly healthy: number
-  /** Confirmed by a majority of the voters in the highest term that has one, and by itself. */
+  /**
+   * The leader that a majority of the voters names in the highest such term, if it also claims to
+   * lead.
+   */
   readonly leader: Leadership | undefined
-  /** A voter has confirmed within the last seconds that a linearizable read succeeds. */
+  /** True if a voter has completed a linearizable read in the last few seconds. */
   readonly serves: boolean
-  /** A majority is of this cluster and agrees on a leader that has committed something: the cluster exists. */
+  /**
+   * True if a majority belongs to this cluster and agrees on a leader that has committed an entry.
+   */
   readonly hasFormed: boolean
 }
 
-/** A voter is its identity: another one under its name has no vote. */
+/** Voters are counted by Raft ID, so another incarnation with the same name has no vote. */
 export function electorateOf(
   members: readonly MemberView[],
   { roster, clusterId }: { readonly roster: Roster; readonly clusterId: string },
@@ -55,8 +60,8 @@ function isOf(voters: ReadonlySet<string>, id: string | undefined): boolean {
 }
 
 /**
- * A leader that was replaced while it was paused still claims its old term: the majority is in a newer one. One that has
- * just lost its majority is confirmed by nobody.
+ * A leader that was replaced while paused still claims its old term, but the majority is in a newer
+ * one. A leader that has just lost its majority is not confirmed by the others.
  */
 function leaderOf(speaking: readonly MemberView[], quorum: number): Leadership | undefined {
   const votes = new Map<string, { term: number; id: string; count: number }>()

@@ -1,6 +1,6 @@
-// What the facts of a pass mean, once, for every step and for the status: who the cluster is made of, who leads, whether it
-// has a history, and what must not be touched. Nothing here comes from the status but its latches.
-// Pure.
+// Interprets the observations of a reconcile once, for all steps and the status: the membership,
+// the leader, whether the cluster has a history, and what must not be touched. Only latched fields
+// are taken from the status. These functions do no I/O.
 
 import {
   type MembershipDocument,
@@ -25,60 +25,69 @@ import { type MemberView, reportsOf, viewMembers } from './members.ts'
 import { storedRenderer } from './rendered-by.ts'
 import { FOUNDERS_MAX, ordinalsBelow, type Roster, rosterOf } from './roster.ts'
 
-/** Whether the cluster has formed, as far as anybody knows. */
+/** Whether the cluster is known to have formed. */
 export type History =
-  /** Nothing of it exists: it may be made. */
+  /** Nothing of the cluster exists, so it may be bootstrapped. */
   | 'none'
-  /** Its first start was decided and is under way. */
+  /** The bootstrap has been decided and is in progress. */
   | 'bootstrapping'
-  /** It has formed: it is never made again. */
+  /** The cluster has formed and is never bootstrapped again. */
   | 'formed'
-  /** Volumes or pods of it exist and nobody remembers how far it was: it is treated as formed. */
+  /**
+   * Volumes or pods exist, but there is no record of how far the cluster got. It is treated as
+   * formed.
+   */
   | 'forgotten'
 
-/** What is known before anything is decided. */
+/** Everything that is known before any decision is made. */
 export interface Facts {
   readonly observed: Observed
   readonly cluster: RaftCluster
   readonly token: string
-  /** Members the cluster was made of, or is going to be. */
+  /** The number of initial members with which the cluster was or will be created. */
   readonly founders: number
   readonly history: History
   readonly phase: MembershipPhase
-  /** What it is or is going to be. */
+  /** The ID that the cluster has or will have. */
   readonly clusterId: string
-  /** False while the members have still to tell it: `clusterId` is a guess then, and they are not told of it. */
+  /**
+   * False until the members have reported the ID. Until then `clusterId` is a guess, and is not
+   * given to the members.
+   */
   readonly isIdKnown: boolean
-  /** Why `spec.bootstrap.adopt` cannot be followed. */
+  /** Why `spec.bootstrap.adopt` cannot be satisfied. */
   readonly nothingToAdopt: string | undefined
-  /** Whether this pass knows that it has formed, by latch or by its members. */
+  /** True if the status or the members' reports show that the cluster has formed. */
   readonly hasFormed: boolean
-  /** Names of ours that other objects hold. */
+  /** The names that the cluster needs but unrelated objects hold. */
   readonly conflicts: readonly string[]
-  /** Volumes under our names with another cluster's data. */
+  /** Claims that have this cluster's names but another cluster's data. */
   readonly foreignClaims: readonly ClaimFacts[]
   readonly roster: Roster
-  /** The roster is what a leader has applied that a majority confirms in this very pass. */
+  /**
+   * True if the roster is the applied membership of a leader that a majority confirms in this
+   * reconcile.
+   */
   readonly isRosterCurrent: boolean
-  /** By ordinal, everybody that there is or was lately. */
+  /** All current and recent members, by ordinal. */
   readonly views: readonly MemberView[]
-  /** Of the roster. */
+  /** The members that are in the roster. */
   readonly members: readonly MemberView[]
   readonly electorate: Electorate
-  /** A majority has been without a leader that serves, for no longer than an election takes. */
+  /** True if a majority has had no serving leader, but for no longer than an election takes. */
   readonly isElecting: boolean
   readonly freeze: Freeze | undefined
-  /** Objects under our names that belong to this RaftCluster, by title. */
+  /** The child objects that belong to this RaftCluster, by title. */
   readonly ours: ReadonlyMap<string, KubeObject>
   readonly statefulSet: KubeObject | undefined
-  /** The revision of the renderer that the pods there are were made by; undefined: there are none. */
+  /** The renderer revision of the existing pods. Undefined if there are none. */
   readonly renderedBy: number | undefined
   readonly recorded: MembershipDocument | undefined
   readonly hasFinalizer: boolean
   readonly isDeleting: boolean
 }
 
-/** More than a StatefulSet ever has. Somebody's own pod may bear any number. */
+/** More pods than the StatefulSet ever has. A pod that a user created can have any ordinal. */
 const VIEWS_MAX = 100
 
 export function gatherFacts(observed: Observed): Facts {
@@ -157,7 +166,7 @@ function withElection(
   return { ...seen, views, electorate: electorateOf(views, known) }
 }
 
-/** Who the cluster is, from wherever that is still on record. */
+/** Determines the cluster's identity from whichever source still records it. */
 function identityOf(
   observed: Observed,
   found: {
@@ -184,7 +193,10 @@ function identityOf(
   return { token, founders, clusterId: known ?? expected, isIdKnown: known !== undefined }
 }
 
-/** A claim that was never bound says nothing of a history, nor does the one that a restore makes first. An adoption that has begun does. */
+/**
+ * True if the claims show that the cluster has a history. A claim that was never bound does not,
+ * nor does the first claim that a restore creates. An adoption that has begun does.
+ */
 function hasUsedClaims({ cluster, claims }: Observed, token: string): boolean {
   const { restore, adopt } = cluster.spec.bootstrap ?? {}
   if (adopt !== undefined && cluster.status.bootstrap !== undefined) return true
@@ -199,7 +211,10 @@ function isCurrent({ epoch }: Roster, { leader }: Electorate): boolean {
   return member?.isFresh === true && epoch !== undefined && member.report?.membershipEpoch === epoch
 }
 
-/** As latched, else as it can be found out again: its id is a function of it. */
+/**
+ * Returns the number of initial members. If it is not latched it can be rediscovered, because the
+ * cluster ID is a function of it.
+ */
 function foundersOf(
   cluster: RaftCluster,
   known: {
@@ -221,16 +236,17 @@ function foundersOf(
     if (ids.has(expectedClusterId(cluster, { token, replicas }))) return replicas
   }
   const { replicas, bootstrap } = cluster.spec
-  // The others join a restored member.
+  // The other members join the restored one.
   if (bootstrap?.restore !== undefined) return 1
   if (bootstrap?.adopt === undefined && replicas > 0) return replicas
   return Math.min(FOUNDERS_MAX, Math.max(1, ...claims.map(({ ordinal }) => ordinal + 1)))
 }
 
 /**
- * A cluster is made only where there is nothing: the order of a first start is target, membership, StatefulSet, volumes, so
- * that a later one without an earlier one has been through more than a first start. To take such a cluster for a formed
- * one is always safe: members with data go on, and blank ones wait.
+ * A cluster is bootstrapped only if nothing of it exists. A bootstrap creates, in order, the latch
+ * in the status, the membership file, the StatefulSet and the volumes. If a later one exists
+ * without an earlier one, the cluster has more history than a bootstrap. Treating it as formed is
+ * always safe, because members with data continue and empty ones wait.
  */
 function historyOf(known: {
   readonly hasFormed: boolean
@@ -249,7 +265,7 @@ function historyOf(known: {
   return known.isLatched ? 'bootstrapping' : 'none'
 }
 
-/** In one direction only, whichever member is asked first after a restart. */
+/** The phase only moves forward, whichever member responds first after a restart. */
 function phaseOf(
   history: History,
   known: {
@@ -260,13 +276,17 @@ function phaseOf(
 ): MembershipPhase {
   if (history === 'none' || history === 'bootstrapping') return 'Bootstrapping'
   if (!known.isIdKnown) return 'Recovering'
-  // A member that has not started yet is slow or not scheduled, and must not be taken for one that lost its disk.
+  // A member that has not started yet is slow or unscheduled, and must not be mistaken for one that
+  // lost its disk.
   const isMaking = known.recordedPhase === 'Bootstrapping' || known.recordedPhase === 'Completing'
   if (isMaking && !known.hasEverybodyData) return 'Completing'
   return 'Running'
 }
 
-/** What the members were told last. A file that does not parse was not written by us and counts as none. */
+/**
+ * Returns the current membership file. One that does not parse was not written by the operator and
+ * counts as missing.
+ */
 export function recordedMembership(
   object: KubeObject | undefined,
 ): { readonly phase: MembershipPhase; readonly document: MembershipDocument } | undefined {
@@ -280,7 +300,9 @@ export function recordedMembership(
   return { phase: document.formed === true ? 'Completing' : 'Bootstrapping', document }
 }
 
-/** Of the names we want: one that we do not need may be anybody's. */
+/**
+ * Checks only the names that the cluster needs. Any other name may belong to an unrelated object.
+ */
 function conflictsOf(
   observed: Observed,
   ours: ReadonlyMap<string, KubeObject>,
@@ -292,7 +314,10 @@ function conflictsOf(
   ).map(({ title, nameOf }) => `${title} ${nameOf(cluster.metadata.name)}`)
 }
 
-/** One that does not say whose it is counts as foreign: nothing of ours was ever made without saying so. */
+/**
+ * A claim without the cluster UID annotation counts as foreign, because the operator's claims
+ * always have it.
+ */
 function foreignClaimsOf(observed: Observed, token: string, founders: number): ClaimFacts[] {
   const { bootstrap, replicas } = observed.cluster.spec
   const needed = bootstrap?.restore === undefined ? founders : Math.max(founders, replicas)

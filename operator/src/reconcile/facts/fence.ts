@@ -1,5 +1,6 @@
-// What the record of a recovery means for the members: whether they are told to stay out, which of them is told to make a new
-// cluster, and who belongs to that. Only what is on record in the status is ever told to them. Pure.
+// Derives from the recovery status whether the members are fenced, which of them is ordered to form
+// the new cluster, and who belongs to that cluster. Members only ever learn what is already
+// recorded in the status.
 
 import type {
   MembershipDocument,
@@ -9,12 +10,15 @@ import type {
 import { expectedRaftId, memberUrl, ordinalOf, PORTS } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 
-/** Nobody takes part. */
+/** True if a recovery keeps all members from participating. */
 export function isFenced({ status }: RaftCluster): boolean {
   return status.recovery?.phase === 'Fencing' || status.recovery?.phase === 'Rewriting'
 }
 
-/** As membership.json shall have it. While members are fenced for a new request, an old order would be taken for a new one. */
+/**
+ * Returns the recovery order for membership.json. It is omitted while members are being fenced for
+ * a new request, because they would mistake an old order for a new one.
+ */
 export function orderOf(
   { status }: RaftCluster,
   recorded: MembershipDocument | undefined,
@@ -26,7 +30,10 @@ export function orderOf(
   return phase !== 'Fencing' && recorded?.phase === 'Running' ? recorded.recovery : undefined
 }
 
-/** The document with the members that a recovery leaves: the survivor as it has told of itself, and in the new cluster nobody else. */
+/**
+ * Returns the document with the membership that a recovery leaves. The new cluster has only the
+ * survivor, with the incarnation that it reported.
+ */
 export function withSurvivor(
   cluster: RaftCluster,
   document: MembershipDocument,
@@ -36,7 +43,7 @@ export function withSurvivor(
   return { ...document, members: survivorEntries(cluster, document.token) }
 }
 
-/** The same entries, with the survivor among them while it has its order. */
+/** Returns the entries, including the survivor's while it has a recovery order. */
 export function withOrdered(
   cluster: RaftCluster,
   token: string,

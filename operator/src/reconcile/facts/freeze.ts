@@ -1,5 +1,5 @@
-// What must never be "repaired" by a machine: members of two clusters under one name, or a voter nobody here has made. The
-// pass only reports it. Pure.
+// Detects states that must never be repaired automatically: members of two clusters under one name,
+// or a voter that the operator did not add. The reconcile only reports them.
 
 import { hasOldDomain } from './domain.ts'
 import type { MemberView } from './members.ts'
@@ -15,13 +15,14 @@ export function freezeOf(
   members: readonly MemberView[],
   known: { readonly cluster: RaftCluster; readonly token: string; readonly clusterId: string },
 ): Freeze | undefined {
-  // One that has not heard of a recovery yet parks when it does, and nobody listens to it until then.
+  // A member that has not learned of a recovery yet parks when it does, and its peers ignore it
+  // until then.
   const lostId = known.cluster.status.recovery?.previousClusterId
   for (const { name, pod, report } of members) {
     if (report?.state !== 'running' || report.clusterId === undefined) continue
     if (report.clusterId === lostId || report.clusterId === known.clusterId) continue
     const isOld = hasOldDomain(known.cluster, pod)
-    // This founder has never met its peers, and its pod is about to be replaced.
+    // This initial member has never met its peers, and its pod is about to be replaced.
     if (isOld && (report.committed ?? 0) === 0) continue
     const message = isOld
       ? `the cluster had formed with ${name} as ${pod?.peerUrl} before spec.clusterDomain was changed: change it back`
@@ -56,7 +57,7 @@ export function corruptAlarmOf(leader: MemberView | undefined): string | undefin
   return 'the alarm CORRUPT is raised: no member is restarted, removed or replaced until it is disarmed'
 }
 
-/** Of this cluster, in any of its sizes, by name and identity. */
+/** True if the name and ID fit a member of this cluster, at any size. */
 function isOurs(
   { id, name }: { readonly id: string; readonly name: string },
   { cluster, token }: { readonly cluster: RaftCluster; readonly token: string },

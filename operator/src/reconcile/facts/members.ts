@@ -1,4 +1,4 @@
-// Each member of the cluster as one pass sees it: its pod, its volume and its own words put together. Pure.
+// Combines each member's pod, volume claim and status report into one view for the reconcile.
 
 import { unreachable } from '../../../../lib/assert.ts'
 import { memberName } from '../../api/names.ts'
@@ -14,41 +14,46 @@ import type { Roster, RosterEntry } from './roster.ts'
 import { troubleOf } from './trouble.ts'
 
 /**
- * A member whose log is behind by no more has caught up: replication alone makes some. Beyond it the leader gives no vote, and no
- * other member is taken away.
+ * A member that lags by at most this many entries has caught up, since replication always causes
+ * some lag. Beyond it, the leader does not promote the member, and no other member is disrupted.
  */
 export const CAUGHT_UP_ENTRIES = 1000
 
-/** A report counts this long at most, which is a little more than the time between two passes. */
+/** A report is valid for at most this long, which is slightly more than the reconcile interval. */
 const REPORT_FRESH_SECONDS = 15
 
-/** A single lost answer is no failure, but a member that ignores requests for this long is down. */
+/**
+ * A single lost response is not a failure, but a member that ignores requests for this long is
+ * down.
+ */
 const SILENCE_SECONDS = 3
 
-/** Of members that are up and get there by themselves. */
+/** The reasons of members that are running and will become ready on their own. */
 export const COMING_REASONS: ReadonlySet<string | undefined> = new Set(['NotReady', 'Starting'])
 
 export interface MemberView {
   readonly name: string
   readonly ordinal: number
-  /** Its newest identity in the roster; undefined for a name that is not in it. */
+  /** The member's newest incarnation in the roster. Undefined if its name is not in the roster. */
   readonly entry: RosterEntry | undefined
-  /** A vote of this name counts, whichever process answers under it now. */
+  /**
+   * True if any incarnation of this name is a voter, whichever process currently responds under it.
+   */
   readonly isVoter: boolean
   readonly pod: PodFacts | undefined
   readonly claim: ClaimFacts | undefined
-  /** Recent, and of a pod that is alive. */
+  /** The member's report, if it is recent and its container is running. */
   readonly report: MemberReport | undefined
-  /** The report is of this pass. */
+  /** True if the report was received in this reconcile. */
   readonly isFresh: boolean
   readonly role: MemberRole
-  /** It answers, takes part in this cluster and serves. */
+  /** True if the member responds, participates in this cluster and is serving. */
   readonly healthy: boolean
   readonly reason: string | undefined
   readonly message: string | undefined
 }
 
-/** What members say, by name, where it still counts. */
+/** Returns the reports that are still valid, by member name. */
 export function reportsOf(observed: Observed): ReadonlyMap<string, MemberReport> {
   return new Map(
     observed.pods.flatMap((pod) => {
@@ -58,7 +63,7 @@ export function reportsOf(observed: Observed): ReadonlyMap<string, MemberReport>
   )
 }
 
-/** Everybody with an ordinal below `count`. */
+/** Returns a view of every member with an ordinal below `count`. */
 export function viewMembers(
   observed: Observed,
   known: { readonly roster: Roster; readonly count: number; readonly clusterId: string },
@@ -103,7 +108,7 @@ function observationOf({ statusCache }: Observed, name: string): MemberObservati
   return statusCache.find((candidate) => candidate.name === name)
 }
 
-/** A process that is gone says nothing any more, however young its last report. */
+/** The report of a process that has exited is ignored, however recent it is. */
 function reportOf(
   pod: PodFacts | undefined,
   observation: MemberObservation | undefined,
@@ -137,7 +142,7 @@ function roleOf(report: MemberReport | undefined, hasStartedBefore: boolean): Me
   }
 }
 
-/** Each with its reason. */
+/** Lists the members, each with its reason. */
 export function describeMembers(members: readonly MemberView[]): string {
   return members
     .map(

@@ -1,12 +1,12 @@
-// By which revision of the renderer the pods were made that there are, from wherever it is still on record. Pure.
+// Finds the renderer revision of the existing pods, from whichever source still records it.
 
 import type { KubeObject } from '../../api/kube-object.ts'
 import { RENDERER_ANNOTATION } from '../../api/labels.ts'
 import type { Observed } from '../observed.ts'
 
 /**
- * By which the pods were made that there are; undefined when there is nothing yet. The StatefulSet knows best; without it the
- * status, and without both the oldest pod.
+ * Returns the renderer revision of the existing pods, or undefined if nothing exists yet. The
+ * sources, in order, are the StatefulSet, the status, and the pod with the oldest revision.
  */
 export function storedRenderer(
   statefulSet: KubeObject | undefined,
@@ -30,7 +30,7 @@ function revisionIn(annotations: Readonly<Record<string, string>> | undefined): 
   return wholeNumber(annotations?.[RENDERER_ANNOTATION])
 }
 
-/** Of an annotation; undefined for text that is none. */
+/** Parses an annotation as a positive integer. Returns undefined for any other text. */
 export function wholeNumber(text: string | undefined): number | undefined {
   return text !== undefined && /^[1-9][0-9]{0,5}$/.test(text) ? Number(text) : undefined
 }

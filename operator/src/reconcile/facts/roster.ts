@@ -1,5 +1,6 @@
-// Who belongs to the cluster: as its members say, who have applied it; else as the members were told last; else as it was
-// made. What members say is committed, so that the newest word wins. Pure.
+// Determines the cluster's membership. The sources, in order, are the configuration that the
+// members have applied, the membership file, and the initial members. Members report only committed
+// configurations, so the newest report wins.
 
 import type {
   MembershipDocument,
@@ -16,7 +17,7 @@ import {
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import type { MemberReport } from '../observed.ts'
 
-/** One identity. While a member is replaced its name has two. */
+/** One incarnation of a member. A name has two entries while its member is being replaced. */
 export interface RosterEntry {
   readonly name: string
   readonly ordinal: number
@@ -26,9 +27,9 @@ export interface RosterEntry {
 }
 
 export interface Roster {
-  /** By ordinal, then incarnation. */
+  /** Sorted by ordinal, then by incarnation. */
   readonly entries: readonly RosterEntry[]
-  /** Of the configuration it is; undefined when no member has told one. */
+  /** The membership epoch of these entries. Undefined if no member has reported a configuration. */
   readonly epoch: number | undefined
 }
 
@@ -58,7 +59,7 @@ export function rosterOf(
   }
 }
 
-/** Of two members of the same epoch it does not matter which. */
+/** Reports with the same epoch are interchangeable. */
 function newestConfiguration(
   reports: readonly MemberReport[],
   clusterId: string,
@@ -74,13 +75,13 @@ function newestConfiguration(
     .toSorted((left, right) => (right.membershipEpoch ?? 0) - (left.membershipEpoch ?? 0))[0]
 }
 
-/** Undefined for somebody that is not of this cluster by name and identity: freeze.ts looks at those. */
+/** Returns undefined if the name and ID do not fit this cluster. freeze.ts handles such members. */
 function entryOf(
   member: MemberReport['configuration'][number],
   { cluster, token }: Known,
 ): RosterEntry | undefined {
   const { id: raftId, role } = member
-  // A member that has not told its name yet is one of the first.
+  // A member that has not published its name yet is an initial member.
   const name = member.name === '' ? founderOf(raftId, { cluster, token }) : member.name
   if (name === undefined) return undefined
   const ordinal = ordinalOf(cluster.metadata.name, name)
@@ -89,7 +90,7 @@ function entryOf(
   return { name, ordinal, incarnation, raftId, role }
 }
 
-/** Members that a new cluster may begin with. */
+/** The maximum number of initial members. */
 export const FOUNDERS_MAX = 9
 
 function founderOf(
@@ -129,15 +130,16 @@ export function learnersOf({ entries }: Roster): readonly RosterEntry[] {
   return entries.filter(({ role }) => role === 'learner')
 }
 
-/** Ordinals of everybody in it reach up to below this. */
+/** Returns one more than the highest ordinal in `entries`. */
 export function ordinalsBelow(entries: readonly RosterEntry[]): number {
   return Math.max(-1, ...entries.map(({ ordinal }) => ordinal)) + 1
 }
 
 /**
- * What the members are told of it: for each name its newest identity. One that was told to be a voter is never told
- * anything else again: a blank disk joins as a learner only under an identity that never had a vote. A member with data goes
- * by its log, so that a learner is told before it gets its vote.
+ * Returns the entries for the membership file: the newest incarnation of each name. A member that
+ * was once listed as a voter stays listed as one, because an empty disk may join as a learner only
+ * under an ID that never had a vote. A member with data follows its log, so a learner can be listed
+ * as a voter before its promotion.
  */
 export function membershipEntries(
   { entries }: Roster,

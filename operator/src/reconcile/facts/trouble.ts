@@ -1,5 +1,5 @@
-// What is the matter with one member, as somebody says it who is asked at night: the nearest cause first, by its name in
-// Kubernetes where it has one, and what can be done where that is not to wait. Pure.
+// Diagnoses an unhealthy member for the on-call engineer. The message gives the most direct cause
+// first, by its Kubernetes name if it has one, and the remedy unless that is to wait.
 
 import { bytesText } from '../../api/quantity.ts'
 import type {
@@ -26,19 +26,22 @@ interface Circumstances {
   readonly roster: Roster
 }
 
-/** A member that was killed for its memory and is not back yet says nothing else of more use for so long. */
+/**
+ * For this long after an OOM kill, the kill is the most useful explanation for a member that has
+ * not recovered.
+ */
 const KILLED_RECENTLY_SECONDS = 600
-/** After its time to end is over a pod is gone within moments, unless nobody is there to end it. */
+/** A pod disappears moments after its grace period, unless no kubelet is there to terminate it. */
 const ENDED_SECONDS = 30
 
-/** Undefined: it serves. */
+/** Returns undefined if the member is serving. */
 export function troubleOf(observed: Observed, found: Circumstances): Trouble | undefined {
   return (
     nodeTrouble(observed, found) ?? podTrouble(observed, found) ?? memberTrouble(observed, found)
   )
 }
 
-/** Its node is gone, or has been silent for so long that it counts as dead. */
+/** Reports a node that is gone, or has been unready for so long that it counts as dead. */
 function nodeTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
   const { pod, claim, report } = found
   if (report !== undefined && pod?.isTerminating !== true) return undefined
@@ -58,13 +61,13 @@ function nodeTrouble(observed: Observed, found: Circumstances): Trouble | undefi
   return { reason, message }
 }
 
-/** One that is not as it should be. */
+/** Returns the pod's node only if it is not ready or gone. */
 function nodeOf({ nodes }: Observed, pod: PodFacts | undefined) {
   const node = nodes?.find(({ name }) => name === pod?.node)
   return node?.state === 'Ready' ? undefined : node
 }
 
-/** What keeps its process from running. */
+/** Reports what keeps the member's process from running. */
 function podTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
   const { name, pod, claim } = found
   const obstacle = observed.obstacles?.get(name)
@@ -83,7 +86,7 @@ function podTrouble(observed: Observed, found: Circumstances): Trouble | undefin
   return { reason: pod.reason ?? 'PodStarting', message: withNode(observed, pod, message) }
 }
 
-/** A pod ends by its node: without one it stays for ever. */
+/** A pod is terminated by its node, so without the node it stays forever. */
 function endingText(observed: Observed, pod: PodFacts): string {
   const message = withNode(observed, pod, 'its pod is terminating')
   const { endsBy, node } = pod
@@ -95,12 +98,12 @@ function endingText(observed: Observed, pod: PodFacts): string {
   )
 }
 
-/** Its time to end is over, and it is still there. */
+/** True if the pod still exists well after its grace period. */
 function hasOutlivedItsEnd(observed: Observed, { endsBy }: PodFacts): boolean {
   return endsBy !== undefined && secondsSince(endsBy, observed) >= ENDED_SECONDS
 }
 
-/** Its node cannot end or start it. */
+/** True if the pod's node cannot terminate or start it. */
 export function isStuck(observed: Observed, pod: PodFacts): boolean {
   return nodeOf(observed, pod) !== undefined || hasOutlivedItsEnd(observed, pod)
 }
@@ -111,7 +114,7 @@ function withNode(observed: Observed, pod: PodFacts, message: string): string {
   return `${message}; its node ${node.name} has not been ready since ${node.since}: bring it back`
 }
 
-/** Also an event's. */
+/** Describes an OOM kill. Events use this text too. */
 export function memoryText({ memoryLimit }: PodFacts): string {
   if (memoryLimit === undefined) {
     return (
@@ -125,7 +128,7 @@ export function memoryText({ memoryLimit }: PodFacts): string {
   )
 }
 
-/** What its process says, or that it says nothing. */
+/** Reports the problem that the member's process states, or that it does not respond. */
 function memberTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
   const trouble = ownTrouble(observed, found)
   const { pod } = found
@@ -190,8 +193,8 @@ const NOT_READY_TEXTS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Whom it cannot reach, and why, of those that run: the name of a pod that does not exist is in no DNS, and that explains
- * nothing.
+ * Describes which running peers the member cannot reach, and why. Other peers are left out, because
+ * the name of a missing pod never resolves, and that explains nothing.
  */
 function unreachedBy({ pods }: Observed, { peers }: MemberReport, { entries }: Roster): string {
   return peers

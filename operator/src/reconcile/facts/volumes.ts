@@ -1,4 +1,5 @@
-// What `spec.storage` asks of the volumes that there are, and of the StatefulSet's claim template, which nobody can change. Pure.
+// Compares `spec.storage` with the existing volumes and with the StatefulSet's claim template,
+// which is immutable.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
@@ -11,26 +12,29 @@ import type { MemberView } from './members.ts'
 
 type Storage = RaftClusterSpec['storage']
 
-/** A kubelet enlarges a mounted file system within two minutes, if its driver can. */
+/** A kubelet expands a mounted file system within two minutes, if the driver supports it. */
 const ONLINE_RESIZE_SECONDS = 180
 
 export type VolumeNeed =
-  /** Its claim has to ask for more. */
+  /** The claim must request a larger size. */
   | 'Enlarge'
-  /** It has, and Kubernetes is at it. */
+  /** The claim has requested it, and Kubernetes is expanding the volume. */
   | 'Wait'
-  /** Its file system grows only when it is mounted anew. */
+  /** The file system grows only when it is mounted again. */
   | 'Restart'
-  /** Its member has to move to a new volume. */
+  /** For this value and the next, the member must move to a new volume. */
   | 'OtherClass'
   | 'NotExpandable'
 
-/** The value of the annotation. */
+/** Returns the value of the storage annotation. */
 export function storageText({ size, storageClassName }: Storage): string {
   return storageClassName === undefined ? String(size) : `${size} ${storageClassName}`
 }
 
-/** `spec.storage` as the StatefulSet has it: what it has to be rendered with for as long as it exists. */
+/**
+ * Returns `spec.storage` as the StatefulSet has it. The StatefulSet must be rendered with these
+ * values for as long as it exists.
+ */
 export function storageIn({ cluster, statefulSet }: Facts): Storage {
   const { storage } = cluster.spec
   if (statefulSet === undefined) return storage
@@ -44,7 +48,7 @@ export function storageIn({ cluster, statefulSet }: Facts): Storage {
   }
 }
 
-/** Size and class, of a StatefulSet that an older operator wrote. */
+/** Returns the size and class from a StatefulSet that an older operator wrote. */
 function templateOf(statefulSet: KubeObject): readonly (string | undefined)[] {
   const { volumeClaimTemplates } = statefulSet['spec'] as {
     readonly volumeClaimTemplates?: readonly {
@@ -58,7 +62,7 @@ function templateOf(statefulSet: KubeObject): readonly (string | undefined)[] {
   return [spec?.resources?.requests?.storage, spec?.storageClassName]
 }
 
-/** New volumes would not be as the spec says. */
+/** True if new volumes would not match the spec. */
 export function isClaimTemplateOutdated(facts: Facts): boolean {
   const { size, storageClassName } = facts.cluster.spec.storage
   const live = storageIn(facts)
@@ -68,7 +72,7 @@ export function isClaimTemplateOutdated(facts: Facts): boolean {
   )
 }
 
-/** Undefined: it is as it shall be. */
+/** Returns undefined if the member's volume needs no change. */
 export function needOf(
   facts: Facts,
   { claim, pod }: Pick<MemberView, 'claim' | 'pod'>,
@@ -85,7 +89,7 @@ export function needOf(
   if (isLess(claim.request, size)) return 'Enlarge'
   // Some provisioners give a little less than a claim asks for.
   if (claim.isEnlarged !== true) return undefined
-  // A size that the driver refused has been taken back.
+  // The user has withdrawn a size that the driver rejected.
   if (!isSameQuantity(claim.request, size)) return 'Enlarge'
   const since = Date.parse(claim.fileSystemPendingSince ?? '')
   const isLate = Date.parse(facts.observed.now) - since >= ONLINE_RESIZE_SECONDS * 1000
@@ -98,12 +102,12 @@ export function needsNewVolume(facts: Facts, member: Pick<MemberView, 'claim' | 
   return need === 'OtherClass' || need === 'NotExpandable'
 }
 
-/** It has never had a volume, so there is no data to lose with it. */
+/** True if the claim has never had a volume, so deleting it loses no data. */
 export function isUnbound({ phase, volume }: ClaimFacts): boolean {
   return phase === 'Pending' && volume === undefined
 }
 
-/** It waits for a volume that the spec does not ask for any more. */
+/** True if the claim is waiting for a volume that the spec no longer requests. */
 export function waitsInVain(facts: Facts, claim: ClaimFacts): boolean {
   const { size, storageClassName = claim.storageClassName } = facts.cluster.spec.storage
   if (!isUnbound(claim) || claim.clusterUid !== facts.token || claim.request === undefined)
@@ -113,7 +117,10 @@ export function waitsInVain(facts: Facts, claim: ClaimFacts): boolean {
   return differs && isOfEarlierTemplate(facts, claim)
 }
 
-/** A claim that the present template has made is never given up: an admission policy would make the next one the same. */
+/**
+ * A claim from the current template is never abandoned, because an admission policy would mutate
+ * the next one in the same way.
+ */
 function isOfEarlierTemplate(facts: Facts, { createdAt }: ClaimFacts): boolean {
   const templateAt = facts.statefulSet?.metadata.creationTimestamp
   if (templateAt === undefined || isClaimTemplateOutdated(facts)) return true
@@ -124,16 +131,18 @@ function isLess(left: Quantity | undefined, right: Quantity): boolean {
   return left !== undefined && (bytesOf(left) ?? 0) < (bytesOf(right) ?? 0)
 }
 
-/** Of the smallest volume that a member has. */
+/** Returns the size of the members' smallest volume. */
 export function volumeSizeOf({ members }: Facts): string | undefined {
   const sizes = members.flatMap(({ claim }) => claim?.capacity ?? [])
   return sizes.toSorted((left, right) => (bytesOf(left) ?? 0) - (bytesOf(right) ?? 0))[0]
 }
 
-/** Members that a single one is joined by while it moves: somebody has to hold the data meanwhile. */
+/**
+ * A single-member cluster grows to this size during a move, so that other members hold the data.
+ */
 const MOVING_REPLICAS = 3
 
-/** How many members there shall be now. */
+/** Returns how many members the cluster should have now. */
 export function wantedReplicas(facts: Facts): number {
   const { replicas } = facts.cluster.spec
   const [first] = facts.views
@@ -141,7 +150,7 @@ export function wantedReplicas(facts: Facts): number {
   return needsNewVolume(facts, first) ? MOVING_REPLICAS : replicas
 }
 
-/** A new volume would be made as the spec says. */
+/** True if a new volume would match the spec. */
 export function mayMove(facts: Facts): boolean {
   const { statefulSet, observed } = facts
   return (

@@ -1,4 +1,4 @@
-// What a step of an operation says: where it is, and what it does next. Shared by every operation. Pure.
+// The result type that all operations share: which step an operation is in, and what it does next.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { Gate } from '../../api/gates.ts'
@@ -14,11 +14,11 @@ export interface Advance {
   readonly message: string
   readonly actions: readonly Action[]
   readonly isDone?: boolean
-  /** Which gate it waits for. */
+  /** The safety check for which the step is waiting. */
   readonly gate?: Gate
 }
 
-/** How one operation goes on, given how things are: it is found out anew in each pass. */
+/** Computes an operation's next step from the current facts. Every reconcile derives it again. */
 export interface Advancing {
   (facts: Facts, operation: OperationStatus): Advance
 }
@@ -27,7 +27,7 @@ export function waiting(step: string, message: string, member?: string): Advance
   return { step, message, actions: [], ...defined({ member }) }
 }
 
-/** Waits, because a gate is closed. */
+/** Returns a wait for a safety check that has failed. */
 export function denied(step: string, { gate, message }: Blocker, member?: string): Advance {
   return { ...waiting(step, message, member), gate }
 }
@@ -38,7 +38,10 @@ export function acting(step: string, message: string, member: string, action: Ac
 
 export const DONE: Advance = { step: 'Done', message: 'done', actions: [], isDone: true }
 
-/** Asks the leader, for exactly the membership it has confirmed in this pass; undefined when there is no such leader. */
+/**
+ * Returns a request to the leader that is valid only for the membership confirmed in this
+ * reconcile. Returns undefined if no leader has confirmed one.
+ */
 export function askLeader(facts: Facts, change: MembershipChange): Action | undefined {
   const leader = facts.electorate.leader?.member
   const epoch = facts.roster.epoch
@@ -48,7 +51,7 @@ export function askLeader(facts: Facts, change: MembershipChange): Action | unde
   return { type: 'changeMembership', leader: leader.name, baseUrl, change, expectedEpoch: epoch }
 }
 
-/** `step` with the change, or a wait for a leader that can be asked. */
+/** Returns `step` with the change as its action, or a wait if there is no confirmed leader. */
 export function asking(
   facts: Facts,
   options: {

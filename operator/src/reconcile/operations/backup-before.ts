@@ -1,5 +1,6 @@
-// Another version waits for a backup, where the spec says where backups go. Nothing of the template changes until that RaftBackup
-// has completed. It has no owner: it is needed most when the cluster is gone. Pure.
+// Makes an upgrade wait for a backup if the spec has a backup location. The pod template does not
+// change until that RaftBackup has completed. The RaftBackup has no owner, because it is needed
+// most when the cluster is gone.
 
 import { isGood } from '../../api/backup.ts'
 import { clusterLabels } from '../../api/labels.ts'
@@ -13,7 +14,7 @@ export interface BackupWait {
   readonly message: string
 }
 
-/** Undefined: no backup is asked for, or it is there. */
+/** Returns undefined if no backup is required, or if it has completed. */
 export function backupWaitOf({ cluster, observed }: Facts): BackupWait | undefined {
   const { backup: location, update, version, application } = cluster.spec
   if (location === undefined || update.backupBefore === 'Never') return undefined

@@ -1,5 +1,5 @@
-// What the members' configuration file shall say and under which number, and who has taken it over. A change of it restarts
-// nobody; until every voter has acknowledged it, it is pending. Pure.
+// Computes the contents and epoch of the members' configuration file, and tracks which members have
+// loaded it. A change restarts no member, and is pending until every voter has acknowledged it.
 
 import { isSameJson } from '../../api/canonical.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
@@ -15,7 +15,10 @@ import { CONFIG_FILE_RENDERER, type Configuration } from '../../resources/render
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 
-/** One more whenever it says something else. No member takes over a lower one than it has, also after the file was deleted. */
+/**
+ * The epoch increases with every change of the settings. A member never loads a lower epoch than it
+ * has, even after the file was deleted.
+ */
 export function configurationOf(facts: Facts): Configuration {
   const { cluster, observed } = facts
   const settings = settingsOf(
@@ -49,7 +52,7 @@ export function recordedConfiguration({ ours }: Pick<Facts, 'ours'>): Configurat
   return readConfiguration(data?.[CONFIG_FILE])
 }
 
-/** What it has told, now or at any time before: a member that is silent has not forgotten it. */
+/** Returns the epoch that the member last reported. A member that does not respond still has it. */
 export function configEpochOf(
   { name, report }: Pick<MemberView, 'name' | 'report'>,
   { status }: RaftCluster,
@@ -60,13 +63,13 @@ export function configEpochOf(
 
 interface ConfigurationLag {
   readonly epoch: number
-  /** Voters that have not acknowledged it. */
+  /** The voters that have not acknowledged the epoch. */
   readonly behind: readonly string[]
-  /** The first that refuses it, in its words. */
+  /** The first member that rejects the file, with its error message. */
   readonly refused: string | undefined
 }
 
-/** Undefined when it is in force everywhere, or the pods have no such file. */
+/** Returns undefined if every voter has loaded the file, or if the pods have no such file. */
 export function configurationLag(
   model: Facts & {
     readonly render: { readonly renderer: number; readonly configuration: Configuration }
@@ -80,7 +83,7 @@ export function configurationLag(
     (member) => member.isVoter && (configEpochOf(member, cluster) ?? 0) < epoch,
   )
   if (late.length === 0) return undefined
-  // One that has looked at an older content and refused that has not seen this one yet.
+  // The problem may concern older contents, if the member has not read the current ones yet.
   const refusing = late.find(({ report }) => report?.configFile?.problem !== undefined)
   return {
     epoch,

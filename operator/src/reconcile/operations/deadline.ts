@@ -1,9 +1,9 @@
-// How long one step of an operation may take. Pure.
+// The progress deadline for one step of an operation.
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { Facts } from '../facts/facts.ts'
 
-/** It has waited longer for one step than it may. */
+/** True if the current step has exceeded `update.progressDeadlineSeconds`. */
 export function isOverdue({ cluster, observed }: Facts, operation: OperationStatus): boolean {
   const { stepStartedAt } = operation
   if (stepStartedAt === undefined) return false

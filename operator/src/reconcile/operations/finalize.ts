@@ -1,7 +1,9 @@
-// After the last pod of a rollout: as long as it has not proved itself, the version before is the way back. Then the way back is
-// closed, and what an older version would not understand may be used. In that order: once the level is raised, members of the
-// version before refuse to start, and spec.version must not lead there any more. That the level is still to be raised is seen
-// by the members alone, so that a crash in between, or a status that was lost, needs nothing of its own. Pure.
+// Finalizes an upgrade. After the last pod of a rollout, the previous version remains the rollback
+// version until the new one has proved stable. Then the rollback window closes and the feature
+// level is raised. The order matters: once the level is raised, the previous version refuses to
+// start, so `spec.version` must no longer be allowed to select it. Whether the level still needs
+// raising is derived from the members alone, so a crash in between or a lost status needs no
+// special handling.
 
 import { isSameJson } from '../../api/canonical.ts'
 import { type MembershipChange, NOTHING, stop, type StepResult } from '../actions.ts'
@@ -15,10 +17,10 @@ import { hasPassedTrial } from './trial.ts'
 import { updateRevision, type Versions } from './revision.ts'
 import { learnersOf, votersOf } from '../facts/roster.ts'
 
-/** Between two looks while the level is being raised. */
+/** The delay between reconciles while the feature level is being raised. */
 const RAISED_SECONDS = 0.25
 
-/** The versions, with the way back closed once nobody needs it any more. */
+/** Returns the versions, with the rollback window closed if it is no longer needed. */
 export function withoutWayBack(
   facts: Facts,
   { work, versions }: { readonly work: Work; readonly versions: Versions },
@@ -29,13 +31,16 @@ export function withoutWayBack(
       return versions
     return { ...versions, rollback: undefined, releases: { ...releases, proven: releases.wanted } }
   }
-  // Where the way back is what runs, it leads back from a spec that was not followed.
+  // If the rollback version is the one running, it is still needed to revert a spec that was not
+  // followed.
   if (rollback === undefined || rollback === wanted) return versions
   if (!isProven(facts, { work, versions })) return versions
   return { ...versions, rollback: undefined }
 }
 
-/** Every member has run the template without trouble for as long as a step of a rollout may take. */
+/**
+ * True if every member has run the current template without a failure for the progress deadline.
+ */
 function isProven(
   facts: Facts,
   { work, versions }: { readonly work: Work; readonly versions: Versions },
@@ -66,7 +71,10 @@ function isFirstRelease({ cluster, observed }: Facts, { releases }: Versions): b
   return isYoung && isSameJson(releases.wanted, releases.proven)
 }
 
-/** The level that every member understands; undefined when it is in force, or not everybody has told. */
+/**
+ * Returns the highest feature level that all members support. Returns undefined if it is already in
+ * effect, or if a member has not reported.
+ */
 function levelOwed({ members, electorate }: Facts): number | undefined {
   const known = members.map(({ report }) => report?.knownFeatureLevel)
   const inForce = electorate.leader?.member.report?.featureLevel
@@ -83,7 +91,10 @@ function changeOwed(facts: Facts): MembershipChange | undefined {
   return machine && { type: 'activate', name: machine.name, version: machine.knownVersion }
 }
 
-/** In the pass that closes the way back the status is written first; should it end there, the next one goes on. */
+/**
+ * The reconcile that closes the rollback window writes the status first. If it ends there, the next
+ * one continues.
+ */
 export function planFinalize(
   model: Facts & { readonly work: Work; readonly versions: Versions },
 ): StepResult {

@@ -1,6 +1,6 @@
-// Whether a member may be disturbed or the membership changed now: the one place that says so, for every operation. It
-// answers with the first thing that speaks against it, by name and for people to read: without figures that tick, because it is
-// shown in the status. Pure.
+// The safety checks (gates) that decide, for every operation, whether a member may be disrupted or
+// the membership changed now. The result names the first check that fails, with a message for
+// users. The message appears in the status, so it contains no figures that keep changing.
 
 import { quorumOf } from '../../../../member/src/console/page/health.ts'
 import type { Gate } from '../../api/gates.ts'
@@ -8,24 +8,27 @@ import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
 import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
 
-/** One that is closed now. */
+/** A safety check that currently fails. */
 export interface Blocker {
   readonly gate: Gate
   readonly message: string
 }
 
 interface Disruption {
-  /** The member that it takes away, if any; what is wrong with this one does not count. */
+  /** The member that is taken down, if any. Its own problems do not count. */
   readonly subject?: string
-  /** Names of the voters there are when it is done. */
+  /** The names of the voters after the change. */
   readonly voters: readonly string[]
-  /** Not to heal something: then everything that stays has to be well, and to have been so for a while. */
+  /**
+   * True unless the change is a repair. All remaining members must then have been healthy for a
+   * while.
+   */
   readonly isPlanned: boolean
-  /** How long that is, where it is not `update.minHealthySeconds`. */
+  /** Overrides `update.minHealthySeconds` as that minimum time. */
   readonly healthySeconds?: number
 }
 
-/** Undefined: nothing speaks against it. */
+/** Returns the first failed check, or undefined if the disruption is safe. */
 export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | undefined {
   const { electorate, freeze, isRosterCurrent, views } = facts
   const { subject, voters, isPlanned } = disruption
@@ -61,7 +64,7 @@ function isServing({ healthy, isFresh }: MemberView): boolean {
   return healthy && isFresh
 }
 
-/** A planned disturbance waits until all that stay are well. */
+/** A planned disruption waits until all remaining members are healthy. */
 function unwell(
   facts: Facts,
   staying: readonly MemberView[],
@@ -81,7 +84,7 @@ function unwell(
     if (before === undefined || !before.healthy) {
       return blocker('MinHealthySeconds', `${name} has just become healthy`)
     }
-    // A restart that was over before anybody looked is in no status.
+    // The status does not show a restart that finished between two reconciles.
     const since = [before.lastTransitionTime, pod?.runningSince ?? ''].toSorted().at(-1)!
     const seconds = (Date.parse(observed.now) - Date.parse(since)) / 1000
     if (seconds < healthySeconds) {
