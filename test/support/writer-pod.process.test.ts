@@ -1,0 +1,90 @@
+// The writer of the Kubernetes scenarios, whose verdict is that nothing acknowledged is lost: it has to tell a member's
+// answer from that of whatever else a connection may end at.
+
+import { spawn } from 'node:child_process'
+import { createServer } from 'node:http'
+import type { AddressInfo, Server } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { expect, onTestFinished, test } from 'vitest'
+import { eventually } from './eventually.ts'
+import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
+
+const WRITER = fileURLToPath(new URL('../e2e/support/writer-pod.mjs', import.meta.url))
+
+interface Report {
+  readonly acknowledged: number
+  readonly failures: number
+  readonly strangers: number
+  readonly lastStranger: string
+  readonly staleReads: readonly string[]
+}
+
+interface Verification {
+  readonly verified: number
+  readonly missingCount: number
+  readonly missing: readonly string[]
+}
+
+async function portOf(server: Server): Promise<number> {
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject)
+    server.listen({ host: '127.0.0.1', port: 0 }, resolve)
+  })
+  return (server.address() as AddressInfo).port
+}
+
+async function startWriter(targetPort: number): Promise<<T>(question: string) => Promise<T>> {
+  const [port] = (await freePorts(1)) as [number]
+  const env = { ...process.env, TARGET: `http://127.0.0.1:${targetPort}`, PORT: String(port) }
+  const child = spawn(process.execPath, [WRITER], { env, stdio: 'inherit' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  return async (question) => (await fetch(`http://127.0.0.1:${port}/${question}`)).json() as never
+}
+
+test('a writer takes no stranger’s answer for a member’s, and sends nothing after it', async () => {
+  let requests = 0
+  const stranger = createServer((_, answer) => {
+    requests++
+    answer.writeHead(404, { server: 'stranger' }).end()
+  })
+  onTestFinished(() => {
+    stranger.closeAllConnections()
+    stranger.close()
+  })
+  const ask = await startWriter(await portOf(stranger))
+  const report = await eventually('many failures', async () => {
+    // It may not listen yet.
+    const told = await ask<Report>('report').catch(() => undefined)
+    return told && told.failures >= 20 ? told : undefined
+  })
+  expect(report.acknowledged).toBe(0)
+  expect(report.lastStranger).toContain('404 ["server","stranger"')
+  // One of each lane may be under way.
+  expect(requests).toBeLessThanOrEqual(2)
+})
+
+test('a writer finds what is missing', async () => {
+  const cluster = await ProcessCluster.create(1)
+  onTestFinished(() => cluster.destroy())
+  const [member] = cluster.members as [MemberProcess]
+  cluster.start(member)
+  await cluster.agreedLeader()
+  const ask = await startWriter(member.apiPort)
+
+  await eventually('acknowledged writes', async () => {
+    // It may not listen yet.
+    const report = await ask<Report>('report').catch(() => undefined)
+    return report && report.acknowledged >= 30 ? true : undefined
+  })
+  const { verified, missing } = await ask<Verification>('verify')
+  expect(verified).toBeGreaterThanOrEqual(30)
+  expect(missing).toEqual([])
+  const report = await ask<Report>('report')
+  expect(report.staleReads).toEqual([])
+  expect(report.strangers).toBe(0)
+
+  await fetch(`http://127.0.0.1:${member.apiPort}/v1/kv/writer-7`, { method: 'DELETE' })
+  const after = await ask<Verification>('verify')
+  expect(after.missingCount).toBe(1)
+  expect(after.missing[0]).toMatch(/^writer-7: 404 \{/)
+})
