@@ -1,4 +1,4 @@
-// What a member does with each message while it asks for votes or pre-votes.
+// Handles the messages and ticks of a candidate or pre-candidate.
 
 import { handleVoteResp, tickElection } from './election.ts'
 import { stepFollower } from './follower.ts'
@@ -16,12 +16,12 @@ export function stepCandidate(state: RaftState, message: Message): void {
     case 'MsgApp':
     case 'MsgHeartbeat':
     case 'MsgSnap':
-      // Somebody leads this term already (§5.2).
+      // Another member has already won this term (§5.2).
       becomeFollower(state, { term: state.term, leader: message.from, reason: 'leaderHeard' })
       stepFollower(state, message)
       return
     default:
-    // Nothing that concerns a member without a leader.
+    // The other messages do not concern a member without a leader.
   }
 }
 

@@ -1,27 +1,28 @@
-// The algebra of membership: what a change makes of a configuration, and which changes make sense (§4 of the
-// dissertation, §6 of the paper). Pure. Example, replacing 3 by 4 in {1, 2, 3}:
-//   {addVoter 4, remove 3}  voters 1 2 4, outgoing 1 2 3, autoLeave   (quorums of both are needed)
-//   {} (leave)              voters 1 2 4
+// Pure functions that validate a configuration change and compute the resulting configuration (§4
+// of the dissertation, §6 of the paper). For example, replacing 3 with 4 in {1, 2, 3}:
+//
+//    {addVoter 4, remove 3}  voters 1 2 4, outgoing 1 2 3, autoLeave   (needs both majorities)
+//    {} (leave)              voters 1 2 4
 
 import { invariant } from '../../../lib/assert.ts'
 import type { ConfChange, ConfChangeSingle, ConfState, MemberId } from './types.ts'
 
-/** Why a change cannot follow a configuration. */
+/** The reason why a change cannot be applied to a configuration. */
 type ConfChangeProblem =
-  /** Only leaving may follow a joint configuration. */
+  /** The configuration is joint, so the only valid change is to leave it. */
   | 'joint'
-  /** Leaving needs a joint configuration. */
+  /** The change leaves a joint configuration, but the configuration is not joint. */
   | 'notJoint'
-  /** Nobody could ever commit anything again. */
+  /** No voters would remain, so the cluster could never commit again. */
   | 'noVoters'
-  /** One member twice in a change. */
+  /** The change names a member twice. */
   | 'duplicate'
 
 export function isJoint(confState: ConfState): boolean {
   return confState.votersOutgoing.length > 0
 }
 
-/** Whether `id` has a vote in either half. */
+/** True if `id` is an incoming or an outgoing voter. */
 export function isVoter(confState: ConfState, id: MemberId): boolean {
   return confState.voters.includes(id) || confState.votersOutgoing.includes(id)
 }
@@ -30,7 +31,7 @@ export function isMember(confState: ConfState, id: MemberId): boolean {
   return isVoter(confState, id) || confState.learners.includes(id)
 }
 
-/** Why `change` may not follow `confState`; undefined when it may. */
+/** Returns why `change` cannot be applied to `confState`, or undefined if it is valid. */
 export function confChangeProblem(
   confState: ConfState,
   change: ConfChange,
@@ -43,14 +44,17 @@ export function confChangeProblem(
   return edit(confState, change.changes, []).voters.length === 0 ? 'noVoters' : undefined
 }
 
-/** The configuration after `change`, which must be one that may follow (`confChangeProblem`). Arguments stay as they are. */
+/**
+ * Returns the configuration after `change`, without modifying the arguments. The change must be
+ * valid according to `confChangeProblem`.
+ */
 export function applyConfChange(confState: ConfState, change: ConfChange): ConfState {
   const problem = confChangeProblem(confState, change)
   invariant(problem === undefined, 'configuration change cannot follow', { problem, confState })
   if (change.changes.length === 0) return leaveJoint(confState)
   const simple = edit(confState, change.changes, [])
   const isSmall = changedVoters(confState.voters, simple.voters) <= 1
-  // Growing the very first voters out of nothing has no old majority to ask.
+  // The first voters need no joint consensus, because there is no old majority.
   if (confState.voters.length === 0) return simple
   if (change.transition === 'auto' && isSmall) return simple
   const joint = edit(confState, change.changes, confState.voters)
@@ -82,7 +86,8 @@ function edit(
     learners.delete(memberId)
     if (type === 'addVoter') voters.add(memberId)
     else if (type === 'addLearner') {
-      // Nobody learns and votes at once: a voter of the old half waits until that half is left.
+      // A member is never a learner and a voter at once, so an outgoing voter becomes a learner
+      // only when the joint configuration is left.
       if (votersOutgoing.includes(memberId)) learnersNext.add(memberId)
       else learners.add(memberId)
     }
@@ -107,7 +112,7 @@ function sorted(ids: Iterable<MemberId>): readonly MemberId[] {
   return [...ids].sort()
 }
 
-/** Trips an invariant on a configuration that no sequence of changes leads to. */
+/** Throws an InvariantViolation if no sequence of changes can produce this configuration. */
 export function checkConfState(confState: ConfState): void {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState
   const details = { confState }

@@ -1,33 +1,42 @@
-// Tunables of the core. Times are ticks, whose length only the driver knows.
+// The settings of the Raft core. Times are in ticks, whose length only the driver knows.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { MemberId } from './types.ts'
 
 export interface RaftConfig {
-  /** This member. */
+  /** The ID of this member. */
   readonly id: MemberId
   /**
-   * Without word from its leader for this long (plus jitter) a follower starts a pre-vote, and for exactly this long it
-   * keeps refusing votes to others. A leader that has not heard a quorum for this long steps down.
+   * The election timeout. A follower that has not heard from its leader for this long, plus jitter,
+   * starts a pre-vote. It rejects other members' vote requests for exactly this long. A leader that
+   * has not heard from a quorum for this long steps down.
    */
   readonly electionTicks: number
   /** A follower's timeout is uniform in [electionTicks, electionTicks + electionJitterTicks). */
   readonly electionJitterTicks: number
   readonly heartbeatTicks: number
-  /** Bytes of entries in one MsgApp; one entry always fits. */
+  /** Limits the entry bytes in one MsgApp. A single entry is sent even if it is larger. */
   readonly maxBytesPerMessage: number
-  /** MsgApp sent to one peer and not answered yet, and the bytes of their entries. */
+  /** These limit the unacknowledged MsgApp to one peer, and the bytes of their entries. */
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
-  /** Bytes of this leader's proposals that are not committed yet; beyond, proposals are refused as `overloaded`. */
+  /** Limits the leader's uncommitted proposals. Further ones are rejected as `overloaded`. */
   readonly maxUncommittedBytes: number
-  /** Bytes of `committedEntries` of one Ready; one entry always fits. */
+  /**
+   * Limits the bytes in `Ready.committedEntries`. A single entry is returned even if it is larger.
+   */
   readonly maxCommittedBytesPerReady: number
-  /** Reads that wait for an answer here, own and other members' each; beyond, they are refused. */
+  /**
+   * Limits the reads that wait on this member, and rejects further ones. It applies separately to
+   * the reads that a leader has queued and to those that a follower has forwarded.
+   */
   readonly maxPendingReads: number
 }
 
-/** Trips an invariant on settings that contradict each other: code that derives them from user input checks that. */
+/**
+ * Throws an InvariantViolation if the settings are inconsistent. Code that derives them from user
+ * input must validate that input first.
+ */
 export function checkRaftConfig(config: RaftConfig): void {
   const { id, electionTicks, heartbeatTicks } = config
   invariant(/^[0-9a-f]{16}$/.test(id), 'member id is not 16 hex digits', { id })

@@ -1,19 +1,19 @@
-// Stable text for what the core hands out: one line each, for golden scripts and for debugging. Not for logs of a running
-// member, which renders trace events as fields.
+// Formats the core's output as stable one-line text, for golden scripts and debugging. A running
+// member does not use it for its log, where trace events become structured fields.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { LocalMessage, Message, MsgVote, MsgVoteResp, PeerMessage } from './message.ts'
 import type { TraceEvent } from './trace.ts'
 import type { ConfChange, ConfState, Entry, MemberId } from './types.ts'
 
-/** How a member is called; the default is its id without leading zeros. */
+/** Returns a member's display name. The default is its ID without leading zeros. */
 export type NameOf = (id: MemberId) => string
 
 function shortName(id: MemberId): string {
   return id.replace(/^0+(?=.)/, '')
 }
 
-/** `3>1 MsgAppResp term=2 index=7`. Fields that say nothing are left out. */
+/** Returns, for example, `3>1 MsgAppResp term=2 index=7`. Empty fields are omitted. */
 export function describeMessage(message: Message, nameOf: NameOf = shortName): string {
   const { type, from, to } = message
   const head = `${nameOf(from)}>${nameOf(to)} ${type}`
@@ -74,7 +74,7 @@ function describeContext(context: string): string {
   return context === '' ? '' : ` context=${context}`
 }
 
-/** `7/2 "text"`, `7/2 empty` or `7/2 addVoter(4)`: index, term and what it holds. */
+/** Returns index, term and content, as in `7/2 "text"`, `7/2 empty` or `7/2 addVoter(4)`. */
 export function describeEntry(entry: Entry, nameOf: NameOf = shortName): string {
   const { index, term, data, change } = entry
   const position = `${index}/${term}`
@@ -82,7 +82,7 @@ export function describeEntry(entry: Entry, nameOf: NameOf = shortName): string 
   return `${position} ${data.length === 0 ? 'empty' : describeData(data)}`
 }
 
-/** Printable ASCII in quotes, anything else by its length. */
+/** Returns printable ASCII in quotes, and only the length of any other data. */
 function describeData(data: Uint8Array): string {
   let text = ''
   for (const byte of data) {
@@ -98,7 +98,7 @@ function describeConfChange(change: ConfChange, nameOf: NameOf = shortName): str
   return change.transition === 'auto' ? list : `${list} ${change.transition}`
 }
 
-/** `voters=1,2,3`, with what else is not empty. */
+/** Returns, for example, `voters=1,2,3`, followed by the other non-empty fields. */
 export function describeConfState(confState: ConfState, nameOf: NameOf = shortName): string {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState
   const parts = [
@@ -113,7 +113,7 @@ export function describeConfState(confState: ConfState, nameOf: NameOf = shortNa
   return lists.join(' ') + (autoLeave ? ' autoLeave' : '')
 }
 
-/** What happened, in one line. */
+/** Returns a one-line description of the event. */
 export function describeTrace(event: TraceEvent, nameOf: NameOf = shortName): string {
   switch (event.type) {
     case 'roleChanged':

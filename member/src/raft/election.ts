@@ -1,12 +1,28 @@
-// Elections: pre-vote, vote, the early campaign after a leader is lost, and hand-over of leadership. A pre-vote asks
-// whether an election could be won and changes nothing; members that hear a live leader refuse it, so that whoever was
-// cut off disturbs nobody when it returns (§9.6). The early campaign, in order (times: docs/architecture.md#elections):
-// `loseLeader` sets `leaderLost` and `suspect`, and starts the countdown `earlyTicks`. In `believeLeader` a first message of
-// the suspect sets `suspectHeardAt` and puts the campaign off, a later one calls it off. At zero `tickElection` campaigns.
-// `standSoon` starts the same countdown after a vote was refused to a shorter log.
+// Implements elections (§5.2): campaigning, granting votes and counting them. The timings are in
+// docs/architecture.md#elections.
 //
-// An fsync may outlast the election timeout. A member that is storing its vote therefore neither times out nor grants
-// pre-votes, and a candidate that timed out still counts the votes of its term (docs/decisions/consensus.md#0072).
+// Pre-vote (§9.6). Before a member raises its term, it asks whether it could win. A pre-vote
+// changes no term, vote or log, and members that hear a live leader reject it. A member that was
+// partitioned therefore does not disrupt the cluster when it returns. A leadership transfer skips
+// the pre-vote.
+//
+// Early campaign. A follower that loses its connection to the leader does not wait for the election
+// timeout:
+//
+//  1. `handleLeaderLost` sets `leaderLost` and `suspect`, and starts `earlyCampaignTicks`.
+//  2. If the suspect is heard again, `noteLeaderMessage` sets `suspectHeardAt` and postpones the
+//     campaign. A later second message cancels it.
+//  3. When the countdown reaches zero, `tickElection` starts a pre-vote.
+//
+// `campaignSoon` starts the same countdown after a vote was refused to an outdated log. Raft's
+// safety does not depend on when a member campaigns, and a false alarm costs only a pre-vote, which
+// fails while a majority still hears the leader.
+//
+// Slow disks. An fsync may outlast the election timeout. A member that is storing its vote
+// therefore neither times out nor grants pre-votes, and a candidate that timed out still counts the
+// votes of its term (`countLateVote`, docs/decisions/consensus.md#0072).
+//
+// Vote messages also carry the sender's commit index, as explained at `learnCommit`.
 
 import type { MsgTimeoutNow, MsgVote, MsgVoteResp } from './message.ts'
 import { jointVotes } from './quorum.ts'
@@ -21,14 +37,17 @@ import {
 import type { RaftState } from './state.ts'
 import type { Index, MemberId, Term } from './types.ts'
 
-/** Whether this member has reason to believe that the cluster has a leader. */
+/**
+ * True if this member leads, or has heard its leader within the election timeout and has not lost
+ * it since.
+ */
 export function hearsLeader(state: RaftState): boolean {
   if (state.role === 'leader') return true
   if (state.leader === undefined || state.leaderLost) return false
   return state.electionElapsed < state.config.electionTicks
 }
 
-/** Starts a pre-vote, or gives the leader up when this member may not campaign. */
+/** Starts a pre-vote. A member that may not campaign only forgets its leader. */
 export function campaign(state: RaftState, reason: string): void {
   if (!mayCampaign(state)) {
     becomeFollower(state, { term: state.term, leader: undefined, reason })
@@ -43,19 +62,23 @@ export function campaign(state: RaftState, reason: string): void {
   tally(state)
 }
 
-/** The leader asked for it: no pre-vote, and members that hear the leader answer too (§3.10). */
+/**
+ * Campaigns immediately for a leadership transfer (§3.10). There is no pre-vote, and the request is
+ * flagged so that members that still hear the leader consider it.
+ */
 export function handleTimeoutNow(state: RaftState, message: MsgTimeoutNow): void {
   if (message.from !== state.leader || !mayCampaign(state)) return
   elect(state, 'transfer', true)
 }
 
-/** A vote for another, or a refusal, by the rules common to all roles. */
+/** Grants or rejects a request for a vote or pre-vote. The rules are the same in every role. */
 export function handleVote(state: RaftState, message: MsgVote): void {
   const refusal = voteRefusal(state, message)
   const granted = refusal === undefined
   const isPreVote = message.type === 'MsgPreVote'
   const reason = refusal ?? 'upToDate'
-  // A grant would start a new term and void the vote. The sender asks again after its timeout.
+  // Granting the pre-vote could start a new term, which would void the vote that this member is
+  // still storing. The sender retries after its timeout.
   if (isPreVote && granted && state.isStoringVote) return
   if (isPreVote && granted) yieldToCandidate(state, message)
   if (!isPreVote && granted) {
@@ -69,9 +92,11 @@ export function handleVote(state: RaftState, message: MsgVote): void {
 }
 
 /**
- * There is no leader, and this member's log is longer than the candidate's: it asks next, before the candidate asks again.
- * Otherwise a candidate that is backed only by members with hanging disks keeps raising the term, and each new term
- * restarts the timeouts of those that could win (F33).
+ * Schedules an early campaign after this member refused a vote to a candidate with an outdated log.
+ * There is no leader, so this member campaigns before that candidate retries.
+ *
+ * Otherwise a candidate that is backed only by members with hung disks would keep raising the term,
+ * and each new term would restart the timeouts of the members that could win (F33).
  */
 function standSoon(state: RaftState): void {
   if (state.role !== 'follower' || !mayCampaign(state)) return
@@ -80,8 +105,9 @@ function standSoon(state: RaftState): void {
 }
 
 /**
- * A sender that asks for a pre-vote hears no leader any more. If it refused or ignored this member while it still did,
- * it is asked again, lest both wait for their next attempt.
+ * Repeats this member's own request to a peer that has just requested a pre-vote. That peer no
+ * longer hears a leader, but may have rejected or ignored this member while it still did. Without
+ * the repetition, both would wait for their next attempt.
  */
 function maybeAskAgain(state: RaftState, { from: to, term }: MsgVote): void {
   if (state.role === 'preCandidate' && term === state.term + 1) {
@@ -92,7 +118,10 @@ function maybeAskAgain(state: RaftState, { from: to, term }: MsgVote): void {
   }
 }
 
-/** Answers without looking further: this member hears a leader, or is ahead of the sender's term. */
+/**
+ * Rejects a request without comparing logs, because this member hears a leader or is in a later
+ * term than the sender.
+ */
 export function refuseVote(state: RaftState, message: MsgVote, reason: string): void {
   castVote(state, message, { granted: false, reason })
 }
@@ -100,9 +129,9 @@ export function refuseVote(state: RaftState, message: MsgVote, reason: string): 
 export function handleVoteResp(state: RaftState, message: MsgVoteResp): void {
   const expected = state.role === 'preCandidate' ? 'MsgPreVoteResp' : 'MsgVoteResp'
   if (message.type !== expected) return
-  // Nobody has been asked before the own vote is on disk.
+  // Requests are sent only after this member's own vote is on disk, so no response is due yet.
   if (!state.votes.has(state.id)) return
-  // A granted pre-vote carries the term that was asked for.
+  // A granted pre-vote carries the requested term, which is one above the current term.
   const term = state.role === 'preCandidate' && !message.reject ? state.term + 1 : state.term
   if (message.term !== term || state.votes.has(message.from)) return
   state.votes.set(message.from, !message.reject)
@@ -110,8 +139,14 @@ export function handleVoteResp(state: RaftState, message: MsgVoteResp): void {
 }
 
 /**
- * Counts a vote that arrives after its election timed out. Pre-votes change neither term, vote nor log, so a member that
- * wins here is in the same state as a candidate that had kept waiting.
+ * Counts a vote that arrives after its election timed out, and makes this member the leader if that
+ * completes a majority. Otherwise no election could succeed while a needed voter's fsync takes
+ * longer than the candidate waits (docs/decisions/consensus.md#0072).
+ *
+ * This is safe because the member has only run pre-votes since, which change neither term, vote nor
+ * log. If it wins here, it is in the same state as a candidate that had kept waiting. The saved
+ * votes are discarded when a new term or a leader appears, and are ignored once the configuration
+ * has changed.
  */
 export function countLateVote(state: RaftState, message: MsgVoteResp): void {
   const election = state.timedOutElection
@@ -124,8 +159,17 @@ export function countLateVote(state: RaftState, message: MsgVoteResp): void {
 }
 
 /**
- * What somebody knows to be committed is so for ever and for everyone who has the entry. A leader finds out by itself.
- * A candidate that learns of a change of membership starts over: it counted the wrong votes.
+ * Adopts the commit index that a vote request or response carries. The Raft paper spreads the
+ * commit index only through the leader. However, our configuration changes take effect when they
+ * are applied, so a member that missed such a commit keeps counting the old voters. It may then
+ * need votes that it cannot get, while there is no leader to correct it.
+ *
+ * This is safe whatever the sender's role or term, because a committed entry stays committed. If
+ * the local log has the same term at that index, it is identical up to there (Log Matching, §5.3).
+ * A leader ignores the index, because it determines commitment itself.
+ *
+ * A candidate that learns of a committed configuration change has counted the wrong voters. It
+ * becomes a follower and retries soon.
  */
 export function learnCommit(state: RaftState, message: MsgVote | MsgVoteResp): void {
   const { commit, commitTerm } = message
@@ -135,7 +179,7 @@ export function learnCommit(state: RaftState, message: MsgVote | MsgVoteResp): v
   retrySoon(state)
 }
 
-/** A candidate's own vote counts once it is on its disk. */
+/** Counts a candidate's vote for itself once that vote is on disk. */
 export function countOwnVote(state: RaftState): void {
   if (state.role !== 'candidate' || state.votes.has(state.id)) return
   if (state.durableTerm !== state.term || state.durableVote !== state.id) return
@@ -144,8 +188,9 @@ export function countOwnVote(state: RaftState): void {
 }
 
 /**
- * The leader this member follows is gone: it starts a pre-vote within half a heartbeat, each member at another moment.
- * Voters that still hear the leader refuse it.
+ * Starts an early campaign because the leader is unreachable or has resigned. The pre-vote follows
+ * after a random delay of up to half a heartbeat interval, so that followers rarely collide. If the
+ * leader is in fact alive, the voters that still hear it reject the pre-vote.
  */
 export function loseLeader(state: RaftState): void {
   const isPending = state.leaderLost && state.earlyTicks !== undefined
@@ -159,8 +204,12 @@ export function loseLeader(state: RaftState): void {
 }
 
 /**
- * A message of the leader arrived. After its connection closed this may be an old one that was still on its way: only a
- * second one, more than half a heartbeat later, calls the campaign off.
+ * Records a message from the leader, and postpones or cancels a pending early campaign.
+ *
+ * After the leader's connection has closed, one message does not prove that the leader is alive,
+ * because it may have been in flight. The first message therefore only postpones the campaign until
+ * the next heartbeat is overdue. A second one, more than half a heartbeat interval later, cancels
+ * it.
  */
 export function believeLeader(state: RaftState): void {
   state.leaderLost = false
@@ -177,7 +226,11 @@ export function believeLeader(state: RaftState): void {
   }
 }
 
-/** Counts down to the campaign of a member that hears no leader. */
+/**
+ * Advances the election timeout and the early-campaign countdown, and campaigns when either
+ * expires. A member that is storing its vote restarts its timeout instead, so that no new term
+ * voids the vote.
+ */
 export function tickElection(state: RaftState): void {
   state.electionElapsed++
   if (state.earlyTicks !== undefined) {
@@ -193,7 +246,10 @@ export function tickElection(state: RaftState): void {
   else campaign(state, state.role === 'follower' ? 'leaderSilent' : 'retry')
 }
 
-/** A change of membership that is committed but not applied yet could make this member count the wrong votes. */
+/**
+ * True if this member is promotable and has applied every committed configuration change. With such
+ * a change outstanding, it could count the wrong voters.
+ */
 function mayCampaign(state: RaftState): boolean {
   const { log } = state
   return state.isPromotable && log.nextConfChange(log.applied, log.committed) === undefined
@@ -227,7 +283,7 @@ function tally(state: RaftState): void {
   const { term } = state
   if (state.role === 'preCandidate') {
     if (result === 'won') elect(state, 'preVoteWon', false)
-    // Others hear a leader, or know more: wait as long as any follower.
+    // The others hear a leader or have newer logs, so this member waits a full timeout.
     else becomeFollower(state, { term, leader: undefined, reason: 'preVoteLost' })
   } else if (result === 'won') {
     becomeLeader(state)
@@ -237,7 +293,7 @@ function tally(state: RaftState): void {
   }
 }
 
-/** Why the vote is refused; undefined: it is granted (§5.2, §5.4.1). */
+/** Returns the reason to reject the request, or undefined to grant it (§5.2, §5.4.1). */
 function voteRefusal(state: RaftState, message: MsgVote): string | undefined {
   const isPreVote = message.type === 'MsgPreVote'
   const isFree = state.vote === undefined && state.leader === undefined
@@ -245,7 +301,7 @@ function voteRefusal(state: RaftState, message: MsgVote): string | undefined {
   if (state.vote !== message.from && !isFree && !asksAhead) return 'alreadyVoted'
   if (!state.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm }))
     return 'logBehind'
-  // Of two that ask at the same time for the same term one makes way, lest they split the vote.
+  // When two members request pre-votes for the same term at once, one yields to avoid a split vote.
   const isFresh = state.electionElapsed < state.config.heartbeatTicks
   if (asksSame(state, message) && isFresh && !goesFirst(state, message)) return 'asksItself'
   return undefined
@@ -259,7 +315,7 @@ function asksSame(state: RaftState, message: MsgVote): boolean {
   )
 }
 
-/** Whether the sender's log is longer, or, both being equal, its id is larger. */
+/** True if the sender's log is more up to date, or if the logs are equal and its ID is larger. */
 function goesFirst(state: RaftState, message: MsgVote): boolean {
   const { lastIndex, lastTerm } = state.log
   if (message.lastTerm !== lastTerm) return message.lastTerm > lastTerm
@@ -267,7 +323,10 @@ function goesFirst(state: RaftState, message: MsgVote): boolean {
   return message.from > state.id
 }
 
-/** Leaves the field to a sender that asked for a pre-vote at the same time. */
+/**
+ * Postpones this member's early campaign after it granted a pre-vote, and abandons its own pre-vote
+ * if the sender wins the tie-break.
+ */
 function yieldToCandidate(state: RaftState, message: MsgVote): void {
   if (state.earlyTicks !== undefined) state.earlyTicks = state.config.heartbeatTicks
   if (!asksSame(state, message) || !goesFirst(state, message)) return
@@ -284,7 +343,7 @@ function castVote(
   const candidate: MemberId = message.from
   const type = isPreVote ? 'preVoteCast' : 'voteCast'
   state.trace({ type, candidate, term: message.term, granted, reason })
-  // A granted pre-vote names the term it is about; a refusal the term this member is in.
+  // A granted pre-vote carries the requested term. A rejection carries this member's term.
   const term = isPreVote && granted ? message.term : state.term
   const resp = isPreVote ? 'MsgPreVoteResp' : 'MsgVoteResp'
   const known = knownCommit(state)

@@ -1,4 +1,4 @@
-// What a follower does with each message of its leader: takes over entries, the commit index and snapshots.
+// Handles a follower's messages: it accepts entries, commit indexes and snapshots from its leader.
 
 import { invariant } from '../../../lib/assert.ts'
 import { isMember } from './conf-change.ts'
@@ -25,11 +25,11 @@ export function stepFollower(state: RaftState, message: Message): void {
       return
     case 'MsgTermNotice':
     case 'MsgUnreachable':
-      // In this term the notice means: I lead no more.
+      // A MsgTermNotice for the current term means that the leader has resigned.
       if (message.from === state.leader) loseLeader(state)
       return
     default:
-    // Answers to what this member asked in another role.
+    // These are responses to requests that this member sent in another role.
   }
 }
 
@@ -38,7 +38,10 @@ export function tickFollower(state: RaftState): void {
   tickElection(state)
 }
 
-/** Notes a word of the leader; false when this term has another one, so that the message is void. */
+/**
+ * Records contact with the leader. Returns false if this term has a different leader, in which case
+ * the caller ignores the message.
+ */
 function hear(state: RaftState, from: MemberId): boolean {
   if (state.leader === undefined) {
     becomeFollower(state, { term: state.term, leader: from, reason: 'leaderHeard' })
@@ -53,11 +56,11 @@ function handleAppend(state: RaftState, message: MsgApp): void {
   const { log } = state
   const { prevIndex, prevTerm, entries } = message
   if (prevIndex < log.committed) {
-    // An old message; what is committed is the same on both sides.
+    // The message is stale. The logs are known to match up to the commit index.
     acknowledge(state, message.from, log.committed)
     return
   }
-  // A member that waits to be added knows no membership: entries alone would never tell it the first one.
+  // A joining member has no configuration, and entries alone would never give it the initial one.
   if (isBlank(state) || !log.has(prevIndex, prevTerm)) {
     refuseAppend(state, message)
     return
@@ -70,7 +73,7 @@ function handleAppend(state: RaftState, message: MsgApp): void {
   acknowledge(state, message.from, last)
 }
 
-/** Waits to be added: only a snapshot gives it a membership to start from. */
+/** True if this member is waiting to join. Only a snapshot can give it its first configuration. */
 function isBlank({ log, confState }: RaftState): boolean {
   return log.lastIndex === 0 && confState.voters.length === 0
 }
@@ -89,7 +92,10 @@ function acknowledge(state: RaftState, to: MemberId, index: Index): void {
   })
 }
 
-/** Names the last position where the two logs may agree, so that one round skips a whole term (§5.3). */
+/**
+ * Rejects a MsgApp with a hint: the last position at which the two logs may match. The leader can
+ * then skip a whole term in one round trip (§5.3).
+ */
 function refuseAppend(state: RaftState, message: MsgApp): void {
   const { id, term, log } = state
   const { from, prevIndex, prevTerm } = message
@@ -111,7 +117,8 @@ function refuseAppend(state: RaftState, message: MsgApp): void {
 
 function handleHeartbeat(state: RaftState, message: MsgHeartbeat): void {
   const { id, term, log } = state
-  // The leader tells no more than this member acknowledged to it in this term: where it says more, the log has lost its end.
+  // A heartbeat's commit index never exceeds what this member acknowledged in this term. If it is
+  // beyond the log, the log has lost its tail.
   if (message.commit > log.lastIndex) {
     state.trace({ type: 'logLost', acknowledged: message.commit, lastIndex: log.lastIndex })
   }
@@ -132,11 +139,11 @@ function handleSnapshot(state: RaftState, message: MsgSnap): void {
   acknowledge(state, message.from, state.log.committed)
 }
 
-/** Returns why the snapshot is not needed; undefined when it has replaced the log. */
+/** Replaces the log with the snapshot and returns undefined, or returns why it was ignored. */
 function maybeRestore(state: RaftState, { snapshot }: MsgSnap): string | undefined {
   const { log } = state
   const { index, term, confState } = snapshot
-  // No log is ahead of its leader's term (§5.3).
+  // No entry can have a later term than the leader that sends it (§5.3).
   if (term > state.term) return 'impossible'
   if (index <= log.committed) return 'committed'
   if (state.pendingSnapshot !== undefined) return 'installing'

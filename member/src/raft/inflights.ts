@@ -1,4 +1,5 @@
-// The MsgApp sent to one peer and not answered yet: a ring of (last index, bytes), bounded by both.
+// Tracks the unacknowledged MsgApp to one peer, for flow control. It is a ring buffer of each
+// message's last index and size, limited by both count and bytes.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Index } from './types.ts'
@@ -6,7 +7,7 @@ import type { Index } from './types.ts'
 export class Inflights {
   readonly #countMax: number
   readonly #bytesMax: number
-  /** Grow up to `countMax` as needed: most peers never fill their window. */
+  /** The arrays grow to `countMax` on demand, because most peers never fill their window. */
   #indexes: Index[] = []
   #sizes: number[] = []
   #start = 0
@@ -26,7 +27,7 @@ export class Inflights {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
   }
 
-  /** `last` is larger than that of any message before. */
+  /** Records a sent message. `last` must be larger than that of every earlier message. */
   add(last: Index, bytes: number): void {
     invariant(!this.isFull, 'window is full', { last })
     if (this.#count === this.#indexes.length) this.#grow()
@@ -37,7 +38,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** The peer has everything up to `index`. */
+  /** Frees the messages that an acknowledgement of `index` covers. */
   freeTo(index: Index): void {
     while (this.#count > 0 && this.#indexes[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!

@@ -1,12 +1,13 @@
-// What is true of every state, and of every change from one state to a later one (Figure 3 of the paper, as far as one
-// member can see it). `checkState` is cheap enough for every Ready.
+// Checks the invariants of a single state and of the transition between two states. They cover
+// Figure 3 of the paper as far as one member can observe it. `checkState` is cheap enough to run
+// for every Ready.
 
 import { invariant } from '../../../lib/assert.ts'
 import { checkConfState } from './conf-change.ts'
 import type { RaftState } from './state.ts'
 import type { Index, MemberId, Role, Term } from './types.ts'
 
-/** The facts of one moment that later moments are compared with. */
+/** The values of one state that `checkTransition` compares with a later state. */
 export interface Observation {
   readonly term: Term
   readonly vote: MemberId | undefined
@@ -41,7 +42,7 @@ export function observe(state: RaftState): Observation {
   }
 }
 
-/** Trips an invariant when `state` contradicts itself. */
+/** Throws an InvariantViolation if `state` is inconsistent. */
 export function checkState(state: RaftState): void {
   const { term, vote, role, leader, log, id } = state
   const { applied, applying, committed, lastIndex, persisted, handedOut } = log
@@ -70,7 +71,7 @@ export function checkState(state: RaftState): void {
   if (role === 'candidate') invariant(vote === id, 'asks for votes it did not give', { vote })
 }
 
-/** Trips an invariant when `after` cannot have followed `before` in the life of one process. */
+/** Throws an InvariantViolation if `after` cannot follow `before` within one process. */
 export function checkTransition(before: Observation, after: Observation): void {
   const { term, committed } = before
   invariant(after.term >= term, 'term fell', { before: term, after: after.term })
@@ -101,7 +102,7 @@ export function checkTransition(before: Observation, after: Observation): void {
   }
 }
 
-/** The checks that cost more than a Ready should: configuration and the terms along the log. */
+/** Checks the configuration and every entry in memory. This is too slow to run for each Ready. */
 export function checkDeep(state: RaftState): void {
   checkConfState(state.confState)
   const { log } = state

@@ -1,4 +1,5 @@
-// What a leader does with each answer: moves its view of the peer, commits, confirms reads, hands over.
+// Handles a leader's messages and ticks. Responses update the peer's progress, and may commit
+// entries, confirm reads or complete a leadership transfer.
 
 import type { Message, MsgAppResp, MsgHeartbeatResp, MsgSnapStatus } from './message.ts'
 import type { Progress } from './progress.ts'
@@ -22,18 +23,22 @@ export function stepLeader(state: RaftState, message: Message): void {
       handleHeartbeatResp(state, progress, message)
       return
     case 'MsgUnreachable':
-      // What is under way is probably lost.
+      // The messages in flight are probably lost.
       if (progress.state === 'replicate') progress.becomeProbe()
       return
     case 'MsgSnapStatus':
       handleSnapStatus(progress, message)
       return
     default:
-    // A leader asks nothing else. A second leader of this term cannot be (§5.2); what claims to be one is void.
+    // A leader expects no other responses. A term cannot have a second leader (§5.2), so messages
+    // that claim otherwise are ignored.
   }
 }
 
-/** Heartbeats and step-down depend on nothing but ticks and messages: a slow disk delays neither. */
+/**
+ * Sends heartbeats, and steps down after an election timeout without contact with a quorum. Both
+ * depend only on ticks and messages, so a slow disk delays neither.
+ */
 export function tickLeader(state: RaftState): void {
   const { heartbeatTicks, electionTicks } = state.config
   if (state.tracker.quorumContact() <= state.now - electionTicks) {
@@ -48,7 +53,7 @@ export function tickLeader(state: RaftState): void {
   if (state.heartbeatElapsed >= heartbeatTicks) broadcastHeartbeat(state)
 }
 
-/** Leads no more, and says so: those who hear it need not wait for their timeout. */
+/** Steps down and notifies the followers, so that they need not wait for their election timeout. */
 export function resign(state: RaftState, reason: string): void {
   flushAppends(state)
   const { id, term } = state
@@ -58,7 +63,7 @@ export function resign(state: RaftState, reason: string): void {
   becomeFollower(state, { term, leader: undefined, reason })
 }
 
-/** Returns why leadership cannot go to `target`; undefined when the hand-over has begun. */
+/** Starts a leadership transfer and returns undefined, or returns why it cannot start. */
 export function startTransfer(state: RaftState, target: MemberId): string | undefined {
   if (state.role !== 'leader') return 'notLeader'
   if (target === state.id) return 'isLeader'
@@ -79,7 +84,7 @@ export function abortTransfer(state: RaftState, reason: string): void {
   state.trace({ type: 'transferAborted', target: transfer.target, reason })
 }
 
-/** §3.10: the target may campaign once it has everything. */
+/** Tells the transfer target to campaign once its log has caught up (§3.10). */
 function maybeFinishTransfer(state: RaftState, { id: to, match }: Progress): void {
   if (state.transfer?.target !== to || match !== state.log.lastIndex) return
   state.send({ type: 'MsgTimeoutNow', from: state.id, to, term: state.term })
@@ -92,12 +97,12 @@ function hearPeer(state: RaftState, progress: Progress): void {
 
 function handleAck(state: RaftState, progress: Progress, message: MsgAppResp): void {
   const { log } = state
-  // Nobody has what this leader never sent.
+  // A peer cannot have entries that this leader never sent.
   if (message.index > log.lastIndex) return
   const isNews = progress.maybeUpdate(message.index)
   switch (progress.state) {
     case 'probe':
-      // Also an old match shows where the log ends when it answers the probe.
+      // An acknowledgement that only repeats `match` also answers the probe.
       if (isNews || message.index === progress.match) progress.becomeReplicate()
       break
     case 'snapshot':
@@ -131,7 +136,8 @@ function handleHeartbeatResp(
 ): void {
   progress.probeSent = false
   const isBehind = progress.match < state.log.lastIndex
-  // If what was sent is lost, this one is refused and the peer is probed; else it costs one empty message.
+  // If earlier appends were lost, the peer rejects the next one and is probed. Otherwise this costs
+  // one empty message.
   if (progress.state === 'replicate' && isBehind) progress.mustSend = true
   if (isBehind || progress.state === 'probe') state.replicationDue = true
   if (message.context !== '') handleRoundAck(state, message.from, message.context)
@@ -141,6 +147,7 @@ function handleSnapStatus(progress: Progress, message: MsgSnapStatus): void {
   if (progress.state !== 'snapshot') return
   if (message.reject) progress.pendingSnapshot = 0
   progress.becomeProbe()
-  // It tells itself how far it has come, or answers the next heartbeat: probing before only finds it busy.
+  // Pause until the follower acknowledges the snapshot or responds to a heartbeat. An earlier probe
+  // would find it still installing the snapshot.
   progress.probeSent = true
 }

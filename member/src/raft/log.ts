@@ -1,25 +1,28 @@
-// RaftLog: the tail of the log that is in memory, and how far it is handed out, durable, committed and applied. Entries
-// at and below `logStart` are gone: a peer that needs them gets a snapshot. Example, entries 6 to 9, 9 not flushed yet:
-//   logStart 5 | 6 7 8 9      persisted 8, committed 8, applying 8, applied 7
+// RaftLog holds the tail of the log in memory, and tracks how much of it has been handed to the
+// driver, persisted, committed and applied. Entries at or below `logStart` are compacted, and a
+// peer that needs them gets a snapshot. For example, with entries 6 to 9, of which 9 is not yet
+// fsynced:
+//
+//    logStart 5 | 6 7 8 9      persisted 8, committed 8, applying 8, applied 7
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Entry, Index, SnapshotMeta, Term } from './types.ts'
 
-/** What an entry costs beside its data. */
+/** The size that is counted for an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 32
 
-/** Forgotten slots at the front are reclaimed once there are this many and they are half of the array. */
+/** Compacted slots are reclaimed once there are this many and they fill half of the array. */
 const RECLAIM_COUNT_MIN = 1024
 
 const NO_ENTRIES: readonly Entry[] = []
 
-/** The position of an entry in every log that has it (Log Matching, §5.3). */
+/** Identifies an entry in every log that contains it (Log Matching, §5.3). */
 export interface LogPosition {
   readonly index: Index
   readonly term: Term
 }
 
-/** What a Ready was given to store: durable up to `last` once Ready `number` is. */
+/** A write in flight: once Ready `number` is durable, so is the log up to `last`. */
 interface Handed {
   readonly number: number
   last: Index
@@ -27,14 +30,14 @@ interface Handed {
 
 interface RaftLogOptions {
   readonly logStart: LogPosition
-  /** Durable, consecutive from logStart on. Owned by the log from now on. */
+  /** Durable, consecutive entries after `logStart`. The log takes ownership of them. */
   readonly entries: readonly Entry[]
   readonly committed: Index
   readonly applied: Index
 }
 
 export class RaftLog {
-  /** Slots below `#head` are forgotten; entry `i` is at `#head + i - logStart.index - 1`. */
+  /** Slots below `#head` are compacted. Entry `i` is at `#head + i - logStart.index - 1`. */
   #slots: (Entry | undefined)[]
   #head = 0
   #start: LogPosition
@@ -47,9 +50,9 @@ export class RaftLog {
   #handedOut: Index
   #handed: Handed[] = []
   #truncations = 0
-  /** Positions of changes of membership among the entries, ascending. */
+  /** The indexes of the configuration changes in memory, in ascending order. */
   #confChanges: Index[] = []
-  /** The newest slice, shared among Ready and peers so that it can be encoded once. */
+  /** The last slice returned. Ready and peers share it, so that it is encoded only once. */
   #slice: { readonly low: Index; readonly high: Index; readonly entries: readonly Entry[] }
 
   constructor(options: RaftLogOptions) {
@@ -70,7 +73,7 @@ export class RaftLog {
     invariant(committed <= this.#last.index, 'commit past the log', { committed })
   }
 
-  /** The newest position that is no longer in memory. */
+  /** The position of the last compacted entry. */
   get start(): LogPosition {
     return this.#start
   }
@@ -93,15 +96,19 @@ export class RaftLog {
   }
 
   /**
-   * The highest index that may be applied and announced. A change of membership waits until this member's disk records that
-   * it is committed: a majority that forgets may need the vote of a member that has left for good.
+   * The highest index that may be applied or announced to peers as committed. It equals
+   * `committed`, except that it stops before a configuration change until this member's disk
+   * records that the change is committed.
+   *
+   * Otherwise a crash could make a majority forget the commit and return to the old configuration,
+   * in which it may need the vote of a member that has left for good.
    */
   get effective(): Index {
     const change = this.nextConfChange(this.#durableCommit, this.#committed)
     return change === undefined ? this.#committed : change.index - 1
   }
 
-  /** Handed out to be applied. */
+  /** The highest index that has been handed to the driver to be applied. */
   get applying(): Index {
     return this.#applying
   }
@@ -110,22 +117,22 @@ export class RaftLog {
     return this.#applied
   }
 
-  /** Everything up to here is on this member's disk. Falls when a durable tail is replaced. */
+  /** The highest index on this member's disk. It decreases when a durable tail is replaced. */
   get persisted(): Index {
     return this.#persisted
   }
 
-  /** Handed out to be stored. */
+  /** The highest index that has been handed to the driver to be stored. */
   get handedOut(): Index {
     return this.#handedOut
   }
 
-  /** How often entries were replaced. */
+  /** The number of times that conflicting entries were truncated. */
   get truncations(): number {
     return this.#truncations
   }
 
-  /** Undefined for positions that are forgotten or not there yet. */
+  /** Returns the term at `index`, or undefined if that is before `start` or beyond the log. */
   term(index: Index): Term | undefined {
     if (index === this.#last.index) return this.#last.term
     if (index === this.#start.index) return this.#start.term
@@ -143,15 +150,15 @@ export class RaftLog {
     return this.term(index) === term
   }
 
-  /** Whether a log that ends there is at least as complete as this one (§5.4.1). */
+  /** True if a log that ends at `last` is at least as up to date as this one (§5.4.1). */
   isUpToDate(last: LogPosition): boolean {
     if (last.term !== this.#last.term) return last.term > this.#last.term
     return last.index >= this.#last.index
   }
 
   /**
-   * Entries of [low, high), cut where their size passes `maxBytes`, yet never before the first. Two calls in a row with
-   * the same result return the same array.
+   * Returns the entries in [low, high), limited to `maxBytes` but at least one. Consecutive calls
+   * for the same entries return the same array.
    */
   slice(low: Index, high: Index, maxBytes: number): readonly Entry[] {
     if (low >= high) return NO_ENTRIES
@@ -179,8 +186,9 @@ export class RaftLog {
   }
 
   /**
-   * Takes over what is missing of consecutive `entries` that follow a position this log has. Returns the first index
-   * that was replaced, undefined when nothing was.
+   * Appends those of `entries` that the log lacks, and truncates it at the first conflict (§5.3).
+   * The entries must be consecutive and follow a position in this log. Returns the first replaced
+   * index, or undefined if there was no conflict.
    */
   merge(entries: readonly Entry[]): Index | undefined {
     let i = 0
@@ -194,8 +202,9 @@ export class RaftLog {
   }
 
   /**
-   * The largest index up to `index` whose term is at most `term`: where two logs may still agree when one has `term` at
-   * `index`. Just below the start when even that is too new.
+   * Returns the largest index up to `index` whose term is at most `term`. If another log has `term`
+   * at `index`, this is the last place where the two may match. The result is below `start` if even
+   * the term of `start` is too high.
    */
   lastWithTermAtMost(term: Term, index: Index): Index {
     if (index < this.#start.index) return index
@@ -237,7 +246,10 @@ export class RaftLog {
     return this.#applying < this.effective
   }
 
-  /** Entries to be stored with Ready `number`; each is handed out once, or again after it was replaced. */
+  /**
+   * Returns the entries to store with Ready `number`. An index is returned once, and again only if
+   * its entry was replaced.
+   */
   takeUnstored(number: number): readonly Entry[] {
     if (!this.hasUnstored) return NO_ENTRIES
     const low = Math.max(this.#handedOut, this.#start.index) + 1
@@ -247,14 +259,14 @@ export class RaftLog {
     return entries
   }
 
-  /** Effective entries that were not handed out yet, the oldest `maxBytes` of them. */
+  /** Returns the next entries to apply, up to `effective` and limited to `maxBytes`. */
   takeCommitted(maxBytes: number): readonly Entry[] {
     const entries = this.slice(this.#applying + 1, this.effective + 1, maxBytes)
     this.#applying += entries.length
     return entries
   }
 
-  /** Ready `number` and all before it are durable. Returns whether that raised `persisted`. */
+  /** Records that all Readies up to `number` are durable. Returns whether `persisted` rose. */
   persistedReady(number: number): boolean {
     let count = 0
     let last = 0
@@ -268,17 +280,18 @@ export class RaftLog {
     return true
   }
 
-  /** This member's disk knows that everything up to `index` is committed. Returns whether more is effective now. */
+  /** Records that the commit index `index` is on disk. Returns whether `effective` rose. */
   commitPersisted(index: Index): boolean {
     const before = this.effective
     this.#durableCommit = Math.max(this.#durableCommit, index)
     return this.effective > before
   }
 
-  /** Replaces everything by a snapshot, to be stored with Ready `number`. */
+  /** Replaces the whole log with a snapshot, which is stored with Ready `number`. */
   restore(meta: SnapshotMeta, number: number): void {
     invariant(meta.index > this.#committed, 'snapshot below the commit', { index: meta.index })
-    // Until it is durable, this member's disk holds the old log: true up to the commit index.
+    // Until the snapshot is durable, the disk holds the old log, which is valid only up to the
+    // commit index.
     this.#forgetHanded(this.#committed)
     this.#slots = []
     this.#head = 0
@@ -292,7 +305,7 @@ export class RaftLog {
     this.#handed.push({ number, last: meta.index })
   }
 
-  /** Forgets entries up to `index`, which must be applied. What is forgotten already stays so. */
+  /** Discards the entries up to `index`, which must be applied. An older index has no effect. */
   compact(index: Index): void {
     if (index <= this.#start.index) return
     invariant(index <= this.#applied, 'forgets what is not applied', { index })
@@ -309,7 +322,7 @@ export class RaftLog {
     }
   }
 
-  /** The oldest change of membership in (after, upTo]; undefined when there is none. */
+  /** Returns the first configuration change in (after, upTo], or undefined if there is none. */
   nextConfChange(after: Index, upTo: Index): Entry | undefined {
     for (const index of this.#confChanges) {
       if (index > upTo) return undefined
@@ -333,8 +346,8 @@ export class RaftLog {
   }
 
   /**
-   * Stores under way promise nothing beyond `index` any more, even if the same entries come back: the disk passes
-   * through the state in between.
+   * Stops writes in flight from counting as persisted beyond `index`. This applies even if the same
+   * entries are appended again, because the disk passes through the truncated state first.
    */
   #forgetHanded(index: Index): void {
     this.#handedOut = Math.min(this.#handedOut, index)
@@ -343,7 +356,7 @@ export class RaftLog {
   }
 }
 
-/** What an entry counts against the limits of messages and windows. */
+/** Returns the size that an entry counts toward message and flow control limits. */
 export function entryBytes(entry: Entry): number {
   const context = entry.change === undefined ? 0 : entry.change.context.length
   return entry.data.length + context + ENTRY_OVERHEAD_BYTES

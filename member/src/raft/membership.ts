@@ -1,5 +1,7 @@
-// Changes of membership (§4 of the dissertation, §6 of the paper): one at a time, in force once applied, tied to the
-// index of their entry. What a change means is conf-change.ts.
+// Proposes and applies configuration changes (§4 of the dissertation, §6 of the paper). Only one
+// change is in progress at a time. Unlike in the paper, it takes effect when its entry is applied,
+// so truncating the log never has to undo it (docs/decisions/consensus.md#0016). conf-change.ts
+// computes the resulting configuration.
 
 import { applyConfChange, confChangeProblem, isJoint, isMember, isVoter } from './conf-change.ts'
 import { abortTransfer, resign } from './leader.ts'
@@ -12,9 +14,13 @@ import type { ConfChange, Index } from './types.ts'
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Appends `change`, or returns why not. The caller has checked that this member leads and hands nothing over. */
+/**
+ * Appends `change`, or returns why it is rejected. The caller has checked that this member is the
+ * leader and is not transferring leadership.
+ */
 export function appendConfChange(state: RaftState, change: ConfChange): ProposeRefusal | undefined {
-  // Only a leader that has committed an entry of its own term may change the membership: the Raft single-server bug of 2015.
+  // A leader must commit an entry of its own term first. Otherwise its change could compete with an
+  // uncommitted change of an earlier leader (the Raft single-server bug of 2015).
   if (!state.hasCommittedInTerm) return 'notReady'
   if (state.pendingConfIndex > state.log.applied) return 'confChangePending'
   if (confChangeProblem(state.confState, change) !== undefined) return 'confChangeInvalid'
@@ -25,15 +31,19 @@ export function appendConfChange(state: RaftState, change: ConfChange): ProposeR
 }
 
 /**
- * Whether the change takes the vote of a leader whose vote the others cannot do without until they know of the change.
- * If it vanished at that moment, nobody could ever be elected again. It hands leadership over first.
+ * True if the change removes or demotes this leader in a cluster of at most two voters. Until the
+ * remaining voter learns of the commit, it needs this leader's vote. If the leader vanished in that
+ * interval, no member could ever be elected again. The leader must transfer leadership first.
  */
 function abandons({ confState, id }: RaftState, change: ConfChange): boolean {
   if (change.changes.length === 0 || confState.voters.length > 2) return false
   return !applyConfChange(confState, change).voters.includes(id)
 }
 
-/** The state machine has applied everything up to `index`: changes of membership among it are in force now. */
+/**
+ * Records that the state machine has applied the log up to `index`, and puts the configuration
+ * changes in that range into effect.
+ */
 export function applyUpTo(state: RaftState, index: Index): void {
   const { log } = state
   for (;;) {
@@ -55,7 +65,7 @@ function switchTo(state: RaftState, change: ConfChange, index: Index): void {
   state.confState = confState
   state.trace({ type: 'confChanged', confState, index })
   const isLeader = state.role === 'leader'
-  // A member that leaves hears of the commit that makes it leave.
+  // Send the commit index now, so that a removed member learns of its removal.
   if (isLeader) flushAppends(state)
   state.tracker.configure(confState, { now: state.now, lastIndex: state.log.lastIndex })
   if (!isVoter(confState, state.id)) {
@@ -72,12 +82,15 @@ function switchTo(state: RaftState, change: ConfChange, index: Index): void {
     abortTransfer(state, 'notVoter')
   }
   state.replicationDue = true
-  // Another quorum may have what the old one lacked.
+  // The new quorum may already have entries and read rounds that the old one lacked.
   maybeCommit(state)
   confirmRounds(state)
 }
 
-/** The joint configuration is in force: its old half is left as soon as the leader may propose it (§6). */
+/**
+ * Proposes leaving an applied joint configuration with `autoLeave` as soon as the leader may
+ * propose a change (§6).
+ */
 function maybeLeaveJoint(state: RaftState): void {
   if (!isJoint(state.confState) || !state.confState.autoLeave || !state.hasCommittedInTerm) return
   if (state.pendingConfIndex > state.log.applied) return

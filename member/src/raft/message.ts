@@ -1,5 +1,6 @@
-// Messages between members (Figure 2 of the paper, extended as etcd's), and the local ones a member sends itself.
-// `from`, `to` and `term` are set by the core; the transport replaces `from` by the identity of the connection.
+// Defines the messages between members (Figure 2 of the paper, with etcd's extensions) and the
+// local messages from the driver. The core sets `from`, `to` and `term`. On receipt, the transport
+// sets `from` to the identity of the connection.
 
 import type { Entry, Index, MemberId, SnapshotMeta, Term } from './types.ts'
 
@@ -9,7 +10,10 @@ interface Addressed {
   readonly term: Term
 }
 
-/** AppendEntries: entries after (`prevIndex`, `prevTerm`). No entries: a probe or a commit notice. */
+/**
+ * AppendEntries, with the entries that follow (`prevIndex`, `prevTerm`). A message without entries
+ * is a probe or announces the commit index.
+ */
 export interface MsgApp extends Addressed {
   readonly type: 'MsgApp'
   readonly prevIndex: Index
@@ -18,22 +22,28 @@ export interface MsgApp extends Addressed {
   readonly commit: Index
 }
 
-/** `index`: the last index known to match, or, when rejected, the `prevIndex` that did not. */
+/** `index` is the last index known to match or, in a rejection, the rejected `prevIndex`. */
 export interface MsgAppResp extends Addressed {
   readonly type: 'MsgAppResp'
   readonly index: Index
   readonly reject: boolean
-  /** When rejected: where the follower's log could match (index and its term), so that one round skips a whole term. */
+  /**
+   * In a rejection, the last position at which the follower's log may match. It lets the leader
+   * skip a whole term in one round trip.
+   */
   readonly hintIndex: Index
   readonly hintTerm: Term
 }
 
-/** RequestVote; the pre-vote asks whether it would be granted, with the term the sender would campaign in (§9.6). */
+/**
+ * RequestVote. A pre-vote asks whether the vote would be granted, and carries the term in which the
+ * sender would campaign (§9.6).
+ */
 export interface MsgVote extends Addressed {
   readonly type: 'MsgVote' | 'MsgPreVote'
   readonly lastIndex: Index
   readonly lastTerm: Term
-  /** Set when the leader asked for this election: lets it past members that still hear the leader. */
+  /** True in a leadership transfer. Members consider the request even if they hear the leader. */
   readonly transfer: boolean
   /** An entry that the sender knows to be committed. See {@link MsgVoteResp}. */
   readonly commit: Index
@@ -44,21 +54,25 @@ export interface MsgVoteResp extends Addressed {
   readonly type: 'MsgVoteResp' | 'MsgPreVoteResp'
   readonly reject: boolean
   /**
-   * An entry that the sender knows to be committed: a member that has it commits it. Between elections nobody else tells
-   * it that a change of membership is in force, and counting by the old one it may need votes that it cannot get.
+   * An entry that the sender knows to be committed. A receiver that has this entry commits it.
+   * Without a leader, this is its only way to learn that a configuration change is committed, and
+   * under the old configuration it may need votes that it cannot get.
    */
   readonly commit: Index
   readonly commitTerm: Term
 }
 
-/** `context` names the newest read-index round this heartbeat confirms; empty when there is none. */
+/** `context` names the newest unconfirmed ReadIndex round, or is empty if there is none. */
 export interface MsgHeartbeat extends Addressed {
   readonly type: 'MsgHeartbeat'
-  /** At most what the receiver has acknowledged (`match`): it commits this without comparing logs. */
+  /** The receiver commits this without comparing logs, so it never exceeds the peer's `match`. */
   readonly commit: Index
-  /** How much of what is committed is on the leader's own disk; 0 from leaders of 0.1.0. */
+  /** The highest committed index on the leader's own disk. Leaders of 0.1.0 send 0. */
   readonly held: Index
-  /** The same for the disks of all members: none of them will ask for these entries. 0 from leaders of 0.1.0. */
+  /**
+   * The highest committed index on every member's disk, so no member will request entries up to it.
+   * Leaders of 0.1.0 send 0.
+   */
   readonly heldByAll: Index
   readonly context: string
 }
@@ -68,13 +82,16 @@ export interface MsgHeartbeatResp extends Addressed {
   readonly context: string
 }
 
-/** InstallSnapshot. The bytes travel on a connection of their own; the driver starts it when it sees this message. */
+/**
+ * InstallSnapshot. The data uses a separate connection, which the driver opens when it sees this
+ * message.
+ */
 export interface MsgSnap extends Addressed {
   readonly type: 'MsgSnap'
   readonly snapshot: SnapshotMeta
 }
 
-/** A follower asks the leader for a read index (§6.4). `context` is unique for ever. */
+/** A follower's request for a read index (§6.4). `context` is never reused. */
 export interface MsgReadIndex extends Addressed {
   readonly type: 'MsgReadIndex'
   readonly context: string
@@ -84,7 +101,7 @@ export interface MsgReadIndexResp extends Addressed {
   readonly type: 'MsgReadIndexResp'
   readonly context: string
   readonly index: Index
-  /** The leader cannot answer (not leader any more, too many reads waiting): ask again. */
+  /** True if the receiver no longer leads or has too many pending reads. The sender may retry. */
   readonly reject: boolean
 }
 
@@ -94,22 +111,22 @@ export interface MsgTimeoutNow extends Addressed {
 }
 
 /**
- * Tells the sender of a message with an old term the current one, so that it steps down. From a leader to its followers it
- * means that it leads no more.
+ * Reports the current term to the sender of a stale message, so that it steps down. When a leader
+ * sends it to its followers, it means that the leader has resigned.
  */
 export interface MsgTermNotice extends Addressed {
   readonly type: 'MsgTermNotice'
 }
 
 /**
- * Local. The transport lost `from`: a leader goes back to probing it; a follower whose leader it is starts a pre-vote
- * early (docs/architecture.md, Elections). Never crosses the network.
+ * A local message: the transport has lost `from`. A leader goes back to probing that peer. A
+ * follower of that peer starts an early campaign (docs/architecture.md#elections).
  */
 export interface MsgUnreachable extends Addressed {
   readonly type: 'MsgUnreachable'
 }
 
-/** Local. The snapshot stream to `from` ended. Never crosses the network. */
+/** A local message: the snapshot transfer to `from` has ended. */
 export interface MsgSnapStatus extends Addressed {
   readonly type: 'MsgSnapStatus'
   readonly reject: boolean

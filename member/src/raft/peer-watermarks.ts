@@ -1,13 +1,21 @@
-// The highest term and index that each peer is known to have on disk. A vote or an acknowledgement
-// is durable before it is sent, so a disk that later holds less was replaced or rolled back.
-// This copy is in memory; node/start/lives.ts keeps it across restarts.
+// Tracks each peer's watermark: the highest term and index that it is known to have on disk. Raft
+// is safe only if members never forget their votes and acknowledged entries, and watermarks detect
+// a member that did.
+//
+// A correct member never falls below its watermark. Votes and acknowledgements are durable before
+// they are sent, terms never decrease, and only committed indexes are recorded, which no leader can
+// truncate. A disk that later holds less was therefore replaced or rolled back.
+//
+// A leader sends no acknowledgements, so its heartbeats report how much of the committed log it has
+// stored. This copy is in memory. The driver keeps it across restarts in lives.json
+// (docs/decisions/consensus.md#0010).
 
 import type { PeerMessage } from './message.ts'
 import type { Tracker } from './tracker.ts'
 import type { Index, MemberId, Term } from './types.ts'
 
 export interface Seen {
-  /** The highest term it has said anything in; 0: none. */
+  /** The highest term in which this peer has sent a message, or 0. */
   readonly term: Term
   /** The highest committed index that this peer is known to have on disk, or 0. */
   readonly index: Index
@@ -20,7 +28,7 @@ export class PeerWatermarks {
 
   hear(message: PeerMessage): void {
     const { from, term } = message
-    // A pre-vote speaks of terms that nobody is in.
+    // Pre-votes carry future terms that no member has stored.
     if (message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
     const seen = this.#seen.get(from) ?? NOTHING
     const held = message.type === 'MsgHeartbeat' ? message.held : 0
@@ -28,7 +36,10 @@ export class PeerWatermarks {
     this.#seen.set(from, { term: Math.max(term, seen.term), index: Math.max(held, seen.index) })
   }
 
-  /** This member leads: what is committed and acknowledged to it is the same log. */
+  /**
+   * Raises the peers' watermarks from a leader's progress. Only the committed part of `match`
+   * counts, because a later leader may truncate the rest.
+   */
   take({ peers }: Tracker, committed: Index): void {
     for (const { id, match } of peers) {
       const seen = this.#seen.get(id) ?? NOTHING

@@ -27,11 +27,11 @@ export class Progress {
   readonly inflights: Inflights
   /** In `probe`, this is true while a MsgApp is in flight, which pauses replication. */
   probeSent = false
-  /** Something must be sent though nothing is new: what was sent may be lost. */
+  /** Forces a MsgApp even without new entries, because earlier messages may have been lost. */
   mustSend = false
-  /** The commit index the newest message told. */
+  /** The commit index in the last MsgApp. */
   sentCommit: Index = 0
-  /** It refused the very first entry: it has no membership to begin with. */
+  /** True if the follower rejected the very first entry, because it has no configuration yet. */
   needsSnapshot = false
   /**
    * In `snapshot`, this is the index of the snapshot that the leader offered. Replication pauses
@@ -41,11 +41,11 @@ export class Progress {
   pendingSnapshot: Index = 0
   /** No further snapshot is offered before this tick. */
   snapshotNotBefore = 0
-  /** The tick of the last word from it, or of the begin of this leadership. */
+  /** The tick at which the follower was last heard, or at which the leader began to track it. */
   lastContact: number
-  /** Whether it has answered this leader at all. */
+  /** True once the follower has responded to this leader. */
   hasResponded = false
-  /** The newest read-index round it has confirmed. */
+  /** The newest ReadIndex round that the follower has acknowledged. */
   acknowledgedRound = 0
 
   constructor(options: ProgressOptions) {
@@ -67,7 +67,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that arrived may carry it further than any answer has shown.
+    // A delivered snapshot may have moved the follower beyond its last acknowledgement.
     const known =
       this.state === 'snapshot' ? Math.max(this.match, this.pendingSnapshot) : this.match
     this.#become('probe')
@@ -84,7 +84,7 @@ export class Progress {
     this.pendingSnapshot = index
   }
 
-  /** It has everything up to `index`; returns whether that is news. */
+  /** Records that the follower has the log up to `index`. Returns whether `match` rose. */
   maybeUpdate(index: Index): boolean {
     this.next = Math.max(this.next, index + 1)
     if (index <= this.match) return false
@@ -93,7 +93,8 @@ export class Progress {
   }
 
   /**
-   * It refused entries after `rejected`; its log may agree up to `hint`. Returns false when the refusal is an old one.
+   * Lowers `next` after the follower rejected the entries that follow `rejected`. Its log may match
+   * up to `hint`. Returns false if the rejection is stale.
    */
   maybeDecrease(rejected: Index, hint: Index): boolean {
     if (this.state === 'snapshot') return false

@@ -1,5 +1,6 @@
-// Majorities, simple and joint (§6): which value a quorum has reached, and how a vote stands. Pure; sizes are those of a
-// membership, so counting beats sorting. A joint quorum is a majority of each half.
+// Pure functions for simple and joint quorums (§6): the value that a quorum has reached, and the
+// result of a vote. A joint quorum is a majority of each half. Clusters are small, so counting is
+// faster than sorting.
 
 import type { MemberId } from './types.ts'
 
@@ -11,8 +12,9 @@ export function majority(count: number): number {
 }
 
 /**
- * The largest number that a majority of `values` has reached: 2 for [1, 2, 3], 1 for [1, 1, 2, 3]. Infinity when there
- * are none, so that the empty half of a joint configuration never holds the other back.
+ * Returns the largest number that a majority of `values` has reached: 2 for [1, 2, 3], and 1 for
+ * [1, 1, 2, 3]. Returns Infinity for no values, so that an empty half of a joint configuration
+ * never holds the other back.
  */
 export function majorityValue(values: readonly number[]): number {
   const count = values.length
@@ -29,7 +31,10 @@ export function majorityValue(values: readonly number[]): number {
   return best
 }
 
-/** How the vote stands among `voters`; absent from `votes` means not heard yet. No voters: won. */
+/**
+ * Returns the result of a vote among `voters`. A voter that is missing from `votes` has not
+ * responded yet. A vote without voters is won.
+ */
 export function majorityVotes(
   voters: readonly MemberId[],
   votes: ReadonlyMap<MemberId, boolean>,
@@ -47,7 +52,7 @@ export function majorityVotes(
   return refused > voters.length - needed ? 'lost' : 'pending'
 }
 
-/** Won in both halves, lost as soon as it is lost in one. */
+/** A joint vote is won if both halves are won, and lost as soon as either is lost. */
 export function jointVotes(
   halves: { readonly voters: readonly MemberId[]; readonly votersOutgoing: readonly MemberId[] },
   votes: ReadonlyMap<MemberId, boolean>,

@@ -1,5 +1,6 @@
-// One step of the core: the rules of terms that hold in every role, then dispatch by role. Pure and synchronous: same
-// inputs and seed, same outputs.
+// The entry points of the core. `step` applies the term rules that hold in every role, and then
+// dispatches by role. The core is synchronous and deterministic: the same inputs and seed produce
+// the same outputs.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { stepCandidate, tickCandidate } from './candidate.ts'
@@ -12,7 +13,7 @@ import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'
 import type { MemberId } from './types.ts'
 
-/** One tick of the driver's clock. */
+/** Advances the core's logical clock by one tick. */
 export function tick(state: RaftState): void {
   state.now++
   switch (state.role) {
@@ -31,7 +32,7 @@ export function tick(state: RaftState): void {
   }
 }
 
-/** Takes in one message; whatever it is, it cannot break an invariant. */
+/** Processes one message. No message, however invalid, may violate an invariant. */
 export function step(state: RaftState, message: Message): void {
   if (message.type === 'MsgUnreachable' || message.type === 'MsgSnapStatus') {
     stepRole(state, message)
@@ -40,7 +41,9 @@ export function step(state: RaftState, message: Message): void {
   state.watermarks.hear(message)
   if (isVote(message) || isVoteResp(message)) learnCommit(state, message)
   if (isVote(message) && !message.transfer && message.term > state.term && hearsLeader(state)) {
-    // Never overrides a majority that hears the leader (§4.2.3). A vote gets no answer: the sender would not heed it.
+    // A member that hears its leader neither raises its term nor votes, so a candidate cannot
+    // depose a leader that a majority hears (§4.2.3). A MsgVote gets no response, because the
+    // sender would ignore one from an older term.
     if (message.type === 'MsgPreVote') refuseVote(state, message, 'hearsLeader')
     return
   }
@@ -49,7 +52,7 @@ export function step(state: RaftState, message: Message): void {
     return
   }
   if (message.term > state.term && !isAboutFuture(message)) {
-    // The one that was asked to campaign does so: the hand-over ends as it was meant to.
+    // The transfer target is campaigning, so the transfer has succeeded and is not aborted.
     if (state.transfer?.target === message.from) state.transfer = undefined
     becomeFollower(state, { term: message.term, leader: leaderOf(message), reason: 'newTerm' })
   }
@@ -73,7 +76,15 @@ export function step(state: RaftState, message: Message): void {
   }
 }
 
-/** Counts bulk data from a peer as contact, because its heartbeats or their responses wait behind that data. */
+/**
+ * Counts bulk data from a peer as contact (docs/decisions/consensus.md#0073). Heartbeats and their
+ * responses share a connection with large messages and forwarded requests, and wait behind them. On
+ * a slow link, a follower would otherwise campaign against a healthy leader, or the leader would
+ * step down.
+ *
+ * This is safe because contact only postpones those two timeouts. It never confirms a read or
+ * commits an entry, which still takes a response in the current term.
+ */
 export function noteContact(state: RaftState, peer: MemberId): void {
   if (peer === state.id) return
   if (peer === state.leader) state.electionElapsed = 0
@@ -106,13 +117,13 @@ function isVoteResp(message: Message): message is MsgVoteResp {
   return message.type === 'MsgVoteResp' || message.type === 'MsgPreVoteResp'
 }
 
-/** A pre-vote and its grant speak of a term that nobody is in yet. */
+/** True for a pre-vote request or grant, whose term no member has entered yet. */
 function isAboutFuture(message: Message): boolean {
   if (message.type === 'MsgPreVote') return true
   return message.type === 'MsgPreVoteResp' && !message.reject
 }
 
-/** The leader of its term, as the message shows. */
+/** Returns the sender if only a leader sends this type of message. */
 function leaderOf(message: Message): MemberId | undefined {
   switch (message.type) {
     case 'MsgApp':
@@ -124,14 +135,18 @@ function leaderOf(message: Message): MemberId | undefined {
   }
 }
 
-/** §5.1: a message of an old term is refused; its sender learns of the new one where it waits for an answer. */
+/**
+ * Rejects a message from an earlier term (§5.1). A sender that expects a response learns the
+ * current term from it.
+ */
 function answerOldTerm(state: RaftState, message: Message): void {
   const { id, term } = state
   switch (message.type) {
     case 'MsgApp':
     case 'MsgHeartbeat':
     case 'MsgSnap':
-      // A peer takes its leader's notice for a resignation. Heartbeats tell it the term.
+      // A peer would take a notice from its leader for a resignation. It learns the term from
+      // heartbeats instead.
       if (state.role === 'leader' && state.tracker.get(message.from) !== undefined) return
       state.send({ type: 'MsgTermNotice', from: id, to: message.from, term })
       return
@@ -145,6 +160,6 @@ function answerOldTerm(state: RaftState, message: Message): void {
       return
     }
     default:
-    // Late answers (F22).
+    // Stale responses are dropped (F22).
   }
 }

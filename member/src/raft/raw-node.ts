@@ -1,5 +1,6 @@
-// RawNode: the core as the driver sees it. Inputs are tick, step, propose, proposeConfChange, readIndex, transferLeader
-// and advance; the only output is Ready. Nothing happens between calls, and nothing in here waits.
+// RawNode is the driver's interface to the core. Its inputs are tick, step, propose,
+// proposeConfChange, readIndex, transferLeader and advance, and its only output is Ready. It never
+// blocks, and does nothing between calls.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Prng } from '../../../lib/prng.ts'
@@ -43,7 +44,7 @@ export { applyConfChange } from './conf-change.ts'
 export { jointVotes } from './quorum.ts'
 export type { InitialState } from './state.ts'
 
-/** What is durable of term, vote and commit once a Ready is. */
+/** The hard state that is on disk once Ready `number` is durable. */
 interface Stored {
   readonly number: number
   readonly hardState: HardState
@@ -56,7 +57,7 @@ export class RawNode {
   #storing: Stored[] = []
   #verified: Observation
 
-  /** Everything in `initial` is durable. Trips an invariant when its parts contradict each other. */
+  /** `initial` must be durable. Throws an InvariantViolation if it is inconsistent. */
   constructor(options: {
     readonly config: RaftConfig
     readonly prng: Prng
@@ -82,27 +83,33 @@ export class RawNode {
     return this.#state.role
   }
 
-  /** The membership in force: that of the applied index, or of a snapshot being installed. */
+  /** The configuration at the applied index, or that of a snapshot that is being installed. */
   get confState(): ConfState {
     return this.#state.confState
   }
 
-  /** Every member has the entries up to here on its disk, as far as is known: no leader will have to send them. */
+  /**
+   * The highest index that every member is known to have on disk. No leader will have to send these
+   * entries again.
+   */
   get heldByAll(): Index {
     return this.#state.heldByAll
   }
 
-  /** Advances time; several at once after a pause are as many single ones. */
+  /** Advances time by `count` ticks, which is the same as that many single ticks. */
   tick(count = 1): void {
     for (let i = 0; i < count; i++) tick(this.#state)
   }
 
-  /** A leader sends its next heartbeats now; any other member does nothing. */
+  /** Makes a leader send its next heartbeats now. It has no effect in other roles. */
   beatEarly(): void {
     if (this.#state.role === 'leader') broadcastHeartbeat(this.#state)
   }
 
-  /** Takes in a message of a peer, or a local one of the driver. `from` is the identity of the connection. */
+  /**
+   * Processes a peer's message, or a local one from the driver. `from` must be the identity of the
+   * connection.
+   */
   step(message: Message): void {
     step(this.#state, message)
   }
@@ -113,8 +120,9 @@ export class RawNode {
   }
 
   /**
-   * Appends one entry for each element, in this order and without another between them, or none at all. Accepted does
-   * not mean committed: the entry is once it comes back in `committedEntries` with the same index and term.
+   * Appends one entry for each element, consecutively and in order, or none at all. An accepted
+   * entry is not yet committed. It is committed once it appears in `committedEntries` with the same
+   * index and term.
    */
   propose(data: readonly Uint8Array[]): ProposeResult {
     const state = this.#state
@@ -125,7 +133,7 @@ export class RawNode {
     return { accepted: true, term: state.term, firstIndex }
   }
 
-  /** Appends a change of membership; it is in force once `advance({ applied })` passes its entry. */
+  /** Appends a configuration change, which takes effect once `advance({ applied })` covers it. */
   proposeConfChange(change: ConfChange): ProposeResult {
     const state = this.#state
     const refusal = this.#refusal() ?? appendConfChange(state, change)
@@ -134,20 +142,20 @@ export class RawNode {
   }
 
   /**
-   * Asks for an index that a linearizable read must see. `context` is unique for ever and comes back exactly once, in
-   * `readStates` or in `refusedReads`.
+   * Requests the index that a linearizable read must wait for. `context` must never be reused. It
+   * is returned exactly once, in `readStates` or in `refusedReads`.
    */
   readIndex(context: string): void {
     requestRead(this.#state, context)
   }
 
-  /** Hands leadership over as soon as `target` has caught up; given up after an election timeout. */
+  /** Transfers leadership once `target` has caught up, or aborts after an election timeout. */
   transferLeader(target: MemberId): { accepted: true } | { accepted: false; reason: string } {
     const reason = startTransfer(this.#state, target)
     return reason === undefined ? { accepted: true } : { accepted: false, reason }
   }
 
-  /** Whether there is something to store, send, apply or tell. */
+  /** True if there is something to store, send, apply or report. */
   hasReady(): boolean {
     const state = this.#state
     const { outbox, log } = state
@@ -167,7 +175,7 @@ export class RawNode {
     )
   }
 
-  /** Everything that has come up since the last Ready. May hold nothing. */
+  /** Returns all output since the last Ready. The result may be empty. */
   ready(): Ready {
     const state = this.#state
     maybeBeginRound(state)
@@ -180,7 +188,7 @@ export class RawNode {
     const { term, vote } = state
     const votes = term !== this.#hardState.term || vote !== this.#hardState.vote
     const hardState = this.#takeHardState()
-    // A change of membership takes effect once its commit is durable.
+    // A configuration change takes effect only once its commit index is durable.
     const waits = hardState !== undefined && log.effective < log.committed
     const mustSync = votes || waits || entries.length > 0 || outbox.snapshot !== undefined
     if (mustSync) this.#storing.push({ number, hardState: this.#hardState })
@@ -200,7 +208,7 @@ export class RawNode {
     }
   }
 
-  /** Reports progress; see {@link Progress}. Reports that are behind earlier ones do nothing. */
+  /** Reports the driver's {@link Progress}. Values below earlier reports have no effect. */
   advance({ persisted, applied, compacted }: Progress): void {
     const state = this.#state
     if (persisted !== undefined) this.#persisted(persisted)
@@ -237,19 +245,19 @@ export class RawNode {
     this.#verified = after
   }
 
-  /** What this member has seen of that one's disk since its start. */
+  /** Returns what this process has learned about the disk of `member` since it started. */
   seenOf(member: MemberId): Seen {
     const { role, watermarks, tracker, log } = this.#state
     if (role === 'leader') watermarks.take(tracker, log.committed)
     return watermarks.of(member)
   }
 
-  /** Whether the own disk holds all that somebody has seen of it. */
+  /** True if this member's term and log reach the watermark that a peer remembers for it. */
   holds({ term, index }: Seen): boolean {
     return term <= this.#state.term && index <= this.#state.log.lastIndex
   }
 
-  /** The term of an entry in memory or of the position before it; undefined elsewhere. */
+  /** Returns the term of an entry in memory or of the one just before those, or else undefined. */
   termAt(index: Index): Term | undefined {
     return this.#state.log.term(index)
   }
@@ -325,7 +333,7 @@ export class RawNode {
       state: progress.state,
       match: progress.match,
       next: progress.next,
-      // Nobody has answered a new leader yet, whom it gives the benefit of the doubt for as long as that lasts.
+      // A new leader initializes `lastContact` optimistically, so only a response counts here.
       recentlyActive: progress.hasResponded && progress.lastContact > now - config.electionTicks,
       learner: progress.isLearner,
       inflightMessages: progress.inflights.count,

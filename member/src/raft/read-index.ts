@@ -1,6 +1,9 @@
-// Linearizable reads by read index (§6.4). The leader notes its commit index, has one round of heartbeats confirm that
-// it still leads, and answers every read that waited; nothing is logged. A follower asks the leader. Reads of one turn
-// share a round, and a round confirms all before it.
+// Implements linearizable reads with ReadIndex (§6.4), which writes nothing to the log. The leader
+// records its commit index and confirms with a round of heartbeats that it still leads. It then
+// responds to the waiting reads with that index. Followers forward their reads to the leader.
+//
+// The reads of one event loop turn share a round, and confirming a round also confirms all earlier
+// ones.
 
 import type { MsgReadIndex, MsgReadIndexResp } from './message.ts'
 import type { ReadRequest } from './read-rounds.ts'
@@ -8,7 +11,7 @@ import { broadcastHeartbeat } from './replication.ts'
 import type { RaftState } from './state.ts'
 import type { Index } from './types.ts'
 
-/** A read of this member. Ends in exactly one of Ready's `readStates` and `refusedReads`. */
+/** Starts a local read, which ends in exactly one of Ready's `readStates` and `refusedReads`. */
 export function requestRead(state: RaftState, context: string): void {
   if (state.role === 'leader') {
     if (!state.reads.maybeAdd({ from: state.id, context })) state.outbox.refusedReads.push(context)
@@ -22,7 +25,7 @@ export function requestRead(state: RaftState, context: string): void {
   state.send({ type: 'MsgReadIndex', from: id, to: leader, term, context })
 }
 
-/** A read of another member. */
+/** Queues a read that another member has forwarded, or rejects it. */
 export function handleReadIndex(state: RaftState, message: MsgReadIndex): void {
   const request = { from: message.from, context: message.context }
   if (state.role !== 'leader' || !state.reads.maybeAdd(request)) refuse(state, request)
@@ -36,8 +39,9 @@ export function handleReadIndexResp(state: RaftState, message: MsgReadIndexResp)
 }
 
 /**
- * Begins a round for the reads that wait, at the end of a turn. Until this leader has committed an entry of its own term, they
- * keep waiting (§6.4, F46).
+ * Begins a round for the waiting reads at the end of a turn. They keep waiting until this leader
+ * has committed an entry of its own term, because its commit index may be stale before then (§6.4,
+ * F46).
  */
 export function maybeBeginRound(state: RaftState): void {
   if (!state.canBeginRound) return
@@ -46,7 +50,7 @@ export function maybeBeginRound(state: RaftState): void {
   if (state.reads.unconfirmed !== undefined) broadcastHeartbeat(state)
 }
 
-/** A member still follows this leader: it says so with the round's name. */
+/** Records that a peer still followed this leader during the round that `context` names. */
 export function handleRoundAck(state: RaftState, from: RaftState['id'], context: string): void {
   const progress = state.tracker.get(from)
   const number = roundNumber(state, context)
@@ -55,7 +59,7 @@ export function handleRoundAck(state: RaftState, from: RaftState['id'], context:
   confirmRounds(state)
 }
 
-/** Answers every round that a quorum has confirmed. */
+/** Responds to the reads of every round that a quorum has confirmed. */
 export function confirmRounds(state: RaftState): void {
   if (state.reads.unconfirmed === undefined) return
   for (const { requests, index } of state.reads.confirm(state.tracker.quorumRound())) {
@@ -63,19 +67,19 @@ export function confirmRounds(state: RaftState): void {
   }
 }
 
-/** This member leads no more, or follows another: the reads are asked for again. */
+/** Rejects all pending reads after a change of leader, so that they are retried. */
 export function refuseReads(state: RaftState): void {
   for (const request of state.reads.drain()) refuse(state, request)
   state.outbox.refusedReads.push(...state.reads.expire(Infinity))
 }
 
-/** Gives up reads whose question or answer was lost. */
+/** Rejects the forwarded reads whose request or response was lost. */
 export function expireReads(state: RaftState): void {
   const expired = state.reads.expire(state.now - state.config.electionTicks)
   if (expired.length > 0) state.outbox.refusedReads.push(...expired)
 }
 
-/** Zero for anything that is not a round of this leadership. */
+/** Returns the round that `context` names, or 0 if this leader has not begun it in this term. */
 function roundNumber(state: RaftState, context: string): number {
   const prefix = `${state.term}.`
   if (!context.startsWith(prefix)) return 0

@@ -1,17 +1,18 @@
-// Reads that wait for an answer (§6.4): on a leader, those that wait for a round of heartbeats to confirm that it still
-// leads; on a follower, those it has asked its leader for. Bounded; knows nothing of messages.
+// Holds a bounded number of pending reads (§6.4). On a leader, they wait for a round of heartbeats
+// to confirm its leadership. On a follower, they wait for the leader's response. This module does
+// not send or receive messages.
 
 import type { Index, MemberId } from './types.ts'
 
 export interface ReadRequest {
-  /** Who asked; the leader itself for its own reads. */
+  /** The member that requested the read, which may be the leader itself. */
   readonly from: MemberId
   readonly context: string
 }
 
 interface Round {
   readonly number: number
-  /** The commit index when the round began: what its reads must see. */
+  /** The commit index when the round began. Its reads must see the state at least up to here. */
   readonly index: Index
   readonly requests: readonly ReadRequest[]
 }
@@ -22,24 +23,24 @@ export class ReadRounds {
   #rounds: Round[] = []
   #count = 0
   #newest = 0
-  /** Asked of the leader: context and the tick of asking, oldest first. */
+  /** Maps the context of each forwarded read to the tick when it was sent, oldest first. */
   readonly #asked = new Map<string, number>()
 
   constructor(limit: number) {
     this.#limit = limit
   }
 
-  /** Reads that wait for a round to begin. */
+  /** True if any reads are waiting for a round to begin. */
   get hasWaiting(): boolean {
     return this.#waiting.length > 0
   }
 
-  /** The number of the newest round that is not confirmed; undefined when there is none. */
+  /** The number of the newest unconfirmed round, or undefined if there is none. */
   get unconfirmed(): number | undefined {
     return this.#rounds.length === 0 ? undefined : this.#newest
   }
 
-  /** Numbers of rounds grow by one and begin at 1. */
+  /** The number of the newest round. Rounds are numbered consecutively from 1. */
   get newest(): number {
     return this.#newest
   }
@@ -56,14 +57,14 @@ export class ReadRounds {
     return true
   }
 
-  /** Begins a round for everything that waits. */
+  /** Begins a round for all waiting reads. */
   begin(index: Index): void {
     this.#newest++
     this.#rounds.push({ number: this.#newest, index, requests: this.#waiting })
     this.#waiting = []
   }
 
-  /** Takes out all rounds up to `number`: confirming one confirms all that began before it. */
+  /** Removes and returns the rounds up to `number`. A round confirms all that began before it. */
   confirm(number: number): readonly Round[] {
     let count = 0
     while (count < this.#rounds.length && this.#rounds[count]!.number <= number) {
@@ -73,7 +74,7 @@ export class ReadRounds {
     return this.#rounds.splice(0, count)
   }
 
-  /** Takes out every read of a leader: it leads no more. */
+  /** Removes and returns all reads of a leader that has stepped down. */
   drain(): readonly ReadRequest[] {
     const requests = [...this.#rounds.flatMap((round) => round.requests), ...this.#waiting]
     this.#rounds = []
@@ -82,19 +83,19 @@ export class ReadRounds {
     return requests
   }
 
-  /** Notes a read asked of the leader; returns false when too many wait. */
+  /** Records a read that is forwarded to the leader. Returns false if too many are pending. */
   maybeAsk(context: string, now: number): boolean {
     if (this.#asked.size >= this.#limit) return false
     this.#asked.set(context, now)
     return true
   }
 
-  /** Whether the answered read was waiting; it is not any more. */
+  /** Removes a forwarded read, and returns whether it was still pending. */
   answered(context: string): boolean {
     return this.#asked.delete(context)
   }
 
-  /** Takes out the reads asked at `tick` or before. */
+  /** Removes and returns the reads that were forwarded at or before `tick`. */
   expire(tick: number): readonly string[] {
     const expired: string[] = []
     for (const [context, askedAt] of this.#asked) {

@@ -1,5 +1,6 @@
-// The core's only output: what must be stored, sent and applied, and what changed. The driver takes one Ready per turn
-// and reports back with advance(); it may take the next while an earlier one is still being flushed.
+// A Ready is the core's only output. It says what to store, send and apply, and what has changed.
+// The driver takes one Ready per event loop turn and reports its progress with advance(). It may
+// take the next Ready while an earlier one is still being fsynced.
 
 import type { PeerMessage } from './message.ts'
 import type { Entry, HardState, Index, MemberId, SnapshotMeta, SoftState, Term } from './types.ts'
@@ -12,40 +13,55 @@ export interface ReadState {
 }
 
 export interface Ready {
-  /** 1, 2, 3, …: what `advance({ persisted })` refers to. Readies are stored in this order. */
+  /** Counts from 1, and is the value for `advance({ persisted })`. Readies are stored in order. */
   readonly number: number
   /** Set when leader or role changed since the last Ready. */
   readonly softState: SoftState | undefined
   /** Set when term, vote or commit changed since the last Ready. */
   readonly hardState: HardState | undefined
-  /** To be written after `snapshot`. The first may lie at or below an index written earlier: it cuts the log there. */
+  /**
+   * The entries to store after `snapshot`. If the first one has an index that was written before,
+   * it truncates the log there.
+   */
   readonly entries: readonly Entry[]
-  /** To be installed before anything else of this Ready; its file is already durable. */
+  /** A snapshot to install before the rest of this Ready. Its file is already durable. */
   readonly snapshot: SnapshotMeta | undefined
   /**
-   * Whether this Ready needs a flush: entries, snapshot, term or vote; a new commit index only when a change of
-   * membership is committed with it.
+   * True if this Ready needs an fsync, because it has entries, a snapshot, or a new term or vote. A
+   * new commit index needs one only if it commits a configuration change.
    */
   readonly mustSync: boolean
-  /** May leave at once. */
+  /** These messages may be sent immediately. */
   readonly messages: readonly PeerMessage[]
-  /** Leave once this Ready and all before it are durable: they promise what it stores. */
+  /**
+   * These messages vouch for stored state, so they may be sent only once this Ready and all earlier
+   * ones are durable.
+   */
   readonly messagesAfterPersist: readonly PeerMessage[]
-  /** To be applied in this order. May be ahead of this member's own flush: a majority has them. */
+  /**
+   * The entries to apply, in order. A majority has stored them, so they may be applied before this
+   * member's own fsync.
+   */
   readonly committedEntries: readonly Entry[]
   readonly readStates: readonly ReadState[]
-  /** Reads this member asked for that will not be answered (leadership moved, too many): ask again. */
+  /**
+   * The contexts of local reads that failed and should be retried, for example because the leader
+   * changed or too many were pending.
+   */
   readonly refusedReads: readonly string[]
   readonly trace: readonly TraceEvent[]
 }
 
-/** What the driver reports back; every field only grows. */
+/** The driver's report to the core. No field ever decreases. */
 export interface Progress {
-  /** The number of the newest Ready that, with all before it, is durable. */
+  /** All Readies up to this number are durable. */
   readonly persisted?: number
-  /** The newest index the state machine has applied; conf changes up to it take effect in the core now. */
+  /** The state machine's applied index. Configuration changes up to it now take effect. */
   readonly applied?: Index
-  /** Entries up to this index may be forgotten: the state machine can be snapshot beyond it. At most `applied`. */
+  /**
+   * The core may discard entries up to this index, because a snapshot of the state machine can
+   * replace them. It is at most `applied`.
+   */
   readonly compacted?: Index
 }
 
@@ -72,7 +88,7 @@ export interface Status {
   readonly lastIndex: Index
   readonly persistedIndex: Index
   readonly transferTarget: MemberId | undefined
-  /** The leader's view of each peer (itself left out); empty on others. */
+  /** The leader's view of each peer, excluding itself. It is empty in other roles. */
   readonly progress: readonly PeerProgress[]
 }
 

@@ -1,6 +1,7 @@
-// A leader's side of replication: appending, sending within each peer's window, advancing the commit index, heartbeats,
-// and offering a snapshot to followers that need what is no longer in memory. Sends are collected: one turn's proposals and
-// commits leave in one message per peer.
+// Implements the leader's side of log replication. The leader appends entries, sends them within
+// each peer's flow control window, advances the commit index and sends heartbeats. It offers a
+// snapshot to followers that need compacted entries. Sends are batched, so the proposals and
+// commits of one event loop turn share one message per peer.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { ConfChange, Entry, Index, SnapshotMeta } from './types.ts'
@@ -10,16 +11,17 @@ import type { RaftState } from './state.ts'
 
 const NO_DATA = new Uint8Array(0)
 
-/** The empty entry that a new leader commits to learn what is committed (§8). */
+/** Appends the empty entry that a new leader commits to learn the commit index (§8). */
 export function appendNoOp(state: RaftState): void {
   state.uncommittedBytes = 0
   appendEntry(state, NO_DATA, undefined)
   state.termStart = state.log.lastIndex
-  // Changes of membership in the log may be uncommitted: none is proposed before it is known.
+  // The log may hold uncommitted configuration changes, so no new one may be proposed until all of
+  // it is applied.
   state.pendingConfIndex = state.log.lastIndex
 }
 
-/** Appends to the leader's log; sending waits for the end of the turn. */
+/** Appends to the leader's log. The entry is sent at the end of the turn. */
 export function appendEntry(
   state: RaftState,
   data: Uint8Array,
@@ -33,11 +35,11 @@ export function appendEntry(
   state.replicationDue = true
 }
 
-/** Appends one entry for each of `data`, or refuses them all when too much waits for its commit. */
+/** Appends one entry for each element, or none if that would exceed `maxUncommittedBytes`. */
 export function appendBatch(state: RaftState, data: readonly Uint8Array[]): boolean {
   let bytes = 0
   for (const item of data) bytes += item.length
-  // A batch larger than the limit is taken when nothing else waits.
+  // A batch above the limit is still accepted if nothing else is uncommitted.
   if (
     state.uncommittedBytes > 0 &&
     state.uncommittedBytes + bytes > state.config.maxUncommittedBytes
@@ -47,14 +49,17 @@ export function appendBatch(state: RaftState, data: readonly Uint8Array[]): bool
   return true
 }
 
-/** Counts what this leader has on its own disk, then commits what a quorum has. */
+/** Updates the leader's own `match` from its disk, and commits what a quorum now has. */
 export function countOwnFlush(state: RaftState): void {
   const self = state.tracker.get(state.id)
-  // A leader on its way out of the membership counts only the others.
+  // A leader that is no longer in the configuration counts only the other members.
   if (self?.maybeUpdate(state.log.persisted) === true) maybeCommit(state)
 }
 
-/** §5.4.2: only entries of this term commit by counting; those before them commit with them. */
+/**
+ * Advances the commit index to what a quorum has stored, and returns whether it rose. Only entries
+ * of the current term commit by counting replicas. Earlier entries commit with them (§5.4.2).
+ */
 export function maybeCommit(state: RaftState): boolean {
   const { log, tracker } = state
   const index = Math.min(tracker.quorumMatch(), log.lastIndex)
@@ -65,7 +70,7 @@ export function maybeCommit(state: RaftState): boolean {
   return true
 }
 
-/** Entries of earlier leaders were never counted. */
+/** Returns an entry's share of `uncommittedBytes`, which excludes entries of earlier terms. */
 function bytesOf(state: RaftState, index: Index): number {
   return index < state.termStart ? 0 : entryBytes(state.log.entry(index))
 }
@@ -77,7 +82,7 @@ export function flushAppends(state: RaftState): void {
   invariant(state.role === 'leader', 'replicates without leading', { role: state.role })
   for (const progress of state.tracker.peers) {
     while (maybeSendAppend(state, progress)) {
-      // One message after the other until the window is full or nothing is left.
+      // The condition sends one message at a time, until the window is full or nothing is left.
     }
   }
 }
@@ -98,7 +103,7 @@ function maybeSendAppend(state: RaftState, progress: Progress): boolean {
   const entries = log.slice(progress.next, high, config.maxBytesPerMessage)
   const last = prevIndex + entries.length
   const isNews = entries.length > 0 || progress.sentCommit < Math.min(log.effective, last)
-  // A probe asks a question even when it has nothing to tell.
+  // A probe is sent even without entries, because its response shows where the logs match.
   if (!isNews && !progress.mustSend && progress.state !== 'probe') return false
   progress.mustSend = false
   progress.sentCommit = Math.min(log.effective, last)
@@ -127,8 +132,9 @@ function sizeOf(entries: readonly Entry[]): number {
 }
 
 /**
- * Offers the applied state to a peer that needs entries which are gone. Only to one that answers, and at most once an
- * election timeout: a transfer that fails at once must not turn into a busy loop.
+ * Offers a snapshot of the applied state to a peer that needs compacted entries. The peer must be
+ * responsive, and gets at most one offer per election timeout, so that a transfer that fails
+ * immediately does not cause a busy loop.
  */
 function maybeOfferSnapshot(state: RaftState, progress: Progress): void {
   const { log, now } = state
@@ -145,7 +151,7 @@ function maybeOfferSnapshot(state: RaftState, progress: Progress): void {
   state.send({ type: 'MsgSnap', from: id, to: progress.id, term, snapshot })
 }
 
-/** Tells every peer that this leader lives, how far it may commit, and which read round it would confirm. */
+/** Sends each peer a heartbeat with the index that it may commit and the read round to confirm. */
 export function broadcastHeartbeat(state: RaftState): void {
   state.heartbeatElapsed = 0
   const round = state.reads.unconfirmed
@@ -155,7 +161,7 @@ export function broadcastHeartbeat(state: RaftState): void {
   state.heldByAll = heldByAll
   const { id: from, term } = state
   for (const progress of state.tracker.peers) {
-    // The peer's log is only known to be this leader's up to `match`.
+    // The peer's log is known to match only up to `match`, so it must not commit beyond that.
     const commit = Math.min(progress.match, state.log.effective)
     const to = progress.id
     state.send({ type: 'MsgHeartbeat', from, to, term, commit, held, heldByAll, context })

@@ -1,4 +1,5 @@
-// Changes of role and term, and what each of them resets. Why a member changes is decided elsewhere.
+// Performs role and term transitions, and resets the state that belongs to them. The callers decide
+// when a transition happens.
 
 import { invariant } from '../../../lib/assert.ts'
 import { appendNoOp, countOwnFlush } from './replication.ts'
@@ -19,14 +20,14 @@ export function becomeFollower(state: RaftState, { term, leader, reason }: Follo
   state.electionTimeout = electionTicks + state.prng.next(electionJitterTicks)
 }
 
-/** Asks first whether it could win; term and vote stay (§9.6). */
+/** Enters the pre-vote phase, which changes neither term nor vote (§9.6). */
 export function becomePreCandidate(state: RaftState, reason: string): void {
   invariant(state.role !== 'leader', 'a leader campaigns', { term: state.term })
   changeRole(state, { role: 'preCandidate', term: state.term, leader: undefined, reason })
   retrySoon(state)
 }
 
-/** A new term and the vote for itself (§5.2); the vote counts once it is durable. */
+/** Increments the term and votes for this member (§5.2). The vote counts once it is durable. */
 export function becomeCandidate(state: RaftState, reason: string): void {
   invariant(state.role !== 'leader', 'a leader campaigns', { term: state.term })
   changeRole(state, { role: 'candidate', term: state.term + 1, leader: undefined, reason })
@@ -34,7 +35,7 @@ export function becomeCandidate(state: RaftState, reason: string): void {
   retrySoon(state)
 }
 
-/** Returns to the election of the current term, which this member began and stopped waiting for. */
+/** Returns to this member's timed-out election in the current term. */
 export function resumeCandidacy(state: RaftState): void {
   invariant(state.timedOutElection !== undefined, 'resumes no election', { term: state.term })
   changeRole(state, { role: 'candidate', term: state.term, leader: undefined, reason: 'lateVotes' })
@@ -54,8 +55,9 @@ export function becomeLeader(state: RaftState): void {
 }
 
 /**
- * At the start: a leader, if there is one, is heard within a heartbeat or two, and without one nobody needs to wait for a
- * whole timeout. The pre-vote keeps this from disturbing anybody.
+ * Shortens the first election timeout after a start. An existing leader is heard within a heartbeat
+ * or two, so there is no need to wait a whole timeout. The pre-vote keeps this from disrupting the
+ * cluster.
  */
 export function expectLeaderSoon(state: RaftState): void {
   const { electionTicks, heartbeatTicks, id } = state.config
@@ -99,7 +101,7 @@ function changeRole(state: RaftState, { role, term, leader, reason }: RoleChange
   if (leaderChanged || steppedDown) refuseReads(state)
 }
 
-/** What a leader leaves behind. */
+/** Records the peers' watermarks and clears the state of a leader that has stepped down. */
 function layDown(state: RaftState, reason: string): void {
   state.watermarks.take(state.tracker, state.log.committed)
   if (state.transfer !== undefined) {

@@ -1,5 +1,6 @@
-// RaftState: everything the core knows, and its outbox. The modules beside it (roles, election, replication, read-index,
-// membership) are functions over it, one owner at a time; outside this folder only RawNode is seen.
+// RaftState holds all of the core's state and its outbox. The other modules (roles, election,
+// replication, read-index, membership) are functions over it, and run one at a time. Code outside
+// this directory sees only RawNode.
 
 import type { Prng } from '../../../lib/prng.ts'
 import type { RaftConfig } from './config.ts'
@@ -23,21 +24,26 @@ import type {
   Term,
 } from './types.ts'
 
-/** What a member finds on its disk; all empty and zero on a new one that waits to be added. */
+/**
+ * The state that a member recovers from its disk. It is empty for a member that has yet to join.
+ */
 export interface InitialState {
-  /** A commit index beyond the entries is cut to them: it may have been stored without the entries it speaks of. */
+  /**
+   * The commit index is capped at the last entry, because it may have been stored without the
+   * entries that it refers to.
+   */
   readonly hardState: HardState
-  /** The membership in force at `applied`. */
+  /** The configuration at `applied`. */
   readonly confState: ConfState
-  /** What the state machine holds already. At least `logStart.index`. */
+  /** The state machine's applied index, which is at least `logStart.index`. */
   readonly applied: Index
-  /** The position before the first of `entries`: that of a snapshot, or 0 and 0. */
+  /** The position before the first entry: that of a snapshot, or index 0 and term 0. */
   readonly logStart: LogPosition
-  /** All durable, consecutive. */
+  /** Durable, consecutive entries. */
   readonly entries: readonly Entry[]
 }
 
-/** What leaves with the next Ready. */
+/** The output that accumulates for the next Ready. */
 export interface Outbox {
   messages: PeerMessage[]
   messagesAfterPersist: PeerMessage[]
@@ -55,58 +61,62 @@ export class RaftState {
   readonly tracker: Tracker
   readonly watermarks = new PeerWatermarks()
 
-  /** Invariant: never falls. */
+  /** Invariant: the term never decreases. */
   term: Term
-  /** Invariant: changes only together with `term`, or once from undefined. */
+  /** Invariant: within a term, the vote changes at most once, from undefined. */
   vote: MemberId | undefined
   role: Role = 'follower'
   leader: MemberId | undefined
   confState: ConfState
-  /** What the last heartbeat said that all members have, of what is committed. Falls when one is added. */
+  /**
+   * The highest committed index on every member's disk, according to the last heartbeat. It
+   * decreases when a member is added.
+   */
   heldByAll: Index = 0
 
   /** Ticks since the start. */
   now = 0
-  /** Ticks since the last word of a leader, or the last vote given or asked for. */
+  /** Ticks since this member last heard its leader, granted a vote or requested votes. */
   electionElapsed = 0
-  /** When to campaign, drawn anew at each change of role. */
+  /** The value of `electionElapsed` at which to campaign. Each role change randomizes it. */
   electionTimeout = 0
   heartbeatElapsed = 0
-  /** The leader's process is gone or says that it leads no more: it does not count as heard. */
+  /** True if the leader is unreachable or has resigned. It then no longer counts as heard. */
   leaderLost = false
   /**
-   * Ticks until the pre-vote that follows from `leaderLost`, from a word that may have been the last one, or from a vote
-   * refused to a candidate with a shorter log.
+   * Ticks until an early campaign. The countdown starts when the leader is lost, when a lost leader
+   * is heard just once, or when a vote is refused to a candidate with an outdated log.
    */
   earlyTicks: number | undefined
-  /** The leader of this term that was lost and not heard twice since. */
+  /** The leader of this term, if it was lost and has not been heard twice since. */
   suspect: MemberId | undefined
-  /** The tick of the first word it said since. */
+  /** The tick of the suspect's first message since it was lost. */
   suspectHeardAt: number | undefined
   readonly votes = new Map<MemberId, boolean>()
   /**
-   * The votes of this member's own election after it timed out, and the membership that they count in.
-   * Invariant: it belongs to the current term, and no leader of that term is known or has been.
+   * The votes of this member's timed-out election, and the configuration in which they count.
+   * Invariant: the election belongs to the current term, and this member has never known a leader
+   * of that term.
    */
   timedOutElection:
     | { readonly votes: Map<MemberId, boolean>; readonly confState: ConfState }
     | undefined
-  /** The term and vote that are on disk. Messages of a later term wait. */
+  /** The term and vote on disk. Messages of a later term wait for their fsync. */
   durableTerm: Term
   durableVote: MemberId | undefined
 
-  // Of a leader.
-  /** Its no-op: nothing is known to be committed in this term before that is. */
+  // The following fields belong to the leader role.
+  /** The index of the leader's no-op. The commit index is reliable once that entry commits. */
   termStart: Index = 0
-  /** Entries appended or committed that peers have not been told of. */
+  /** True if there are new entries or commits to send to the peers. */
   replicationDue = false
   uncommittedBytes = 0
-  /** No further change of membership before this index is applied. */
+  /** No further configuration change is proposed until this index is applied. */
   pendingConfIndex: Index = 0
   transfer: { readonly target: MemberId; readonly startedAt: number } | undefined
 
   readonly reads: ReadRounds
-  /** A snapshot handed out and not applied yet. */
+  /** A snapshot that was handed to the driver and is not yet applied. */
   pendingSnapshot: SnapshotMeta | undefined
   readyNumber = 0
   outbox: Outbox = emptyOutbox()
@@ -134,23 +144,29 @@ export class RaftState {
     this.reads = new ReadRounds(config.maxPendingReads)
   }
 
-  /** Whether this member may campaign at all: it has a vote, and its state is whole. */
+  /** True if this member is a voter and is not installing a snapshot. */
   get isPromotable(): boolean {
     return isVoter(this.confState, this.id) && this.pendingSnapshot === undefined
   }
 
-  /** Whether an open election waits for this member's disk to store its vote. */
+  /** True if an undecided election is waiting for this member's vote to reach its disk. */
   get isStoringVote(): boolean {
     if (this.leader !== undefined || this.vote === undefined) return false
     return this.durableTerm !== this.term || this.durableVote !== this.vote
   }
 
-  /** Whether this leader has committed an entry of its own term: only then it knows what is committed (§6.4). */
+  /**
+   * True if this leader has committed an entry of its own term. Only then does it know the
+   * cluster's commit index (§6.4).
+   */
   get hasCommittedInTerm(): boolean {
     return this.role === 'leader' && this.log.committed >= this.termStart
   }
 
-  /** Whether reads wait for a round that can begin. Also decides `hasReady`: if the two differed, the driver would spin. */
+  /**
+   * True if reads are waiting and a round can begin. `hasReady` must use this same condition, or
+   * the driver would spin.
+   */
   get canBeginRound(): boolean {
     return this.reads.hasWaiting && this.hasCommittedInTerm
   }
@@ -170,12 +186,12 @@ export class RaftState {
     messagesAfterPersist.push(message)
   }
 
-  /** Whether `message` promises something that is not on this member's disk yet. */
+  /** True if `message` depends on state that is not yet on this member's disk. */
   #isPromise(message: PeerMessage): boolean {
     switch (message.type) {
       case 'MsgPreVote':
       case 'MsgPreVoteResp':
-        // A pre-vote binds nobody.
+        // A pre-vote is not binding.
         return false
       case 'MsgVote':
         return true
@@ -201,7 +217,7 @@ export function emptyOutbox(): Outbox {
   }
 }
 
-/** An acknowledgement includes the one before it. */
+/** True if `message` is an acknowledgement that makes the acknowledgement `last` redundant. */
 function supersedes(message: PeerMessage, last: PeerMessage): boolean {
   if (message.type !== 'MsgAppResp' || last.type !== 'MsgAppResp') return false
   if (message.reject || last.reject || message.to !== last.to) return false

@@ -1,4 +1,4 @@
-// What the core tells instead of logging: one event per change of state. The driver renders them as log lines.
+// The core does not log. It emits one trace event per state change, and the driver logs them.
 
 import type { ConfState, Index, MemberId, Role, SnapshotMeta, Term } from './types.ts'
 
@@ -27,7 +27,7 @@ export type TraceEvent =
     }
   | { readonly type: 'conflictTruncated'; readonly from: Index; readonly to: Index }
   | { readonly type: 'confChanged'; readonly confState: ConfState; readonly index: Index }
-  /** This member acknowledged entries that it does not have any more. */
+  /** This member no longer has entries that it acknowledged. */
   | { readonly type: 'logLost'; readonly acknowledged: Index; readonly lastIndex: Index }
   | { readonly type: 'snapshotNeeded'; readonly peer: MemberId; readonly snapshot: SnapshotMeta }
   | { readonly type: 'snapshotRestored'; readonly snapshot: SnapshotMeta }

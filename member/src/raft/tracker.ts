@@ -1,4 +1,4 @@
-// The leader's view of the whole membership: progress of each member, and what a quorum of them has reached.
+// Tracks the leader's view of every member's progress, and computes what a quorum has reached.
 
 import { Progress } from './progress.ts'
 import { majorityValue } from './quorum.ts'
@@ -16,14 +16,14 @@ export class Tracker {
   #voters: Progress[] = []
   #votersOutgoing: Progress[] = []
   #peers: Progress[] = []
-  /** Reused by every count, so that a count allocates nothing. */
+  /** Every quorum computation reuses this array, so that it allocates nothing. */
   readonly #scratch: number[] = []
 
   constructor(config: RaftConfig) {
     this.#config = config
   }
 
-  /** Every member but this one, in order of their ids. */
+  /** All members except this one, sorted by ID. */
   get peers(): readonly Progress[] {
     return this.#peers
   }
@@ -32,7 +32,7 @@ export class Tracker {
     return this.#members.get(id)
   }
 
-  /** Takes over a configuration; members that stay keep their progress. */
+  /** Switches to a configuration. Members that remain keep their progress. */
   configure(confState: ConfState, moment: TrackerMoment): void {
     const { voters, votersOutgoing, learners } = confState
     const old = this.#members
@@ -46,33 +46,35 @@ export class Tracker {
     }
   }
 
-  /** Forgets what was known of every member: a leadership begins. */
+  /** Resets every member's progress when this member becomes the leader. */
   reset(confState: ConfState, moment: TrackerMoment): void {
     this.#members.clear()
     this.configure(confState, moment)
   }
 
-  /** The index that a quorum has on disk; Infinity without voters. */
+  /** Returns the highest index that a quorum has on disk, or Infinity without voters. */
   quorumMatch(): Index {
     const incoming = this.#count(this.#voters, matchOf)
     if (this.#votersOutgoing.length === 0) return incoming
     return Math.min(incoming, this.#count(this.#votersOutgoing, matchOf))
   }
 
-  /** The index that every other member has on disk, learners too; Infinity without any. */
+  /**
+   * Returns the highest index on every peer's disk, including learners, or Infinity without peers.
+   */
   lowestPeerMatch(): Index {
     let lowest = Infinity
     for (const { match } of this.#peers) lowest = Math.min(lowest, match)
     return lowest
   }
 
-  /** The newest read-index round that a quorum has confirmed. */
+  /** Returns the newest ReadIndex round that a quorum has acknowledged. */
   quorumRound(): number {
     const incoming = this.#count(this.#voters, roundOf)
     return Math.min(incoming, this.#count(this.#votersOutgoing, roundOf))
   }
 
-  /** The newest tick since which a quorum has been heard. */
+  /** Returns the latest tick at or after which a quorum has been heard. */
   quorumContact(): number {
     const incoming = this.#count(this.#voters, contactOf)
     return Math.min(incoming, this.#count(this.#votersOutgoing, contactOf))
@@ -89,7 +91,8 @@ export class Tracker {
     const { maxInflightMessages: countMax, maxInflightBytes: bytesMax } = this.#config
     const progress = new Progress({ id, next: lastIndex + 1, now, countMax, bytesMax })
     if (id === this.#config.id) {
-      // A leader always hears and believes itself; its entries count once durable.
+      // A leader is always in contact with itself and confirms its own rounds. Its entries count
+      // only once they are durable.
       progress.lastContact = Infinity
       progress.acknowledgedRound = Infinity
     }

@@ -1,7 +1,7 @@
-// The nouns of the core: positions, entries, persistent and volatile state, membership. Names are the Raft paper's and
-// etcd's. Ranges are half-open [low, high).
+// The core's basic types: positions, entries, persistent and volatile state, and configurations.
+// The names follow the Raft paper and etcd. Ranges are half-open: [low, high).
 
-/** 64-bit member identity as 16 lower-case hex digits; never reused. */
+/** A 64-bit member ID as 16 lower-case hex digits. IDs are never reused. */
 export type MemberId = string & { readonly __brand: 'MemberId' }
 
 export type Term = number
@@ -9,18 +9,21 @@ export type Index = number
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 
-/** One log entry. `data` of a normal entry is opaque to the core; empty data is the no-op of a new leader (§8). */
+/**
+ * A log entry. The `data` of a normal entry is opaque to the core, and is empty in a new leader's
+ * no-op (§8).
+ */
 export interface Entry {
   readonly index: Index
   readonly term: Term
   readonly type: 'normal' | 'confChange'
-  /** Owned by the log from the moment it is handed in: nobody writes to it again. Empty for `confChange`. */
+  /** The log owns these bytes, which must not be modified. They are empty for `confChange`. */
   readonly data: Uint8Array
   /** Set exactly when type is `confChange`. */
   readonly change: ConfChange | undefined
 }
 
-/** Must be durable before any message that depends on it leaves. */
+/** The state that must be durable before any message that depends on it is sent. */
 export interface HardState {
   readonly term: Term
   /** The candidate that this member voted for in `term`. */
@@ -33,7 +36,10 @@ export interface SoftState {
   readonly role: Role
 }
 
-/** The membership in force at an index. Joint while `votersOutgoing` is not empty (§6). Arrays are sorted. */
+/**
+ * The configuration at an index. It is joint while `votersOutgoing` is not empty (§6). The arrays
+ * are sorted.
+ */
 export interface ConfState {
   readonly voters: readonly MemberId[]
   /** The old voters of a joint configuration; empty otherwise. */
@@ -41,7 +47,7 @@ export interface ConfState {
   readonly learners: readonly MemberId[]
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly MemberId[]
-  /** Whether the leader leaves the joint configuration by itself as soon as it is applied. */
+  /** True if the leader automatically leaves the joint configuration once it is applied. */
   readonly autoLeave: boolean
 }
 
@@ -50,16 +56,19 @@ export interface ConfChangeSingle {
   readonly memberId: MemberId
 }
 
-/** A change of membership, in force once applied. No `changes` means: leave the joint configuration. */
+/**
+ * A configuration change, which takes effect when it is applied. Empty `changes` leave the joint
+ * configuration.
+ */
 export interface ConfChange {
   readonly changes: readonly ConfChangeSingle[]
   /** `auto` uses joint consensus only when more than one voter changes; the others force it. */
   readonly transition: 'auto' | 'jointImplicit' | 'jointExplicit'
-  /** Opaque to the core; reaches the state machine with the entry (names, URLs). */
+  /** Data for the state machine, such as names and URLs. It is opaque to the core. */
   readonly context: Uint8Array
 }
 
-/** Identity of a snapshot: the state after applying everything up to and including `index`. */
+/** Identifies a snapshot of the state after applying the log up to and including `index`. */
 export interface SnapshotMeta {
   readonly index: Index
   readonly term: Term
