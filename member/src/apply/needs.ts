@@ -2,19 +2,25 @@
 // are applied, and reads by the state that they read.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { AuthRefusal, AuthStore, Caller, KeyRange, Rights } from '../auth/auth-store.ts'
+import type {
+  AuthRefusal,
+  AuthStore,
+  Caller,
+  KeyRange,
+  UserPermissions,
+} from '../auth/auth-store.ts'
 import type { PutRequest, Store, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import { type Need, operationOf } from './operations.ts'
 import type { RequestBody } from './request.ts'
 
-export interface JudgedState {
+export interface AuthorizationState {
   readonly auth: Omit<AuthStore, 'apply'>
   readonly store: Pick<Store, 'areLeasedKeysCovered'>
 }
 
 /** Why the caller does not have what is needed; undefined if it does, or if authentication is off. */
 export function refusalOfNeed(
-  { auth, store }: JudgedState,
+  { auth, store }: AuthorizationState,
   caller: Caller | undefined,
   need: Need,
 ): AuthRefusal | undefined {
@@ -22,19 +28,21 @@ export function refusalOfNeed(
   if (caller === undefined) return 'userEmpty'
   if (auth.isVoid(caller)) return 'oldRevision'
   if (need.type === 'user') return undefined
-  const rights = auth.rightsOf(caller.user)
+  const permissions = auth.rightsOf(caller.user)
   if (need.type === 'root') {
-    if (rights.isRoot) return undefined
+    if (permissions.isRoot) return undefined
     return auth.users.has(caller.user) ? 'permissionDenied' : 'userNotFound'
   }
   const isOld = caller.isPinned === true && caller.revision < auth.revision
   if (isOld && need.type !== 'leases') return 'oldRevision'
-  return rights.isRoot || new KeyJudge(rights, store).allows(need) ? undefined : 'permissionDenied'
+  return permissions.isRoot || new KeyAuthorizer(permissions, store).allows(need)
+    ? undefined
+    : 'permissionDenied'
 }
 
 /** As `refusalOfNeed`, for all that the request needs. */
 export function refusalOfRequest(
-  state: JudgedState,
+  state: AuthorizationState,
   caller: Caller | undefined,
   request: RequestBody,
 ): AuthRefusal | undefined {
@@ -43,27 +51,27 @@ export function refusalOfRequest(
   return need === 'nothing' ? undefined : refusalOfNeed(state, caller, need)
 }
 
-class KeyJudge {
-  readonly #rights: Rights
-  readonly #store: JudgedState['store']
+class KeyAuthorizer {
+  readonly #permissions: UserPermissions
+  readonly #store: AuthorizationState['store']
   /** A transaction may name one large lease in each of its puts. */
   #writableLeases: Set<string> | undefined
 
-  constructor(rights: Rights, store: JudgedState['store']) {
-    this.#rights = rights
+  constructor(permissions: UserPermissions, store: AuthorizationState['store']) {
+    this.#permissions = permissions
     this.#store = store
   }
 
   allows(need: Exclude<Need, { type: 'user' | 'root' }>): boolean {
     if (need.type === 'txn') return this.#allowsTxn(need.txn)
-    if (need.type !== 'leases') return this.#rights[need.type].covers(need)
+    if (need.type !== 'leases') return this.#permissions[need.type].covers(need)
     for (const id of need.ids) if (!this.#allowsLease(id, need.use)) return false
     return true
   }
 
   #allowsTxn({ compares, success, failure }: TxnRequest): boolean {
     return (
-      compares.every((compare) => this.#rights.read.covers(compare)) &&
+      compares.every((compare) => this.#permissions.read.covers(compare)) &&
       success.every((op) => this.#allowsOp(op)) &&
       failure.every((op) => this.#allowsOp(op))
     )
@@ -72,7 +80,7 @@ class KeyJudge {
   #allowsOp(op: TxnOp): boolean {
     switch (op.type) {
       case 'range':
-        return this.#rights.read.covers(op.range)
+        return this.#permissions.read.covers(op.range)
       case 'put':
         return this.#allowsWrite(op.put) && this.#allowsLeaseOf(op.put)
       case 'delete':
@@ -87,8 +95,10 @@ class KeyJudge {
   }
 
   #allowsWrite(write: KeyRange & { readonly prevKv?: boolean }): boolean {
-    const rights = this.#rights
-    return rights.write.covers(write) && (write.prevKv !== true || rights.read.covers(write))
+    const permissions = this.#permissions
+    return (
+      permissions.write.covers(write) && (write.prevKv !== true || permissions.read.covers(write))
+    )
   }
 
   /** Whoever puts a key on a lease keeps others from renewing and revoking it. */
@@ -101,7 +111,7 @@ class KeyJudge {
   }
 
   #allowsLease(id: string, use: 'read' | 'write'): boolean {
-    const allowed = this.#rights[use]
+    const allowed = this.#permissions[use]
     return this.#store.areLeasedKeysCovered(id, (key, rangeEnd) =>
       allowed.covers({ key, rangeEnd }),
     )

@@ -31,7 +31,7 @@ export class Quota {
   readonly #store: Pick<Store, 'liveBytes' | 'keyCount'>
   readonly #leases: { readonly size: number }
   /** What the dearest write costs that was refused and that there has been no room for since. */
-  #missedBytes = 0
+  #refusedBytes = 0
 
   constructor(
     store: Pick<Store, 'liveBytes' | 'keyCount'>,
@@ -51,20 +51,20 @@ export class Quota {
     if (costBytes === 0) return true
     if (this.usedBytes + costBytes >= quotaBytes) {
       // No room is ever made for a write that is dearer than the whole quota: it says nothing about the store.
-      if (costBytes < quotaBytes) this.#missedBytes = Math.max(this.#missedBytes, costBytes)
+      if (costBytes < quotaBytes) this.#refusedBytes = Math.max(this.#refusedBytes, costBytes)
       return false
     }
     // There has been room for what was refused: later writes may fill the store up to their own size again.
-    if (this.#missedBytes > 0 && !this.isFull(quotaBytes)) this.#missedBytes = 0
+    if (this.#refusedBytes > 0 && !this.isFull(quotaBytes)) this.#refusedBytes = 0
     return true
   }
 
   forgetRefusals(): void {
-    this.#missedBytes = 0
+    this.#refusedBytes = 0
   }
 
   /** Whether writes are refused: the quota is used up, or there is still no room for one that was refused. */
   isFull(quotaBytes: number): boolean {
-    return this.usedBytes + this.#missedBytes >= quotaBytes
+    return this.usedBytes + this.#refusedBytes >= quotaBytes
   }
 }

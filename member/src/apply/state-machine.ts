@@ -13,7 +13,7 @@ import { type AlarmChange, Alarms } from './alarms.ts'
 import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
 import { levelOfNames } from './long-names.ts'
 import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
-import { type JudgedState, refusalOfRequest } from './needs.ts'
+import { type AuthorizationState, refusalOfRequest } from './needs.ts'
 import { operationOf } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { footprintBytes, Quota } from './quota.ts'
@@ -38,7 +38,7 @@ import { TimeState } from './time-state.ts'
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { whyNameTooLong } from './long-names.ts'
-export { type JudgedState, refusalOfNeed, refusalOfRequest } from './needs.ts'
+export { type AuthorizationState as JudgedState, refusalOfNeed, refusalOfRequest } from './needs.ts'
 export type { Need } from './operations.ts'
 export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'
@@ -124,7 +124,7 @@ export class StateMachine {
     return this.#alarms
   }
 
-  get auth(): JudgedState['auth'] {
+  get auth(): AuthorizationState['auth'] {
     return this.#auth
   }
 
@@ -281,7 +281,7 @@ export class StateMachine {
    * membership as made, nobody removed, no alarm raised. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
    * INVALID_ARGUMENT if the revision cannot be raised by so much.
    */
-  refound(options: {
+  forNewCluster(options: {
     readonly members: readonly MemberRecord[]
     readonly confState: ConfState
     /** See Store.raiseRevision. */
@@ -292,7 +292,7 @@ export class StateMachine {
     const { members, confState, raiseRevisionBy, compacts } = options
     const store = this.#store
     store.raiseRevision(raiseRevisionBy)
-    const time = this.#time.refound(store.revision - raiseRevisionBy)
+    const time = this.#time.forNewCluster(store.revision - raiseRevisionBy)
     if (compacts && store.compactRevision < store.revision) {
       const compacted = store.compact(store.revision)
       invariant(compacted.ok, 'the latest revision cannot be compacted')

@@ -39,7 +39,7 @@ export class TimeState {
   }
 
   /** Returns what a new cluster inherits, whose revision may have been raised from `before`. */
-  refound(before: number): RestoredTime {
+  forNewCluster(before: number): RestoredTime {
     this.#record(before, SKIPPED)
     return { timeMs: this.timeMs, revisionBlocks: this.revisions.blocks }
   }

@@ -28,21 +28,25 @@ const RECORD_BYTES = 64
 const FIRST_REVISION = 1
 
 /** What one user may do with keys. */
-export interface Rights {
+export interface UserPermissions {
   readonly isRoot: boolean
   readonly read: { covers(range: KeyRange): boolean }
   readonly write: { covers(range: KeyRange): boolean }
 }
 
 const EVERY_KEY = { covers: () => true }
-const ALL_RIGHTS: Rights = { isRoot: true, read: EVERY_KEY, write: EVERY_KEY }
-const NO_RIGHTS: Rights = { isRoot: false, read: new Coverage([]), write: new Coverage([]) }
+const ALL_PERMISSIONS: UserPermissions = { isRoot: true, read: EVERY_KEY, write: EVERY_KEY }
+const NO_PERMISSIONS: UserPermissions = {
+  isRoot: false,
+  read: new Coverage([]),
+  write: new Coverage([]),
+}
 
 export class AuthStore {
   readonly #users = new Map<string, User>()
   readonly #roles = new Map<string, Role>()
   /** By the roles of a user; worked out when first asked for after a change. */
-  readonly #rights = new Map<readonly string[], Rights>()
+  readonly #permissionCache = new Map<readonly string[], UserPermissions>()
   #isEnabled: boolean
   #revision: number
   #disabledRevision: number
@@ -98,12 +102,13 @@ export class AuthStore {
   }
 
   /** None for a name that is no user's. */
-  rightsOf(name: string): Rights {
+  rightsOf(name: string): UserPermissions {
     const roles = this.#users.get(name)?.roles
-    if (roles === undefined) return NO_RIGHTS
-    let rights = this.#rights.get(roles)
-    if (rights === undefined) this.#rights.set(roles, (rights = this.#rightsOfRoles(roles)))
-    return rights
+    if (roles === undefined) return NO_PERMISSIONS
+    let permissions = this.#permissionCache.get(roles)
+    if (permissions === undefined)
+      this.#permissionCache.set(roles, (permissions = this.#permissionsOfRoles(roles)))
+    return permissions
   }
 
   /** Returns why nothing has changed, if it is refused. Keeps no reference to the bytes of `change`. */
@@ -219,11 +224,11 @@ export class AuthStore {
 
   #changed(): void {
     this.#revision++
-    this.#rights.clear()
+    this.#permissionCache.clear()
   }
 
-  #rightsOfRoles(roles: readonly string[]): Rights {
-    if (roles.includes(ROOT_NAME)) return ALL_RIGHTS
+  #permissionsOfRoles(roles: readonly string[]): UserPermissions {
+    if (roles.includes(ROOT_NAME)) return ALL_PERMISSIONS
     const all = roles.flatMap((name) => this.#roles.get(name)?.permissions ?? [])
     return {
       isRoot: false,

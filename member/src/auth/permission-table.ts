@@ -9,7 +9,7 @@ export interface AccessRule {
    * What is enough instead over REST, at a member that the operator runs. The status requires
    * nothing there: the operator may have no certificate, and a lost password must not blind it.
    */
-  readonly operatorShows?: 'certificate' | 'nothing'
+  readonly operatorPresents?: 'certificate' | 'nothing'
   /** The stream opens for anybody, and each request on it is refused by itself. */
   readonly isPerMessage?: true
 }
@@ -65,13 +65,13 @@ const TABLE = [
   { needs: 'user', methods: lease('LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases') },
   {
     needs: 'user',
-    operatorShows: 'nothing',
+    operatorPresents: 'nothing',
     rest: ['getStatus', 'watchStatus'],
     methods: maintenance('Status'),
   },
   {
     needs: 'user',
-    operatorShows: 'certificate',
+    operatorPresents: 'certificate',
     rest: ['getCluster', 'getNodes', 'getMembers'],
     methods: cluster('MemberList'),
   },
@@ -81,18 +81,18 @@ const TABLE = [
 
   {
     needs: 'root',
-    operatorShows: 'certificate',
+    operatorPresents: 'certificate',
     rest: ['addMember', 'removeMember', 'updateMember', 'promoteMember', 'replaceMember'],
     methods: cluster('MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote'),
   },
   {
     needs: 'root',
-    operatorShows: 'certificate',
+    operatorPresents: 'certificate',
     rest: ['transferLeader'],
     methods: maintenance('MoveLeader'),
   },
-  { needs: 'root', operatorShows: 'certificate', rest: ['finalize'] },
-  { needs: 'root', operatorShows: 'certificate', rest: ['activateMachine'] },
+  { needs: 'root', operatorPresents: 'certificate', rest: ['finalize'] },
+  { needs: 'root', operatorPresents: 'certificate', rest: ['activateMachine'] },
   { needs: 'root', rest: ['compact'], methods: kv('Compact') },
   { needs: 'root', rest: ['getSnapshot', 'getLog'], methods: maintenance('Snapshot') },
   { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },

@@ -5,8 +5,8 @@ import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
-import type { CallOptions, Channel, LastingCall, Listener } from './channel.ts'
-import { errorOf, isWorthRepeating, mayHaveHappened } from './failures.ts'
+import type { CallOptions, Channel, StreamingCall, Listener } from './channel.ts'
+import { errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 
 /** How long a request may take whose caller does not say. */
 export const TIMEOUT_MS = 10_000
@@ -19,7 +19,7 @@ export interface Method<Request, Response> {
   readonly encode: (request: Request) => Uint8Array
   readonly decode: (bytes: Uint8Array) => Response
   /** Whether doing it twice is doing it once. */
-  readonly isRepeatable: boolean
+  readonly isIdempotent: boolean
   /** Whether it changes nothing: a failure leaves nobody in doubt about what has happened. */
   readonly isRead?: true
   /** The request is never sent again here, because a retry may have to go to another member. */
@@ -27,14 +27,14 @@ export interface Method<Request, Response> {
 }
 
 /** What a client needs of the world; a simulation brings its own. */
-export interface ClientWorld {
+export interface ClientDependencies {
   readonly clock: Clock
   readonly timers: Timers
   /** Never the same twice. */
   readonly newId: () => string
 }
 
-export const SYSTEM_WORLD: ClientWorld = {
+export const SYSTEM_WORLD: ClientDependencies = {
   clock: systemClock,
   timers: systemTimers,
   newId: randomId,
@@ -42,19 +42,19 @@ export const SYSTEM_WORLD: ClientWorld = {
 
 export class Caller {
   readonly #channel: Channel
-  readonly #world: ClientWorld
+  readonly #dependencies: ClientDependencies
 
-  constructor(channel: Channel, world: ClientWorld) {
+  constructor(channel: Channel, dependencies: ClientDependencies) {
     this.#channel = channel
-    this.#world = world
+    this.#dependencies = dependencies
   }
 
   get clock(): Clock {
-    return this.#world.clock
+    return this.#dependencies.clock
   }
 
   newId(): string {
-    return this.#world.newId()
+    return this.#dependencies.newId()
   }
 
   get isClosed(): boolean {
@@ -82,10 +82,11 @@ export class Caller {
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)
-      const isOver = method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
+      const isLastAttempt =
+        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
       isInDoubt ||=
         method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
-      if (isOver || this.isClosed || !isWorthRepeating(error, method.isRepeatable)) {
+      if (isLastAttempt || this.isClosed || !isRetryable(error, method.isIdempotent)) {
         // What the last attempt has certainly not done, an earlier one may have.
         throw isInDoubt
           ? new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
@@ -95,7 +96,7 @@ export class Caller {
     }
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {
     return this.#channel.listen(path, request, listener)
   }
 
@@ -107,7 +108,7 @@ export class Caller {
         signal?.removeEventListener('abort', onEnd)
         resolve()
       }
-      const timer = this.#world.timers.after(delayMs, onEnd)
+      const timer = this.#dependencies.timers.after(delayMs, onEnd)
       if (signal?.aborted === true) onEnd()
       else signal?.addEventListener('abort', onEnd)
     })

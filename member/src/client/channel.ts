@@ -35,7 +35,7 @@ export interface Listener {
   ended(ending: Status): void
 }
 
-export interface LastingCall {
+export interface StreamingCall {
   /** Whether messages shall come; those under way still do. */
   flow(isWanted: boolean): void
   cancel(): void
@@ -51,6 +51,6 @@ export interface Channel {
   /** Never rejects. */
   call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply>
   /** Sends one message and then listens. */
-  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): StreamingCall
   close(): void
 }

@@ -3,7 +3,7 @@
 import { type Compare, CompareResult, CompareTarget, newCompare } from '../wire/kv.gen.ts'
 
 /** Somebody leads, or holds a lock, as long as this key has this create revision. */
-export interface Tenure {
+export interface LockOwnership {
   readonly key: Uint8Array
   readonly token: number
 }
@@ -14,7 +14,7 @@ export function unchanged(key: Uint8Array, revision: number): Compare {
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.MOD, targetUnion })
 }
 
-export function heldBy({ key, token }: Tenure): Compare {
+export function heldBy({ key, token }: LockOwnership): Compare {
   const targetUnion = { type: 'createRevision', value: BigInt(token) } as const
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.CREATE, targetUnion })
 }

@@ -12,14 +12,14 @@ interface Attempt {
   /** Of the connection, if it had one. */
   readonly error: Error | undefined
   /** What the other side said as it hung up. */
-  readonly farewell: string
+  readonly goawayReason: string
   readonly nowMs: number
 }
 
-interface Trouble {
+interface EndpointProblem {
   readonly text: string
   /** It does not pass by itself, as a member that starts anew does: an address or a certificate has to be another one. */
-  readonly isLasting: boolean
+  readonly isPermanent: boolean
   /** The member has turned away what the program shows, which stays the same. */
   readonly isOurs: boolean
 }
@@ -27,21 +27,27 @@ interface Trouble {
 const GIVE_CLIENT_URL =
   "this is not a member's client URL: use its -client-url (port 2379 by default)"
 
-export function troubleAt(attempt: Attempt): Trouble {
+export function diagnoseEndpoint(attempt: Attempt): EndpointProblem {
   const { endpoint, error } = attempt
-  const lasting = whyNever(attempt)
+  const permanent = permanentProblemOf(attempt)
   const { protocol, host } = new URL(endpoint)
   const https = protocol === 'https:' ? '' : `; if the member has certificates, try https://${host}`
-  const passing = error === undefined ? `nobody answers${https}` : reasonOf(error)
+  const transient = error === undefined ? `nobody answers${https}` : reasonOf(error)
   return {
-    text: `${endpoint} cannot be used: ${lasting ?? passing}`,
-    isLasting: lasting !== undefined,
-    isOurs: attempt.farewell !== '',
+    text: `${endpoint} cannot be used: ${permanent ?? transient}`,
+    isPermanent: permanent !== undefined,
+    isOurs: attempt.goawayReason !== '',
   }
 }
 
-function whyNever({ endpoint, credentials, error, farewell, nowMs }: Attempt): string | undefined {
-  if (farewell !== '') return farewell
+function permanentProblemOf({
+  endpoint,
+  credentials,
+  error,
+  goawayReason,
+  nowMs,
+}: Attempt): string | undefined {
+  if (goawayReason !== '') return goawayReason
   const refusal = refusalOf(error)
   if (refusal !== undefined) {
     const [trusted, cure] =

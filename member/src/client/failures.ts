@@ -119,7 +119,7 @@ export function sentenceOf(message: string): string {
 }
 
 /** Codes after which another try may find what this one missed: a leader, a place, or a member that has come back. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   'NO_LEADER',
   'NOT_READY',
   'OVERLOADED',
@@ -130,9 +130,9 @@ const PASSING: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /** Whether the same request may be sent again. One that changes something must not have happened. */
-export function isWorthRepeating({ code, details }: RaftbaseError, isRepeatable: boolean): boolean {
+export function isRetryable({ code, details }: RaftbaseError, isIdempotent: boolean): boolean {
   if (details['isLasting'] === true) return false
-  return PASSING.has(code) || (isRepeatable && code === 'OUTCOME_UNKNOWN')
+  return TRANSIENT_CODES.has(code) || (isIdempotent && code === 'OUTCOME_UNKNOWN')
 }
 
 export function mayHaveHappened({ code }: RaftbaseError): boolean {

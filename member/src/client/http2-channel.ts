@@ -14,9 +14,9 @@ import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
 import { NOT_LET_IN } from '../../../lib/net/http2-farewell.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
-import type { Channel, LastingCall, Listener, Reply, SendOptions } from './channel.ts'
+import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
-import { troubleAt } from './endpoint-trouble.ts'
+import { diagnoseEndpoint } from './endpoint-trouble.ts'
 
 /** A member that does not answer a ping for so long hangs, or its network does. */
 const PING_MS = 2000
@@ -46,7 +46,7 @@ export class Http2Channel implements Channel {
   #next: number
   #connection: Connection | undefined
   /** Endpoints that cannot be used as they are. */
-  readonly #useless = new Set<string>()
+  readonly #unusable = new Set<string>()
   /** Any of them has: what is wrong with a member then may be over soon. */
   #hasWorked = false
   isClosed = false
@@ -75,11 +75,11 @@ export class Http2Channel implements Channel {
         limit?.cancel()
         signal?.removeEventListener('abort', onAbort)
         call.cancel()
-        if (isElsewhereBetter(ending)) this.#leave(connection)
-        const trouble = this.#troubleOf(connection)
-        if (trouble === undefined) {
+        if (shouldFailOver(ending)) this.#leave(connection)
+        const failure = this.#connectFailureOf(connection)
+        if (failure === undefined) {
           resolve({ status: ending, ...(message === undefined ? {} : { message }) })
-        } else resolve({ status: trouble, isUnsent: true, cause: connection.error })
+        } else resolve({ status: failure, isUnsent: true, cause: connection.error })
       }
       signal?.addEventListener('abort', onAbort, { once: true })
       call.listen({
@@ -91,7 +91,7 @@ export class Http2Channel implements Channel {
     })
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): StreamingCall {
     if (this.isClosed) {
       queueMicrotask(() => listener.ended(CLOSED))
       return { flow: () => undefined, cancel: () => undefined }
@@ -101,8 +101,8 @@ export class Http2Channel implements Channel {
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {
-        if (isElsewhereBetter(ending)) this.#leave(connection)
-        listener.ended(this.#troubleOf(connection) ?? ending)
+        if (shouldFailOver(ending)) this.#leave(connection)
+        listener.ended(this.#connectFailureOf(connection) ?? ending)
       },
     })
     return call
@@ -123,18 +123,18 @@ export class Http2Channel implements Channel {
   }
 
   /** Why nothing was sent over it; undefined when it was open. */
-  #troubleOf(connection: Connection): Status | undefined {
+  #connectFailureOf(connection: Connection): Status | undefined {
     if (connection.wasOpen) {
       this.#hasWorked = true
-      this.#useless.clear()
+      this.#unusable.clear()
       return undefined
     }
-    const { text, isLasting, isOurs } = connection.trouble
+    const { text, isPermanent, isOurs } = connection.problem
     const { endpoint } = connection
-    if (isOurs || (isLasting && !this.#hasWorked)) this.#useless.add(endpoint)
-    else this.#useless.delete(endpoint)
+    if (isOurs || (isPermanent && !this.#hasWorked)) this.#unusable.add(endpoint)
+    else this.#unusable.delete(endpoint)
     const ending = status('unavailable', text)
-    return this.#useless.size === this.#options.endpoints.length
+    return this.#unusable.size === this.#options.endpoints.length
       ? { ...ending, isLasting: true }
       : ending
   }
@@ -149,7 +149,7 @@ export class Http2Channel implements Channel {
 }
 
 /** Any other code is the member's verdict on the request: the others would say the same. */
-function isElsewhereBetter({ code }: Status): boolean {
+function shouldFailOver({ code }: Status): boolean {
   return code === CODES.unavailable
 }
 
@@ -158,10 +158,10 @@ class Connection {
   readonly #pings: TimerHandle
   readonly endpoint: string
   readonly #options: ChannelOptions
-  #isAnswering = true
+  #isResponsive = true
   error: Error | undefined
   /** What the member said as it hung up. */
-  #farewell = ''
+  #goawayReason = ''
   /** Whether the member has said its first word: before it, no request counts. */
   wasOpen = false
 
@@ -183,10 +183,10 @@ class Connection {
       this.wasOpen = true
       this.#session.setLocalWindowSize(4 * WINDOW_BYTES)
     })
-    this.#session.once('goaway', (code, _lastStream, said) => {
+    this.#session.once('goaway', (code, _lastStream, debugData) => {
       if (code !== NOT_LET_IN) return
       this.wasOpen = false
-      this.#farewell = Buffer.from(said ?? []).toString()
+      this.#goawayReason = Buffer.from(debugData ?? []).toString()
     })
     // Each call hears of it by its own end.
     this.#session.on('error', (error) => {
@@ -201,12 +201,12 @@ class Connection {
   }
 
   /** Why nobody answers there. */
-  get trouble(): ReturnType<typeof troubleAt> {
-    return troubleAt({
+  get problem(): ReturnType<typeof diagnoseEndpoint> {
+    return diagnoseEndpoint({
       endpoint: this.endpoint,
       credentials: this.#options.credentials,
       error: this.error,
-      farewell: this.#farewell,
+      goawayReason: this.#goawayReason,
       nowMs: systemClock.wallMs(),
     })
   }
@@ -254,13 +254,13 @@ class Connection {
 
   #ping(): void {
     // A destroyed session throws on a ping, and emits `close` only when its socket has closed.
-    if (!this.#isAnswering || !this.wasOpen || this.#session.destroyed) {
+    if (!this.#isResponsive || !this.wasOpen || this.#session.destroyed) {
       this.close()
       return
     }
-    this.#isAnswering = false
+    this.#isResponsive = false
     this.#session.ping((error) => {
-      this.#isAnswering = error === null
+      this.#isResponsive = error === null
     })
   }
 }
@@ -271,7 +271,7 @@ function framed(message: Uint8Array): Uint8Array {
   return Buffer.concat([head, message])
 }
 
-class Http2Call implements LastingCall {
+class Http2Call implements StreamingCall {
   readonly #stream: ClientHttp2Stream
   readonly #messageBytesMax: number
   #ending: Status | undefined

@@ -3,8 +3,8 @@
 
 import { CODES, status, type Status } from '../grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
-import type { ClientWorld } from './caller.ts'
-import type { CallOptions, Channel, LastingCall, Listener, Reply } from './channel.ts'
+import type { ClientDependencies } from './caller.ts'
+import type { CallOptions, Channel, StreamingCall, Listener, Reply } from './channel.ts'
 import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
 import { checkArgument, type Kind, type Kinds, NAME } from './options.ts'
 
@@ -39,7 +39,7 @@ export interface Account {
 
 export const LOGIN_KINDS: Kinds<LoginOptions> = {
   user: NAME,
-  password: { accepted: 'text', isIt: (value) => typeof value === 'string' },
+  password: { accepted: 'text', isValid: (value) => typeof value === 'string' },
 }
 
 /** Undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
@@ -50,16 +50,16 @@ export function accountOf(call: string, { user, password }: LoginOptions): Accou
   return { name: user!, password: password! }
 }
 
-function beside(other: string, { accepted, isIt }: Kind): Kind {
-  return { accepted: `${accepted}, together with ${other}`, isIt }
+function beside(other: string, { accepted, isValid }: Kind): Kind {
+  return { accepted: `${accepted}, together with ${other}`, isValid }
 }
 
 export function withLogin(
   channel: Channel,
   account: Account | undefined,
-  world: ClientWorld,
+  dependencies: ClientDependencies,
 ): Channel {
-  return account === undefined ? channel : new LoginChannel(channel, account, world)
+  return account === undefined ? channel : new LoginChannel(channel, account, dependencies)
 }
 
 /** A token, or the end of the call that needed one. */
@@ -68,15 +68,15 @@ type Login = string | Reply
 class LoginChannel implements Channel {
   readonly #channel: Channel
   readonly #account: Account
-  readonly #world: ClientWorld
+  readonly #dependencies: ClientDependencies
   #token: string | undefined
   /** Defined while a login is under way. */
   #waiting: Set<(login: Login) => void> | undefined
 
-  constructor(channel: Channel, account: Account, world: ClientWorld) {
+  constructor(channel: Channel, account: Account, dependencies: ClientDependencies) {
     this.#channel = channel
     this.#account = account
-    this.#world = world
+    this.#dependencies = dependencies
   }
 
   get isClosed(): boolean {
@@ -88,7 +88,7 @@ class LoginChannel implements Channel {
   }
 
   async call(path: string, request: Uint8Array, options: CallOptions): Promise<Reply> {
-    const { clock } = this.#world
+    const { clock } = this.#dependencies
     const begunMs = clock.monotonicMs()
     const token = this.#token ?? (await this.#waitForLogin(options))
     if (typeof token !== 'string') return token
@@ -100,20 +100,20 @@ class LoginChannel implements Channel {
     return this.#maybeForget(token, reply.status.message) ? { status: TOKEN_REFUSED } : reply
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {
     const cancelled = new AbortController()
-    let begun: { readonly call: LastingCall; readonly token: string } | undefined
+    let begun: { readonly call: StreamingCall; readonly token: string } | undefined
     const begin = (token: Login): void => {
       if (cancelled.signal.aborted) return
       if (typeof token !== 'string') return listener.ended(token.status)
-      const heard: Listener = {
+      const wrapped: Listener = {
         opened: listener.opened,
         message: (bytes) => listener.message(bytes),
         ended: (ending) => {
           listener.ended(this.#maybeForget(token, ending.message) ? TOKEN_REFUSED : ending)
         },
       }
-      begun = { call: this.#channel.listen(path, request, heard, token), token }
+      begun = { call: this.#channel.listen(path, request, wrapped, token), token }
     }
     if (this.#token !== undefined) begin(this.#token)
     else void this.#waitForLogin({ signal: cancelled.signal }).then(begin)
@@ -150,7 +150,7 @@ class LoginChannel implements Channel {
         resolve(login)
       }
       const giveUp = (): void => finish({ status: LOGIN_LATE })
-      const { timers } = this.#world
+      const { timers } = this.#dependencies
       const limit = timeoutMs === undefined ? undefined : timers.after(timeoutMs, giveUp)
       signal?.addEventListener('abort', giveUp, { once: true })
       waiting.add(finish)
@@ -186,9 +186,9 @@ function loginOf(reply: Reply): Login {
   return { status: reply.status, isUnsent: reply.isUnsent === true }
 }
 
-function tokenIn(answer: Uint8Array): Login {
+function tokenIn(response: Uint8Array): Login {
   try {
-    const { token } = decodeAuthenticateResponse(answer)
+    const { token } = decodeAuthenticateResponse(response)
     if (/^[!-~]+$/.test(token)) return token
   } catch {
     // Said below.

@@ -72,7 +72,7 @@ export const RANGE: Method<RangeRequest, RangeResponse> = {
   path: '/etcdserverpb.KV/Range',
   encode: encodeRangeRequest,
   decode: decodeRangeResponse,
-  isRepeatable: true,
+  isIdempotent: true,
   isRead: true,
 }
 
@@ -80,21 +80,21 @@ export const PUT: Method<PutRequest, PutResponse> = {
   path: '/etcdserverpb.KV/Put',
   encode: encodePutRequest,
   decode: decodePutResponse,
-  isRepeatable: false,
+  isIdempotent: false,
 }
 
 export const DELETE_RANGE: Method<DeleteRangeRequest, DeleteRangeResponse> = {
   path: '/etcdserverpb.KV/DeleteRange',
   encode: encodeDeleteRangeRequest,
   decode: decodeDeleteRangeResponse,
-  isRepeatable: false,
+  isIdempotent: false,
 }
 
 export const TXN: Method<TxnRequest, TxnResponse> = {
   path: '/etcdserverpb.KV/Txn',
   encode: encodeTxnRequest,
   decode: decodeTxnResponse,
-  isRepeatable: false,
+  isIdempotent: false,
 }
 
 /** One that nobody learns of runs out by itself. */
@@ -102,21 +102,21 @@ export const LEASE_GRANT: Method<LeaseGrantRequest, LeaseGrantResponse> = {
   path: '/etcdserverpb.Lease/LeaseGrant',
   encode: encodeLeaseGrantRequest,
   decode: decodeLeaseGrantResponse,
-  isRepeatable: true,
+  isIdempotent: true,
 }
 
 export const LEASE_KEEP_ALIVE: Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> = {
   path: '/etcdserverpb.Lease/LeaseKeepAlive',
   encode: encodeLeaseKeepAliveRequest,
   decode: decodeLeaseKeepAliveResponse,
-  isRepeatable: true,
+  isIdempotent: true,
 }
 
 export const TIME_TO_LIVE: Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> = {
   path: '/etcdserverpb.Lease/LeaseTimeToLive',
   encode: encodeLeaseTimeToLiveRequest,
   decode: decodeLeaseTimeToLiveResponse,
-  isRepeatable: true,
+  isIdempotent: true,
   isRead: true,
 }
 
@@ -124,7 +124,7 @@ export const LEASE_REVOKE: Method<LeaseRevokeRequest, LeaseRevokeResponse> = {
   path: '/etcdserverpb.Lease/LeaseRevoke',
   encode: encodeLeaseRevokeRequest,
   decode: decodeLeaseRevokeResponse,
-  isRepeatable: true,
+  isIdempotent: true,
 }
 
 /** The place in the queue belongs to the lease: who asks again keeps it. */
@@ -132,14 +132,14 @@ export const CAMPAIGN: Method<CampaignRequest, CampaignResponse> = {
   path: '/v3electionpb.Election/Campaign',
   encode: encodeCampaignRequest,
   decode: decodeCampaignResponse,
-  isRepeatable: true,
+  isIdempotent: true,
 }
 
 export const MEMBER_LIST: Method<MemberListRequest, MemberListResponse> = {
   path: '/etcdserverpb.Cluster/MemberList',
   encode: encodeMemberListRequest,
   decode: decodeMemberListResponse,
-  isRepeatable: true,
+  isIdempotent: true,
   isRead: true,
 }
 
@@ -147,21 +147,21 @@ export const MEMBER_ADD: Method<MemberAddRequest, MemberAddResponse> = {
   path: '/etcdserverpb.Cluster/MemberAdd',
   encode: encodeMemberAddRequest,
   decode: decodeMemberAddResponse,
-  isRepeatable: false,
+  isIdempotent: false,
 }
 
 export const MEMBER_REMOVE: Method<MemberRemoveRequest, MemberRemoveResponse> = {
   path: '/etcdserverpb.Cluster/MemberRemove',
   encode: encodeMemberRemoveRequest,
   decode: decodeMemberRemoveResponse,
-  isRepeatable: false,
+  isIdempotent: false,
 }
 
 export const STATUS: Method<StatusRequest, StatusResponse> = {
   path: '/etcdserverpb.Maintenance/Status',
   encode: encodeStatusRequest,
   decode: decodeStatusResponse,
-  isRepeatable: true,
+  isIdempotent: true,
   isRead: true,
 }
 
@@ -169,7 +169,7 @@ export const MOVE_LEADER: Method<MoveLeaderRequest, MoveLeaderResponse> = {
   path: '/etcdserverpb.Maintenance/MoveLeader',
   encode: encodeMoveLeaderRequest,
   decode: decodeMoveLeaderResponse,
-  isRepeatable: false,
+  isIdempotent: false,
   isSentOnce: true,
 }
 

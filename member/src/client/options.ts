@@ -8,7 +8,7 @@ import { editDistance, suggest } from '../../../lib/config/suggest.ts'
 /** What one option takes: in words, and as a test of what was given. */
 export interface Kind {
   readonly accepted: string
-  readonly isIt: (value: unknown) => boolean
+  readonly isValid: (value: unknown) => boolean
 }
 
 /** Each option of a type, so that none can be forgotten here. */
@@ -20,39 +20,39 @@ const PART_LENGTH_MIN = 3
 
 export const FLAG: Kind = {
   accepted: 'true or false',
-  isIt: (value) => typeof value === 'boolean',
+  isValid: (value) => typeof value === 'boolean',
 }
 
 export const FUNCTION: Kind = {
   accepted: 'a function',
-  isIt: (value) => typeof value === 'function',
+  isValid: (value) => typeof value === 'function',
 }
 
 export const KEY: Kind = {
   accepted: 'text or a Uint8Array',
-  isIt: (value) => typeof value === 'string' || isUint8Array(value),
+  isValid: (value) => typeof value === 'string' || isUint8Array(value),
 }
 
 export const NAME: Kind = {
   accepted: 'text that is not empty',
-  isIt: (value) => typeof value === 'string' && value !== '',
+  isValid: (value) => typeof value === 'string' && value !== '',
 }
 
 export const REVISION: Kind = {
   accepted: 'a revision: a whole number, 0 or more',
-  isIt: isWhole(0),
+  isValid: isWhole(0),
 }
 
 export const CALL_KINDS = {
   timeoutMs: {
     accepted: 'a number of milliseconds above 0',
-    isIt: (value) => typeof value === 'number' && value > 0,
+    isValid: (value) => typeof value === 'number' && value > 0,
   },
-  signal: { accepted: 'an AbortSignal', isIt: isSignal },
+  signal: { accepted: 'an AbortSignal', isValid: isSignal },
 } as const satisfies Record<string, Kind>
 
 export function seconds(min: number): Kind {
-  return { accepted: `a whole number of seconds, at least ${min}`, isIt: isWhole(min) }
+  return { accepted: `a whole number of seconds, at least ${min}`, isValid: isWhole(min) }
 }
 
 export function isWhole(min: number): (value: unknown) => boolean {
@@ -89,9 +89,9 @@ export function checkArgument(
   call: string,
   field: string,
   value: unknown,
-  { accepted, isIt }: Kind,
+  { accepted, isValid }: Kind,
 ): void {
-  if (!isIt(value)) throw invalid(`${field} of ${call} takes ${accepted}`, { field, accepted })
+  if (!isValid(value)) throw invalid(`${field} of ${call} takes ${accepted}`, { field, accepted })
 }
 
 function unknownOption(

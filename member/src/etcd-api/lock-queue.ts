@@ -178,7 +178,7 @@ export class LockQueue {
         { ...(interval ?? this.#interval), startRevision: revision },
         {
           isReady: true,
-          tell: ({ records, rows }: Told) => {
+          deliver: ({ records, rows }: Told) => {
             for (const row of rows) {
               const change = { isDelete: records.isTombstone(row), record: records.at(row) }
               if (matches(change)) return done(change)

@@ -2,7 +2,7 @@
 // its deadline, so that leases cost nothing while nobody lets them run out.
 
 /** Time that passed between two looks counts up to this much: nobody could renew a lease while the process stood still. */
-const LOOK_GAP_MS_MAX = 2000
+const CLOCK_STEP_MS_MAX = 2000
 const BUCKET_MS = 1000
 
 /** A lease's id is 16 hex digits here, wherever it stands. */
@@ -30,7 +30,7 @@ export class Lessor {
   readonly #buckets = new Map<number, Set<Lease>>()
   #firstBucket = 0
   #nowMs = 0
-  #lookedAtMs: number
+  #lastClockMs: number
 
   /**
    * All leases begin anew, `graceMs` longer than they were granted for: the leader before may have renewed any of them until
@@ -40,7 +40,7 @@ export class Lessor {
     leases: ReadonlyMap<string, number>,
     { clockMs, graceMs }: { readonly clockMs: number; readonly graceMs: number },
   ) {
-    this.#lookedAtMs = clockMs
+    this.#lastClockMs = clockMs
     for (const [id, ttlSeconds] of leases) this.#add({ id, ttlSeconds }, graceMs)
   }
 
@@ -50,7 +50,7 @@ export class Lessor {
 
   /** The lease gets exactly its TTL, even if the constructor has already counted it. */
   granted(lease: LeaseGrant, clockMs: number): void {
-    this.#see(clockMs)
+    this.#advanceClock(clockMs)
     this.revoked(lease.id)
     this.#add(lease, 0)
   }
@@ -64,7 +64,7 @@ export class Lessor {
 
   /** What is left of it; negative once it has run out. Undefined for one that does not exist. */
   remaining(id: string, clockMs: number): Remaining | undefined {
-    this.#see(clockMs)
+    this.#advanceClock(clockMs)
     const lease = this.#leases.get(id)
     if (lease === undefined) return undefined
     const { deadlineMs, ttlMs } = lease
@@ -73,7 +73,7 @@ export class Lessor {
 
   /** Whether its time began anew: one that has run out stays so. */
   renew(id: string, clockMs: number): boolean {
-    this.#see(clockMs)
+    this.#advanceClock(clockMs)
     const lease = this.#leases.get(id)
     if (lease?.bucket === undefined || lease.deadlineMs <= this.#nowMs) return false
     lease.deadlineMs = this.#nowMs + lease.ttlMs
@@ -87,7 +87,7 @@ export class Lessor {
 
   /** Up to `max` leases that have run out and whose end nobody has proposed yet. Each is named once. */
   takeExpired(clockMs: number, max: number): string[] {
-    this.#see(clockMs)
+    this.#advanceClock(clockMs)
     const expired: string[] = []
     for (; this.#firstBucket * BUCKET_MS <= this.#nowMs; this.#firstBucket++) {
       for (const lease of this.#buckets.get(this.#firstBucket) ?? []) {
@@ -138,9 +138,9 @@ export class Lessor {
   }
 
   /** Sees the time that has passed. */
-  #see(clockMs: number): void {
-    this.#nowMs += Math.min(clockMs - this.#lookedAtMs, LOOK_GAP_MS_MAX)
-    this.#lookedAtMs = clockMs
+  #advanceClock(clockMs: number): void {
+    this.#nowMs += Math.min(clockMs - this.#lastClockMs, CLOCK_STEP_MS_MAX)
+    this.#lastClockMs = clockMs
   }
 }
 

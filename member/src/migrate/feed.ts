@@ -1,7 +1,7 @@
 // The changes of the source after a revision, in order and without a gap: one watch over all keys, made anew whenever it ends.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { LastingCall } from '../client/channel.ts'
+import type { StreamingCall } from '../client/channel.ts'
 import { WATCH_PATH } from '../client/methods.ts'
 import type { Event } from '../wire/mvcc.gen.ts'
 import {
@@ -25,7 +25,7 @@ export class Feed {
   readonly #source: Side
   readonly #wantsPrevious: boolean
   #wholeRevision: number
-  #call: LastingCall | undefined
+  #call: StreamingCall | undefined
   #messages: Uint8Array[] = []
   #bytes = 0
   /** Why the last watch ended. */
@@ -74,7 +74,7 @@ export class Feed {
     })
   }
 
-  #watch(): LastingCall {
+  #watch(): StreamingCall {
     const value = newWatchCreateRequest({
       ...ALL_KEYS,
       // One earlier than needed: older versions of etcd leave out deletions at the revision of a compaction, and say nothing.

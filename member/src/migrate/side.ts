@@ -4,7 +4,7 @@
 import { type Clock, systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { SYSTEM_WORLD } from '../client/caller.ts'
-import type { Channel, LastingCall, Listener } from '../client/channel.ts'
+import type { Channel, StreamingCall, Listener } from '../client/channel.ts'
 import type { Credentials } from '../client/credentials.ts'
 import { Http2Channel } from '../client/http2-channel.ts'
 import { type Account, withLogin } from '../client/login.ts'
@@ -122,7 +122,7 @@ export class Side {
     }
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {
     return this.#channel.listen(path, request, listener)
   }
 

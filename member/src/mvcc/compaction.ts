@@ -139,8 +139,8 @@ export class Compactor {
     return { ok: true }
   }
 
-  hash(asked: number): HashResult | Refusal {
-    const found = this.hashAt(asked)
+  hash(requestedRevision: number): HashResult | Refusal {
+    const found = this.hashAt(requestedRevision)
     if ('ok' in found) return found
     const task = new HashTask(found)
     task.step(this.#state.log.slabs, Infinity)
@@ -152,10 +152,10 @@ export class Compactor {
   }
 
   /** The hash if it is known, why there is none, or what it has to be computed from, all of which is there at this moment. */
-  hashAt(asked: number): HashResult | Refusal | HashScope {
+  hashAt(requestedRevision: number): HashResult | Refusal | HashScope {
     const state = this.#state
     const { revision, compactRevision } = state
-    const hashRevision = asked <= 0 ? revision : asked
+    const hashRevision = requestedRevision <= 0 ? revision : requestedRevision
     const remembered = this.#remembered.find((entry) => entry.revision === hashRevision)
     if (remembered !== undefined) {
       const { hash, previousCompactRevision: point, trimmed } = remembered

@@ -142,7 +142,7 @@ export class RecordLog {
     const flags = flagsOf(record)
     const words = wordsOf(record, flags)
     let slab = this.#open ? this.#slabs.at(-1) : undefined
-    if (slab === undefined || !slab.hasRoomFor(words)) slab = this.#addSlab(words)
+    if (slab === undefined || !slab.hasSpaceFor(words)) slab = this.#addSlab(words)
     slab.append(record, flags, words)
     this.#usedBytes += words * 4
     if (words > SHARED_RECORD_WORDS_MAX) this.sealLast()

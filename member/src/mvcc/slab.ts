@@ -106,7 +106,7 @@ export class Slab {
     return this.bytes.length + this.#offsets.byteLength + (this.#sequences?.byteLength ?? 0)
   }
 
-  hasRoomFor(words: number): boolean {
+  hasSpaceFor(words: number): boolean {
     return this.count < SLAB_RECORDS_MAX && this.usedWords + words <= this.words.length
   }
 

@@ -14,8 +14,8 @@ export class SlicedTxn {
   readonly #state: State
   readonly #skipsRanges: boolean
   /** Of the transactions on the path taken, the outer before the inner. */
-  readonly #verdicts: boolean[] = []
-  #verdictsTaken = 0
+  readonly #guardResults: boolean[] = []
+  #guardResultsTaken = 0
 
   constructor(state: State, options: { sliceKeys: number; skipsRanges: boolean }) {
     this.#state = state
@@ -23,17 +23,17 @@ export class SlicedTxn {
     this.#skipsRanges = options.skipsRanges
   }
 
-  *judgeGuards(request: TxnRequest): Slices<void> {
+  *evaluateGuards(request: TxnRequest): Slices<void> {
     const succeeded = yield* new SlicedRead(this.#state, this.budget).guards(request)
-    this.#verdicts.push(succeeded)
+    this.#guardResults.push(succeeded)
     yield
     for (const op of succeeded ? request.success : request.failure) {
-      if (op.type === 'txn') yield* this.judgeGuards(op.txn)
+      if (op.type === 'txn') yield* this.evaluateGuards(op.txn)
     }
   }
 
-  nextVerdict(): boolean {
-    return this.#verdicts[this.#verdictsTaken++]!
+  nextGuardResult(): boolean {
+    return this.#guardResults[this.#guardResultsTaken++]!
   }
 
   /** The range sees what `txn` has changed so far. */

@@ -99,7 +99,7 @@ export class State {
     const place = this.index.seek(key)
     this.#moveLease(change)
     if (!this.index.hit) {
-      this.#countLife(key, value)
+      this.#countLiveKey(key, value)
       const added = this.log.append({
         key,
         value,
@@ -121,8 +121,8 @@ export class State {
     const slab = this.log.slabOf(location)
     const word = this.log.wordOf(location)
     const isRewrite = !slab.isTombstone(word)
-    if (isRewrite) this.#uncountLife(key, slab.valueLength(word))
-    this.#countLife(key, value)
+    if (isRewrite) this.#uncountLiveKey(key, slab.valueLength(word))
+    this.#countLiveKey(key, value)
     const createRevision = isRewrite ? slab.createRevision(word) : main
     const version = isRewrite ? slab.version(word) + 1 : 1
     const { jump, depth } = this.log.chainAfter(location, previous)
@@ -152,7 +152,7 @@ export class State {
     const word = this.log.wordOf(location)
     const key = slab.key(word)
     this.leased.detach({ key, leaseHigh: slab.leaseHigh(word), leaseLow: slab.leaseLow(word) })
-    this.#uncountLife(key, slab.valueLength(word))
+    this.#uncountLiveKey(key, slab.valueLength(word))
     const { jump, depth } = this.log.chainAfter(location, sequence)
     const added = this.log.append({
       key,
@@ -181,7 +181,7 @@ export class State {
     const place = this.index.seek(key)
     if (!this.index.hit) {
       this.#moveLease(record)
-      if (version > 0) this.#countLife(key, value)
+      if (version > 0) this.#countLiveKey(key, value)
       this.index.insert(key, this.log.append(chained(record, -1, NO_CHAIN)), version > 0)
       return true
     }
@@ -190,13 +190,13 @@ export class State {
     const slab = this.log.slabOf(location)
     const word = this.log.wordOf(location)
     const wasLive = !slab.isTombstone(word)
-    const startsLife = version === 1 && record.createRevision === record.main
+    const createsKey = version === 1 && record.createRevision === record.main
     const continues =
       version === slab.version(word) + 1 && record.createRevision === slab.createRevision(word)
-    if (!(version === 0 ? wasLive : wasLive ? continues : startsLife)) return false
+    if (!(version === 0 ? wasLive : wasLive ? continues : createsKey)) return false
     this.#moveLease(record)
-    if (wasLive) this.#uncountLife(key, slab.valueLength(word))
-    if (version > 0) this.#countLife(key, value)
+    if (wasLive) this.#uncountLiveKey(key, slab.valueLength(word))
+    if (version > 0) this.#countLiveKey(key, value)
     const chain = this.log.chainAfter(location, previous)
     const added = this.log.append(chained(record, previous, chain))
     slab.supersede(word, record.main)
@@ -218,13 +218,13 @@ export class State {
     this.leased.attach(change)
   }
 
-  #countLife(key: Uint8Array, value: Uint8Array): void {
+  #countLiveKey(key: Uint8Array, value: Uint8Array): void {
     this.keyCount++
     this.liveKeyBytes += key.length
     this.liveBytes += key.length + value.length
   }
 
-  #uncountLife(key: Uint8Array, valueLength: number): void {
+  #uncountLiveKey(key: Uint8Array, valueLength: number): void {
     this.keyCount--
     this.liveKeyBytes -= key.length
     this.liveBytes -= key.length + valueLength

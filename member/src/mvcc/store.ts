@@ -55,7 +55,7 @@ export { Watchers } from './watchers.ts'
 export type { ChangesResult } from './history.ts'
 export type {
   HistorySlice,
-  Told,
+  WatchBatch as Told,
   Watcher,
   WatchOwner,
   WatchRequest,
@@ -290,7 +290,7 @@ export class Store {
   ): Slices<TxnResult | Refusal> {
     const { skipsRanges = false, sliceKeys = SLICE_KEYS } = options
     const sliced = new SlicedTxn(this.#state, { sliceKeys, skipsRanges })
-    yield* sliced.judgeGuards(request)
+    yield* sliced.evaluateGuards(request)
     const path = planTxn(this.#state, request, options, sliced)
     if ('ok' in path) return path
     const txn = this.#beginSliced()
@@ -417,7 +417,7 @@ export class Store {
   }
 
   /** As `changes`, for a caller that asks after every change: what {@link compactStep} has not removed yet is there. */
-  news(from: number, maxCount: number, revisionKeysMax: number): ChangesResult {
+  recentChanges(from: number, maxCount: number, revisionKeysMax: number): ChangesResult {
     this.#checkIdle()
     return readChanges(this.#state, { from, maxCount, maxBytes: Infinity, revisionKeysMax })
   }

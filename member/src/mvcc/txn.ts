@@ -40,7 +40,7 @@ export interface TxnResult {
 /** See sliced-txn.ts. */
 interface SlicedParts {
   readonly budget: SliceBudget
-  nextVerdict(): boolean
+  nextGuardResult(): boolean
   range(query: RangeQuery, txn: WriteTxn): Slices<RangeResult>
 }
 
@@ -77,7 +77,7 @@ export function isReadOnlyTxn(request: TxnRequest): boolean {
 
 function choose(state: State, request: TxnRequest, sliced: SlicedParts | undefined): Path {
   const succeeded =
-    sliced?.nextVerdict() ?? request.compares.every((compare) => holds(state, compare))
+    sliced?.nextGuardResult() ?? request.compares.every((compare) => holds(state, compare))
   const ops = succeeded ? request.success : request.failure
   const nested: Path[] = []
   for (const op of ops) if (op.type === 'txn') nested.push(choose(state, op.txn, sliced))

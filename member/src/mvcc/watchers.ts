@@ -15,7 +15,7 @@ import { SliceBudget, type Slices } from './slices.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Changes that one watcher has asked for. */
-export interface Told {
+export interface WatchBatch {
   /** Everything up to here that the watcher has asked for has been delivered once this has. */
   readonly revision: number
   readonly records: Records
@@ -30,10 +30,10 @@ export interface WatchOwner {
   /** Whether it can be told something now; if not it calls `resume` once it can. */
   readonly isReady: boolean
   /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
-  admit?(bytes: number, told: Told): boolean
+  admit?(bytes: number, batch: WatchBatch): boolean
   /** Takes the place of `admit` for a large revision, and does the work that `tell` has no time for. */
-  prepare?(bytes: number, told: Told): Slices<boolean>
-  tell(told: Told): void
+  prepare?(bytes: number, batch: WatchBatch): Slices<boolean>
+  deliver(batch: WatchBatch): void
   /** What it should hear next has been compacted away. It is watched no more. */
   compacted(compactRevision: number): void
 }
@@ -48,7 +48,7 @@ export interface Watcher {
   readonly owner: WatchOwner
   /** Everything of interest below has been delivered; while in step, also what the store had when it was last asked. */
   nextRevision: number
-  standing: 'inStep' | 'behind' | 'paused' | 'ended'
+  state: 'inStep' | 'behind' | 'paused' | 'ended'
   /** Rows of the changes being looked at that it is to be told of. Watchers share a list of one row, so that one never grows. */
   rows: number[] | undefined
 }
@@ -60,7 +60,7 @@ export interface HistorySlice {
 }
 
 /** Of what those in step are told in one go. */
-const NEWS_RECORDS_MAX = 1000
+const SYNCED_RECORDS_MAX = 1000
 /** A revision with more changes is large, and is delivered in slices. */
 const REVISION_KEYS_MAX = 4096
 /** One call does this many slices of such a delivery: a few milliseconds. */
@@ -82,11 +82,11 @@ function advance(work: Slices<void> | undefined): Slices<void> | undefined {
 }
 
 /** Returns whether the owner takes a large revision now. It gives up once the watcher has ended. */
-function* prepared(watcher: Watcher, bytes: number, told: Told): Slices<boolean> {
+function* prepared(watcher: Watcher, bytes: number, batch: WatchBatch): Slices<boolean> {
   const { owner } = watcher
-  const work = owner.isReady ? owner.prepare?.(bytes, told) : undefined
-  while (watcher.standing !== 'ended') {
-    if (work === undefined) return owner.isReady && owner.admit?.(bytes, told) !== false
+  const work = owner.isReady ? owner.prepare?.(bytes, batch) : undefined
+  while (watcher.state !== 'ended') {
+    if (work === undefined) return owner.isReady && owner.admit?.(bytes, batch) !== false
     const step = work.next()
     if (step.done === true) return step.value
     yield
@@ -105,7 +105,7 @@ interface ReadStore {
     maxBytes: number,
     revisionKeysMax: number,
   ): ChangesResult | Refusal
-  news(from: number, maxCount: number, revisionKeysMax: number): ChangesResult
+  recentChanges(from: number, maxCount: number, revisionKeysMax: number): ChangesResult
   changesInSlices(revision: number, budget: SliceBudget): Slices<Records>
   keeping(revision: number, work: Slices<void>): Slices<void>
   keepingAll(work: Slices<void>): Slices<void>
@@ -115,10 +115,10 @@ interface ReadStore {
 export class Watchers {
   #store: ReadStore
   /** Those in step have been told of everything below. */
-  #toldRevision: number
-  readonly #inStep = new IntervalIndex<Watcher>()
-  readonly #behind = new IntervalIndex<Watcher>()
-  readonly #allBehind = new Set<Watcher>()
+  #nextSyncedRevision: number
+  readonly #synced = new IntervalIndex<Watcher>()
+  readonly #unsynced = new IntervalIndex<Watcher>()
+  readonly #allUnsynced = new Set<Watcher>()
   /** The watchers that the changes being looked at concern. */
   #touched: Watcher[] = []
   /** The change being looked at. */
@@ -138,28 +138,28 @@ export class Watchers {
   constructor(store: ReadStore, revisionKeysMax = REVISION_KEYS_MAX) {
     this.#revisionKeysMax = revisionKeysMax
     this.#store = store
-    this.#toldRevision = store.revision + 1
+    this.#nextSyncedRevision = store.revision + 1
   }
 
   get count(): number {
-    return this.#inStep.count + this.#behind.count
+    return this.#synced.count + this.#unsynced.count
   }
 
   /** Slow watchers read history or wait for their client. Events count since the start. */
   get counts(): { readonly slow: number; readonly events: number } {
-    return { slow: this.#allBehind.size + this.#pausedCount, events: this.#eventCount }
+    return { slow: this.#allUnsynced.size + this.#pausedCount, events: this.#eventCount }
   }
 
   /** Whether `catchUp` has work to do. */
-  get hasBehind(): boolean {
-    return this.#allBehind.size > 0 || this.#backlog !== undefined || this.#replay !== undefined
+  get hasUnsynced(): boolean {
+    return this.#allUnsynced.size > 0 || this.#backlog !== undefined || this.#replay !== undefined
   }
 
   /** The interval is not empty. What is compacted already is found out by the next `catchUp`. */
   add(request: WatchRequest, owner: WatchOwner): Watcher {
     const { startRevision = 0 } = request
     const nextRevision = startRevision === 0 ? this.#store.revision + 1 : startRevision
-    const watcher: Watcher = { request, owner, nextRevision, standing: 'paused', rows: undefined }
+    const watcher: Watcher = { request, owner, nextRevision, state: 'paused', rows: undefined }
     this.#pausedCount++
     this.#place(watcher)
     return watcher
@@ -167,21 +167,21 @@ export class Watchers {
 
   remove(watcher: Watcher): void {
     this.#takeOut(watcher)
-    watcher.standing = 'ended'
+    watcher.state = 'ended'
   }
 
   /** Its owner takes more again. */
   resume(watcher: Watcher): void {
-    if (watcher.standing === 'paused') this.#place(watcher)
+    if (watcher.state === 'paused') this.#place(watcher)
   }
 
   /** Whether it has been told of everything that the store has, and of everything it asked for. */
-  isInStep(watcher: Watcher): boolean {
+  isSynced(watcher: Watcher): boolean {
     const { revision } = this.#store
     return (
-      watcher.standing === 'inStep' &&
+      watcher.state === 'inStep' &&
       watcher.nextRevision <= revision + 1 &&
-      this.#toldRevision === revision + 1
+      this.#nextSyncedRevision === revision + 1
     )
   }
 
@@ -192,8 +192,8 @@ export class Watchers {
 
   /** The store may have changed: those in step hear of it. To be called before a compaction removes anything. */
   changed(): void {
-    while (this.#backlog === undefined && this.#toldRevision <= this.#store.revision) {
-      if (!this.#tellNext()) this.#backlog = this.#store.keepingAll(this.#tellBacklog())
+    while (this.#backlog === undefined && this.#nextSyncedRevision <= this.#store.revision) {
+      if (!this.#deliverNext()) this.#backlog = this.#store.keepingAll(this.#deliverBacklog())
     }
     this.#backlog = advance(this.#backlog)
   }
@@ -203,7 +203,7 @@ export class Watchers {
     this.#backlog = advance(this.#backlog)
     if (this.#replay === undefined) this.#readHistory(slice)
     this.#replay = advance(this.#replay)
-    return this.hasBehind
+    return this.hasUnsynced
   }
 
   /** Another store has taken the place of this one, with the same past and more. */
@@ -218,24 +218,24 @@ export class Watchers {
   #readHistory(slice: HistorySlice): void {
     this.#endTrimmed()
     let lowest = Infinity
-    for (const watcher of this.#allBehind) lowest = Math.min(lowest, watcher.nextRevision)
+    for (const watcher of this.#allUnsynced) lowest = Math.min(lowest, watcher.nextRevision)
     if (lowest === Infinity) return
     const { recordsMax, bytesMax } = slice
     const changes = this.#store.changes(lowest, recordsMax, bytesMax, this.#revisionKeysMax)
     if (!changes.ok) return this.#endCompacted()
     const { records, nextRevision } = changes
     if (changes.isNextLarge === true && nextRevision === lowest) {
-      const watchers = [...this.#allBehind].filter((watcher) => watcher.nextRevision === lowest)
-      this.#replay = this.#store.keeping(lowest - 1, this.#tellLarge(lowest, watchers))
+      const watchers = [...this.#allUnsynced].filter((watcher) => watcher.nextRevision === lowest)
+      this.#replay = this.#store.keeping(lowest - 1, this.#deliverLarge(lowest, watchers))
       return
     }
-    this.#match(this.#behind, records, 0, records.length)
+    this.#match(this.#unsynced, records, 0, records.length)
     this.#touched = []
     // The revision of the answer: nothing of interest lies between the last change it has and this.
     const revision = nextRevision - 1
-    for (const watcher of this.#allBehind) {
+    for (const watcher of this.#allUnsynced) {
       if (watcher.nextRevision >= nextRevision) continue
-      if (!this.#tell(watcher, { revision, records })) {
+      if (!this.#deliver(watcher, { revision, records })) {
         this.#pause(watcher)
         continue
       }
@@ -245,37 +245,41 @@ export class Watchers {
 
   #moveOn(watcher: Watcher, nextRevision: number): void {
     watcher.nextRevision = nextRevision
-    if (watcher.standing === 'behind' && nextRevision >= this.#toldRevision) this.#place(watcher)
+    if (watcher.state === 'behind' && nextRevision >= this.#nextSyncedRevision) this.#place(watcher)
   }
 
   /** Delivers the next revisions to those in step. Returns false if it has stopped at a large one. */
-  #tellNext(): boolean {
-    if (this.#inStep.count === 0) {
-      this.#toldRevision = this.#store.revision + 1
+  #deliverNext(): boolean {
+    if (this.#synced.count === 0) {
+      this.#nextSyncedRevision = this.#store.revision + 1
       return true
     }
-    const changes = this.#store.news(this.#toldRevision, NEWS_RECORDS_MAX, this.#revisionKeysMax)
-    this.#tellNews(changes.records)
-    this.#toldRevision = changes.nextRevision
+    const changes = this.#store.recentChanges(
+      this.#nextSyncedRevision,
+      SYNCED_RECORDS_MAX,
+      this.#revisionKeysMax,
+    )
+    this.#deliverToSynced(changes.records)
+    this.#nextSyncedRevision = changes.nextRevision
     return changes.isNextLarge !== true
   }
 
-  *#tellBacklog(): Slices<void> {
-    while (this.#toldRevision <= this.#store.revision) {
-      if (!this.#tellNext()) {
-        const revision = this.#toldRevision
-        const watchers = [...this.#inStep.all()].filter((one) => one.nextRevision <= revision)
+  *#deliverBacklog(): Slices<void> {
+    while (this.#nextSyncedRevision <= this.#store.revision) {
+      if (!this.#deliverNext()) {
+        const revision = this.#nextSyncedRevision
+        const watchers = [...this.#synced.all()].filter((one) => one.nextRevision <= revision)
         this.#largeRevision = revision
-        yield* this.#tellLarge(revision, watchers)
+        yield* this.#deliverLarge(revision, watchers)
         this.#largeRevision = undefined
-        this.#toldRevision = revision + 1
+        this.#nextSyncedRevision = revision + 1
       }
       yield
     }
   }
 
   /** Between slices, a watcher can only leave `watchers` by ending. */
-  *#tellLarge(revision: number, watchers: readonly Watcher[]): Slices<void> {
+  *#deliverLarge(revision: number, watchers: readonly Watcher[]): Slices<void> {
     const budget = new SliceBudget(SLICE_KEYS)
     const records = yield* this.#store.changesInSlices(revision, budget)
     const matched = yield* matchRuns(records, watchers, budget)
@@ -286,30 +290,30 @@ export class Watchers {
       if (last?.runs !== runs.join()) {
         last = { runs: runs.join(), ...(yield* rowsOf(records, runs, budget)) }
       }
-      const told = { revision, records, rows: last.rows, largeBytes: last.bytes }
-      const isAdmitted = yield* prepared(watcher, last.bytes, told)
-      if (watcher.standing === 'ended') continue
-      watcher.nextRevision = told.revision
+      const batch = { revision, records, rows: last.rows, largeBytes: last.bytes }
+      const isAdmitted = yield* prepared(watcher, last.bytes, batch)
+      if (watcher.state === 'ended') continue
+      watcher.nextRevision = batch.revision
       if (isAdmitted) {
-        this.#eventCount += told.rows.length
-        watcher.owner.tell(told)
+        this.#eventCount += batch.rows.length
+        watcher.owner.deliver(batch)
         this.#moveOn(watcher, revision + 1)
       } else this.#pause(watcher)
       yield
     }
   }
 
-  #tellNews(records: Records): void {
+  #deliverToSynced(records: Records): void {
     const { length } = records
     for (let from = 0; from < length; ) {
       const revision = records.modRevision(from)
       let to = from + 1
       while (to < length && records.modRevision(to) === revision) to++
-      this.#match(this.#inStep, records, from, to)
+      this.#match(this.#synced, records, from, to)
       const touched = this.#touched
       if (touched.length > 0) this.#touched = []
       for (const watcher of touched) {
-        if (watcher.standing !== 'inStep' || this.#tell(watcher, { revision, records })) continue
+        if (watcher.state !== 'inStep' || this.#deliver(watcher, { revision, records })) continue
         watcher.nextRevision = revision
         this.#pause(watcher)
       }
@@ -340,54 +344,54 @@ export class Watchers {
   }
 
   /** Returns whether it has heard of its rows, if there are any. */
-  #tell(watcher: Watcher, { revision, records }: Omit<Told, 'rows'>): boolean {
+  #deliver(watcher: Watcher, { revision, records }: Omit<WatchBatch, 'rows'>): boolean {
     const { rows, owner } = watcher
     if (rows === undefined) return true
     watcher.rows = undefined
-    const told = { revision, records, rows }
-    if (!owner.isReady || owner.admit?.(bytesOf(records, rows), told) === false) return false
+    const batch = { revision, records, rows }
+    if (!owner.isReady || owner.admit?.(bytesOf(records, rows), batch) === false) return false
     this.#eventCount += rows.length
-    owner.tell(told)
+    owner.deliver(batch)
     return true
   }
 
   #place(watcher: Watcher): void {
     this.#takeOut(watcher)
     const isInTime = watcher.nextRevision !== this.#largeRevision
-    const isInStep = watcher.nextRevision >= this.#toldRevision && isInTime
-    watcher.standing = isInStep ? 'inStep' : 'behind'
-    if (!isInStep) this.#allBehind.add(watcher)
-    const index = isInStep ? this.#inStep : this.#behind
+    const isSynced = watcher.nextRevision >= this.#nextSyncedRevision && isInTime
+    watcher.state = isSynced ? 'inStep' : 'behind'
+    if (!isSynced) this.#allUnsynced.add(watcher)
+    const index = isSynced ? this.#synced : this.#unsynced
     index.add(watcher.request, watcher)
   }
 
   #pause(watcher: Watcher): void {
     this.#takeOut(watcher)
-    watcher.standing = 'paused'
+    watcher.state = 'paused'
     this.#pausedCount++
   }
 
   #takeOut(watcher: Watcher): void {
-    if (watcher.standing === 'paused') this.#pausedCount--
-    if (watcher.standing === 'inStep') this.#inStep.delete(watcher.request, watcher)
-    if (watcher.standing !== 'behind') return
-    this.#behind.delete(watcher.request, watcher)
-    this.#allBehind.delete(watcher)
+    if (watcher.state === 'paused') this.#pausedCount--
+    if (watcher.state === 'inStep') this.#synced.delete(watcher.request, watcher)
+    if (watcher.state !== 'behind') return
+    this.#unsynced.delete(watcher.request, watcher)
+    this.#allUnsynced.delete(watcher)
   }
 
   /** Those in step go on from where they were told last, through history. */
   #fallBehind(): void {
-    const told = this.#toldRevision
-    this.#toldRevision = Math.max(told, this.#store.revision + 1)
-    for (const watcher of this.#inStep.all()) {
-      watcher.nextRevision = Math.max(watcher.nextRevision, told)
+    const batch = this.#nextSyncedRevision
+    this.#nextSyncedRevision = Math.max(batch, this.#store.revision + 1)
+    for (const watcher of this.#synced.all()) {
+      watcher.nextRevision = Math.max(watcher.nextRevision, batch)
       this.#place(watcher)
     }
   }
 
   #endTrimmed(): void {
     const { trimmed, compactRevision } = this.#store
-    for (const watcher of this.#allBehind) {
+    for (const watcher of this.#allUnsynced) {
       if (!trimmed.hides(watcher.request, watcher.nextRevision)) continue
       this.remove(watcher)
       watcher.owner.compacted(Math.max(compactRevision, trimmed.revision))
@@ -396,7 +400,7 @@ export class Watchers {
 
   #endCompacted(): void {
     const { compactRevision } = this.#store
-    for (const watcher of this.#allBehind) {
+    for (const watcher of this.#allUnsynced) {
       if (watcher.nextRevision >= compactRevision) continue
       this.remove(watcher)
       watcher.owner.compacted(compactRevision)

@@ -76,8 +76,8 @@ export class RequestAccess {
 
   #isOperator(): boolean {
     const { rule, request } = this.#target
-    if (rule.operatorShows === undefined || !hasOperator(this.#node)) return false
-    return rule.operatorShows === 'nothing' || presentsOperatorCertificate(request.socket)
+    if (rule.operatorPresents === undefined || !hasOperator(this.#node)) return false
+    return rule.operatorPresents === 'nothing' || presentsOperatorCertificate(request.socket)
   }
 
   #identify(access: AuthNode, options: CallOptions): Promise<Caller | undefined> {

@@ -13,16 +13,16 @@ import {
   type WatchResponse,
 } from '../wire/watch.gen.ts'
 import { type Caller, closedError } from '../client/caller.ts'
-import type { LastingCall } from '../client/channel.ts'
+import type { StreamingCall } from '../client/channel.ts'
 import { Entry, type Key, keyBytes } from './entry.ts'
-import { errorOf, isWorthRepeating } from '../client/failures.ts'
+import { errorOf, isRetryable } from '../client/failures.ts'
 import type { Keys } from './keys.ts'
 import { RANGE, WATCH_PATH } from '../client/methods.ts'
 import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from '../client/options.ts'
 
 /** Changes that wait for their reader before no more are asked for, and after that. */
-const WAITING_MANY = 1000
-const WAITING_FEW = 100
+const BUFFER_HIGH_WATERMARK = 1000
+const BUFFER_LOW_WATERMARK = 100
 const PAUSE_MS = 100
 const FIRST_KEY = new Uint8Array(1)
 
@@ -105,9 +105,9 @@ class ChangeReader {
   /** Everything up to this revision has been received; undefined until the first member has said where it begins. */
   #since: number | undefined
   #waiting: Change[] = []
-  #call: LastingCall | undefined
+  #call: StreamingCall | undefined
   #isFlowing = true
-  #isOver = false
+  #isClosed = false
   #failure: { readonly error: unknown } | undefined
   #wake: (() => void) | undefined
 
@@ -126,8 +126,8 @@ class ChangeReader {
         this.#wake = resolve
       })
     }
-    const taken = this.#waiting.splice(0, WAITING_FEW)
-    if (this.#waiting.length < WAITING_FEW) this.#flow(true)
+    const taken = this.#waiting.splice(0, BUFFER_LOW_WATERMARK)
+    if (this.#waiting.length < BUFFER_LOW_WATERMARK) this.#flow(true)
     return taken
   }
 
@@ -139,7 +139,7 @@ class ChangeReader {
   }
 
   close(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#call?.cancel()
   }
 
@@ -154,44 +154,44 @@ class ChangeReader {
     })
   }
 
-  #receive(answer: WatchResponse): void {
-    if (this.#isOver) return
-    if (answer.canceled) {
-      this.#cancelled(answer)
+  #receive(response: WatchResponse): void {
+    if (this.#isClosed) return
+    if (response.canceled) {
+      this.#cancelled(response)
       return
     }
-    const revision = answer.header?.revision ?? 0
-    if (answer.created) {
+    const revision = response.header?.revision ?? 0
+    if (response.created) {
       // Nothing was missed of what comes from here on.
       this.#since ??= revision
       return
     }
-    for (const event of answer.events) this.#waiting.push(changeOf(event))
+    for (const event of response.events) this.#waiting.push(changeOf(event))
     this.#since = Math.max(this.#since ?? 0, this.#waiting.at(-1)?.revision ?? 0)
-    if (this.#waiting.length >= WAITING_MANY) this.#flow(false)
+    if (this.#waiting.length >= BUFFER_HIGH_WATERMARK) this.#flow(false)
     this.#wake?.()
   }
 
-  #cancelled(answer: WatchResponse): void {
+  #cancelled(response: WatchResponse): void {
     const call = this.#call!
-    const error = refusalOf(answer)
-    if (call.maybeRenewToken?.(answer.cancelReason) === true || isWorthRepeating(error, false)) {
+    const error = refusalOf(response)
+    if (call.maybeRenewToken?.(response.cancelReason) === true || isRetryable(error, false)) {
       call.cancel()
-      void this.#beginAgain()
+      void this.#restart()
     } else this.fail(error)
   }
 
   #ended(ending: Status): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     const error = errorOf({ status: ending })
     if (this.#caller.isClosed) this.fail(closedError(this.#caller.failure))
-    else if (!isWorthRepeating(error, true)) this.fail(error)
-    else void this.#beginAgain()
+    else if (!isRetryable(error, true)) this.fail(error)
+    else void this.#restart()
   }
 
-  async #beginAgain(): Promise<void> {
+  async #restart(): Promise<void> {
     await this.#caller.pause(PAUSE_MS)
-    if (!this.#isOver) this.#begin()
+    if (!this.#isClosed) this.#begin()
   }
 
   #flow(isWanted: boolean): void {

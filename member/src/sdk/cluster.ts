@@ -25,19 +25,19 @@ import {
 } from '../client/options.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 import {
-  isOfLoss,
+  isCausedByLockLoss,
   LOCK_KINDS,
   type LockOptions,
-  TENURE_KINDS,
+  HOLD_KINDS,
   type TenureOptions,
-  Tenures,
+  LockManager,
   type Work,
 } from './locks.ts'
 
 export class Cluster {
   readonly kv: Keys
   /** @internal */
-  protected readonly tenures: Tenures
+  protected readonly locks: LockManager
   readonly #caller: Caller
   readonly #access: () => Access
 
@@ -45,7 +45,7 @@ export class Cluster {
   constructor(caller: Caller, holder: string, access: () => Access = () => ({})) {
     this.#caller = caller
     this.#access = access
-    this.tenures = new Tenures(caller, holder)
+    this.locks = new LockManager(caller, holder)
     this.kv = new Keys(caller)
   }
 
@@ -64,11 +64,11 @@ export class Cluster {
    * leadership is lost, the work's signal aborts, and the program campaigns again after it returns.
    */
   async lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
-    checkTenure('lead', name, work, options)
+    checkLockArguments('lead', name, work, options)
     for (;;) {
-      const { wasLost, result } = await this.tenures.hold(`lead/${name}`, work, options)
+      const { wasLost, result } = await this.locks.hold(`lead/${name}`, work, options)
       if ('value' in result && (!wasLost || options.signal?.aborted === true)) return result.value
-      if ('error' in result && !isOfLoss(result.error, wasLost)) throw result.error
+      if ('error' in result && !isCausedByLockLoss(result.error, wasLost)) throw result.error
       options.signal?.throwIfAborted()
     }
   }
@@ -78,9 +78,9 @@ export class Cluster {
    * meanwhile. To guard against that, write through the work's `kv` or use its fencing token.
    */
   async lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
-    checkTenure('lock', name, work, options)
-    const { wasLost, result } = await this.tenures.hold(`lock/${name}`, work, options)
-    if ('error' in result && !isOfLoss(result.error, wasLost)) throw result.error
+    checkLockArguments('lock', name, work, options)
+    const { wasLost, result } = await this.locks.hold(`lock/${name}`, work, options)
+    if ('error' in result && !isCausedByLockLoss(result.error, wasLost)) throw result.error
     if ('error' in result || wasLost) throw lockLost()
     return result.value
   }
@@ -95,7 +95,7 @@ export class Cluster {
     work: (tick: Tick) => unknown,
     options: ScheduleOptions = {},
   ): Promise<void> {
-    await new Schedule(this.#caller, { name, cron, work, options }).run(this.tenures)
+    await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
   }
 
   /** Opens a replicated state machine that the application defines. */
@@ -137,11 +137,16 @@ const MEMBER: Kind = { ...NAME, accepted: 'the name or id of a member' }
 
 const NOT_BESIDE_KEY: Kind = {
   accepted: 'nothing where key is given',
-  isIt: (value) => value === undefined,
+  isValid: (value) => value === undefined,
 }
 
-function checkTenure(call: 'lead' | 'lock', name: unknown, work: unknown, options: unknown): void {
+function checkLockArguments(
+  call: 'lead' | 'lock',
+  name: unknown,
+  work: unknown,
+  options: unknown,
+): void {
   checkArgument(call, 'name', name, NAME)
   checkArgument(call, 'work', work, FUNCTION)
-  checkOptions(call, options, call === 'lock' ? LOCK_KINDS : TENURE_KINDS)
+  checkOptions(call, options, call === 'lock' ? LOCK_KINDS : HOLD_KINDS)
 }

@@ -36,9 +36,9 @@ export class ConnectedCluster extends Cluster {
 
   /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
   async close(): Promise<void> {
-    const released = this.tenures.close()
+    const released = this.locks.close()
     // A client that holds nothing is closed before this call returns.
-    if (this.tenures.hasLeases) await released
+    if (this.locks.hasLeases) await released
     this.#caller.close()
   }
 
@@ -53,10 +53,10 @@ export class ConnectedCluster extends Cluster {
 
 /** What the values are worth is judged where they are read. */
 export const CONNECT_KINDS: Kinds<ConnectOptions> = {
-  endpoints: { accepted: 'the client URLs of members', isIt: () => true },
+  endpoints: { accepted: 'the client URLs of members', isValid: () => true },
   tls: {
     accepted: '{ ca, cert, key }',
-    isIt: (value) => typeof value === 'object' && value !== null,
+    isValid: (value) => typeof value === 'object' && value !== null,
   },
   ...LOGIN_KINDS,
 }

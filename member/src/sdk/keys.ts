@@ -15,7 +15,7 @@ import {
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
-import { heldBy, type Tenure, unchanged } from '../client/compares.ts'
+import { heldBy, type LockOwnership, unchanged } from '../client/compares.ts'
 import {
   Entry,
   type Key,
@@ -78,7 +78,7 @@ const LIST_KINDS: Kinds<ListOptions> = {
   prefix: KEY,
   limit: {
     accepted: 'a whole number of keys, or Infinity',
-    isIt: (value) => value === Infinity || isWhole(0)(value),
+    isValid: (value) => value === Infinity || isWhole(0)(value),
   },
   ...READ_KINDS,
 }
@@ -86,7 +86,7 @@ const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
 const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: seconds(1), ...WRITE_KINDS }
 const DELETED: Kind = {
   accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
-  isIt: (value) => KEY.isIt(value) || (typeof value === 'object' && value !== null),
+  isValid: (value) => KEY.isValid(value) || (typeof value === 'object' && value !== null),
 }
 
 export interface Written {
@@ -101,12 +101,12 @@ export interface Deleted extends Written {
 
 export class Keys {
   readonly #caller: Caller
-  readonly #tenure: Tenure | undefined
+  readonly #ownership: LockOwnership | undefined
 
   /** @internal With a tenure, every write fails with LOCK_LOST once that is over. */
-  constructor(caller: Caller, tenure?: Tenure) {
+  constructor(caller: Caller, ownership?: LockOwnership) {
     this.#caller = caller
-    this.#tenure = tenure
+    this.#ownership = ownership
   }
 
   /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
@@ -165,7 +165,7 @@ export class Keys {
     const kept = { key: keyBytes(key), value: valueBytes(value) }
     const lease = ttlSeconds === undefined ? 0n : await this.#grant(ttlSeconds, options)
     const put = newPutRequest({ ...kept, lease })
-    if (ifRevision === undefined && this.#tenure === undefined) {
+    if (ifRevision === undefined && this.#ownership === undefined) {
       return writtenAt(await this.#caller.call(PUT, put, options))
     }
     const op = { request: { type: 'requestPut', value: put } } as const
@@ -184,9 +184,9 @@ export class Keys {
       ...(isOne ? {} : { rangeEnd: prefixEnd(bytes) }),
     })
     const { ifRevision } = options
-    if (ifRevision === undefined && this.#tenure === undefined) {
-      const answer = await this.#caller.call(DELETE_RANGE, request, options)
-      return { ...writtenAt(answer), count: answer.deleted }
+    if (ifRevision === undefined && this.#ownership === undefined) {
+      const response = await this.#caller.call(DELETE_RANGE, request, options)
+      return { ...writtenAt(response), count: response.deleted }
     }
     const op = { request: { type: 'requestDeleteRange', value: request } } as const
     const done = await this.#writeIf(conditionsOf(bytes, ifRevision), [op], options)
@@ -237,29 +237,29 @@ export class Keys {
     success: readonly RequestOp[],
     options: CallOptions,
   ): Promise<Written & { readonly deleted: number }> {
-    const tenure = this.#tenure
-    const compare = tenure === undefined ? conditions : [heldBy(tenure), ...conditions]
-    const failure = tenure === undefined ? [] : [readOf(tenure.key)]
-    const answer = await this.#caller.call(
+    const ownership = this.#ownership
+    const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
+    const failure = ownership === undefined ? [] : [readOf(ownership.key)]
+    const response = await this.#caller.call(
       TXN,
       newTxnRequest({ compare, success, failure }),
       options,
     )
-    const first = answer.responses[0]?.response
-    if (answer.succeeded) {
+    const first = response.responses[0]?.response
+    if (response.succeeded) {
       const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
-      return { ...writtenAt(answer), deleted }
+      return { ...writtenAt(response), deleted }
     }
     const holder = first?.type === 'responseRange' ? first.value.kvs[0] : undefined
-    if (tenure !== undefined && holder?.createRevision !== tenure.token) throw lockLost()
+    if (ownership !== undefined && holder?.createRevision !== ownership.token) throw lockLost()
     throw new RaftbaseError('CONDITION_FAILED', "the key does not meet the write's condition", {
-      details: { revision: answer.header?.revision },
+      details: { revision: response.header?.revision },
     })
   }
 }
 
 function isKey(value: Key | { readonly prefix: Key }): value is Key {
-  return KEY.isIt(value)
+  return KEY.isValid(value)
 }
 
 export function lockLost(): RaftbaseError {

@@ -7,9 +7,9 @@ import { newRangeRequest } from '../wire/kv.gen.ts'
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import { type Caller, closedError } from '../client/caller.ts'
 import { changesOf } from './changes.ts'
-import type { Tenure } from '../client/compares.ts'
+import type { LockOwnership } from '../client/compares.ts'
 import { keyBytes, valueBytes } from './entry.ts'
-import { isWorthRepeating } from '../client/failures.ts'
+import { isRetryable } from '../client/failures.ts'
 import { Keys, lockLost } from './keys.ts'
 import { CALL_KINDS, type Kinds, seconds } from '../client/options.ts'
 import { CAMPAIGN, LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, RANGE } from '../client/methods.ts'
@@ -21,7 +21,7 @@ const RENEWALS = 3
 const RELEASE_MS = 2000
 const RETRY_MS = 300
 /** For the members of a new cluster to come. */
-const YOUNG_MS = 60_000
+const BOOTSTRAP_WAIT_MS = 60_000
 /** Node.js fires a timer with a longer delay at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
@@ -34,9 +34,9 @@ export interface TenureOptions {
   readonly holder?: string | undefined
 }
 
-export const TENURE_KINDS: Kinds<TenureOptions> = {
+export const HOLD_KINDS: Kinds<TenureOptions> = {
   ttlSeconds: seconds(2),
-  holder: { accepted: 'text', isIt: (value) => typeof value === 'string' },
+  holder: { accepted: 'text', isValid: (value) => typeof value === 'string' },
   signal: CALL_KINDS.signal,
 }
 
@@ -45,7 +45,7 @@ export interface LockOptions extends TenureOptions {
   readonly timeoutMs?: number | undefined
 }
 
-export const LOCK_KINDS: Kinds<LockOptions> = { ...TENURE_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
+export const LOCK_KINDS: Kinds<LockOptions> = { ...HOLD_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
 
 /** The argument of a callback that runs under a lock or as the elected leader. */
 export interface Held {
@@ -66,7 +66,7 @@ export interface Outcome<T> {
 }
 
 /** The locks and leaderships that one client holds or waits for. */
-export class Tenures {
+export class LockManager {
   readonly #caller: Caller
   readonly #holder: string
   readonly #leases = new Set<Lease>()
@@ -84,13 +84,13 @@ export class Tenures {
   }
 
   async hold<T>(name: string, work: Work<T>, options: LockOptions): Promise<Outcome<T>> {
-    const { lease, tenure } = await this.#acquire(name, options)
-    const place = new Place(this.#caller, lease, tenure, options.signal)
+    const { lease, ownership } = await this.#acquire(name, options)
+    const held = new HeldLock(this.#caller, lease, ownership, options.signal)
     try {
-      const result = await settled(work, place)
-      return { wasLost: place.isLost, result }
+      const result = await settled(work, held)
+      return { wasLost: held.isLost, result }
     } finally {
-      place.stopWatching()
+      held.stopWatching()
       await this.#release(lease)
     }
   }
@@ -127,8 +127,12 @@ export class Tenures {
           if (!this.#isSuspended) return await this.#campaign(name, { ...options, signal })
         } catch (error) {
           signal.throwIfAborted()
-          const isYoung = caller.clock.monotonicMs() - begunMs < YOUNG_MS
-          if (!this.#isSuspended && (caller.isClosed || !passes(error, isYoung))) throw error
+          const mayBeBootstrapping = caller.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
+          if (
+            !this.#isSuspended &&
+            (caller.isClosed || !shouldKeepWaiting(error, mayBeBootstrapping))
+          )
+            throw error
         }
         await caller.pause(RETRY_MS, signal)
       }
@@ -162,7 +166,7 @@ export class Tenures {
       const { leader } = await this.#caller.call(CAMPAIGN, request, { signal, timeoutMs: Infinity })
       signal.throwIfAborted()
       if (leader === undefined) throw new RaftbaseError('INTERNAL', 'an election without a leader')
-      return { lease, tenure: { key: leader.key, token: Number(leader.rev) } }
+      return { lease, ownership: { key: leader.key, token: Number(leader.rev) } }
     } catch (error) {
       const released = this.#release(lease)
       // A timeout is reported on time, even if the cluster does not answer the revocation.
@@ -179,7 +183,7 @@ export class Tenures {
 
 interface Acquired {
   readonly lease: Lease
-  readonly tenure: Tenure
+  readonly ownership: LockOwnership
 }
 
 async function settled<T>(work: Work<T>, held: Held): Promise<Outcome<T>['result']> {
@@ -190,7 +194,7 @@ async function settled<T>(work: Work<T>, held: Held): Promise<Outcome<T>['result
   }
 }
 
-class Place implements Held {
+class HeldLock implements Held {
   readonly #caller: Caller
   readonly #watched = new AbortController()
   readonly #ending = new AbortController()
@@ -199,15 +203,20 @@ class Place implements Held {
   readonly kv: Keys
   isLost = false
 
-  constructor(caller: Caller, lease: Lease, tenure: Tenure, signal: AbortSignal | undefined) {
+  constructor(
+    caller: Caller,
+    lease: Lease,
+    ownership: LockOwnership,
+    signal: AbortSignal | undefined,
+  ) {
     this.#caller = caller
-    this.token = tenure.token
-    this.kv = new Keys(caller, tenure)
+    this.token = ownership.token
+    this.kv = new Keys(caller, ownership)
     this.signal =
       signal === undefined ? this.#ending.signal : AbortSignal.any([signal, this.#ending.signal])
     lease.onLost = () => this.#lose()
     if (lease.isLost) this.#lose()
-    void this.#watch(tenure)
+    void this.#watch(ownership)
   }
 
   stopWatching(): void {
@@ -220,7 +229,7 @@ class Place implements Held {
   }
 
   /** Somebody may take the place away by deleting its key. */
-  async #watch({ key, token }: Tenure): Promise<void> {
+  async #watch({ key, token }: LockOwnership): Promise<void> {
     const { signal } = this.#watched
     try {
       for (let since = token; (await this.#watchFrom(key, since)) === 'compacted'; ) {
@@ -254,7 +263,7 @@ class Place implements Held {
 class Lease {
   readonly #caller: Caller
   readonly #ttlMs: number
-  readonly #over = new AbortController()
+  readonly #stopRenewal = new AbortController()
   #revoked: Promise<void> | undefined
   readonly id: bigint
   onLost: () => void = () => undefined
@@ -264,21 +273,21 @@ class Lease {
     caller: Caller,
     { ttlSeconds = TTL_SECONDS, signal }: TenureOptions,
   ): Promise<Lease> {
-    const askedMs = caller.clock.monotonicMs()
+    const sentMs = caller.clock.monotonicMs()
     const request = newLeaseGrantRequest({ TTL: BigInt(ttlSeconds) })
     const { ID, TTL } = await caller.call(LEASE_GRANT, request, { signal })
-    return new Lease(caller, ID, { ttlMs: Number(TTL) * 1000, askedMs })
+    return new Lease(caller, ID, { ttlMs: Number(TTL) * 1000, sentMs })
   }
 
   private constructor(
     caller: Caller,
     id: bigint,
-    { ttlMs, askedMs }: { readonly ttlMs: number; readonly askedMs: number },
+    { ttlMs, sentMs }: { readonly ttlMs: number; readonly sentMs: number },
   ) {
     this.#caller = caller
     this.id = id
     this.#ttlMs = ttlMs
-    void this.#renew(askedMs + ttlMs)
+    void this.#renew(sentMs + ttlMs)
   }
 
   /** Tells the holder before anybody else can take over, and revokes the lease. */
@@ -297,7 +306,7 @@ class Lease {
   }
 
   async #revoke(): Promise<void> {
-    this.#over.abort()
+    this.#stopRenewal.abort()
     if (this.isLost || this.#caller.isClosed) return
     try {
       await this.#caller.call(LEASE_REVOKE, { ID: this.id }, { timeoutMs: RELEASE_MS })
@@ -309,14 +318,14 @@ class Lease {
   /** Until `untilMs` nobody else can have what depends on it: counted from when the member was asked, not from its answer. */
   async #renew(untilMs: number): Promise<void> {
     const { clock } = this.#caller
-    const { signal } = this.#over
+    const { signal } = this.#stopRenewal
     for (let endMs = untilMs; ; ) {
       await this.#caller.pause(this.#ttlMs / RENEWALS, signal)
       if (signal.aborted) return
-      const askedMs = clock.monotonicMs()
-      const remainingMs = await this.#ask(endMs - askedMs, signal)
+      const sentMs = clock.monotonicMs()
+      const remainingMs = await this.#keepAlive(endMs - sentMs, signal)
       if (signal.aborted) return
-      endMs = askedMs + remainingMs
+      endMs = sentMs + remainingMs
       if (clock.monotonicMs() < endMs) continue
       this.isLost = true
       this.onLost()
@@ -325,7 +334,7 @@ class Lease {
   }
 
   /** Returns for how long it was renewed; 0: not at all. Whatever the member does, it takes no longer than `timeoutMs`. */
-  async #ask(timeoutMs: number, signal: AbortSignal): Promise<number> {
+  async #keepAlive(timeoutMs: number, signal: AbortSignal): Promise<number> {
     if (timeoutMs <= 0) return 0
     const done = new AbortController()
     const either = AbortSignal.any([signal, done.signal])
@@ -342,20 +351,20 @@ class Lease {
 }
 
 /** Whether somebody who waits for a place goes on waiting after this. */
-function passes(error: unknown, isYoung: boolean): boolean {
+function shouldKeepWaiting(error: unknown, mayBeBootstrapping: boolean): boolean {
   if (!(error instanceof RaftbaseError)) return false
   // Leases need every member of a new cluster to have started once.
-  if (error.code === 'LEVEL_UNSUPPORTED') return isYoung
-  return isLoss(error) || error.code === 'NOT_FOUND' || isWorthRepeating(error, true)
+  if (error.code === 'LEVEL_UNSUPPORTED') return mayBeBootstrapping
+  return isLockLost(error) || error.code === 'NOT_FOUND' || isRetryable(error, true)
 }
 
-export function isLoss(error: unknown): boolean {
+export function isLockLost(error: unknown): boolean {
   return error instanceof RaftbaseError && error.code === 'LOCK_LOST'
 }
 
 /** Whether work failed because its program leads no longer, or holds the lock no longer. */
-export function isOfLoss(error: unknown, wasLost: boolean): boolean {
-  if (isLoss(error)) return true
+export function isCausedByLockLoss(error: unknown, wasLost: boolean): boolean {
+  if (isLockLost(error)) return true
   const isAbort = error instanceof Error && error.name === 'AbortError'
   return wasLost && (isAbort || error instanceof RaftbaseError)
 }

@@ -6,7 +6,7 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { type Access, dial } from '../client/dial.ts'
-import { isWorthRepeating, mayHaveHappened } from '../client/failures.ts'
+import { isRetryable, mayHaveHappened } from '../client/failures.ts'
 import { MEMBER_LIST, MEMBER_REMOVE, MOVE_LEADER, STATUS } from '../client/methods.ts'
 
 const RETRY_MS = 200
@@ -58,7 +58,7 @@ export class Deadline {
       } catch (error) {
         this.#signal?.throwIfAborted()
         if (!(error instanceof RaftbaseError)) throw error
-        const isTransient = isWorthRepeating(error, true) || error.code === 'MEMBERSHIP_UNSAFE'
+        const isTransient = isRetryable(error, true) || error.code === 'MEMBERSHIP_UNSAFE'
         if (!isTransient || this.#caller.isClosed || this.leftMs < RETRY_MS + ATTEMPT_MS_MIN) {
           if (!isInDoubt) throw error
           throw new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
@@ -142,8 +142,8 @@ async function moveToFirst(
       await atLeader.call(MOVE_LEADER, { targetID: BigInt(`0x${target.id}`) }, deadline.call)
       return target
     } catch (error) {
-      const isOfTarget = hasCode(error, 'NOT_READY') || hasCode(error, 'INVALID_ARGUMENT')
-      if (!isOfTarget || target === targets.at(-1)) throw error
+      const isTargetProblem = hasCode(error, 'NOT_READY') || hasCode(error, 'INVALID_ARGUMENT')
+      if (!isTargetProblem || target === targets.at(-1)) throw error
     }
   }
   const message = 'no other voter can take over: let another member join first'

@@ -7,7 +7,7 @@
 import { parseCron, type Timetable } from '../../../lib/cron.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, closedError } from '../client/caller.ts'
-import { isWorthRepeating } from '../client/failures.ts'
+import { isRetryable } from '../client/failures.ts'
 import {
   CALL_KINDS,
   checkArgument,
@@ -19,11 +19,11 @@ import {
 } from '../client/options.ts'
 import {
   type Held,
-  isLoss,
-  isOfLoss,
-  TENURE_KINDS,
+  isLockLost,
+  isCausedByLockLoss,
+  HOLD_KINDS,
   type TenureOptions,
-  type Tenures,
+  type LockManager,
 } from './locks.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
@@ -80,12 +80,12 @@ const SCHEDULE_KINDS: Kinds<ScheduleOptions> = {
   maxDelayMs: CALL_KINDS.timeoutMs,
   interrupted: oneOf('skip', 'retry'),
   onError: FUNCTION,
-  ...TENURE_KINDS,
+  ...HOLD_KINDS,
 }
 /** With a slash, the keys of one schedule could lie in the election of another. */
 const SCHEDULE_NAME: Kind = {
   accepted: 'text that is not empty and has no slash',
-  isIt: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
+  isValid: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
 }
 const CRON: Kind = { ...NAME, accepted: "a cron expression, such as '30 2 * * *' or '@hourly'" }
 
@@ -110,16 +110,16 @@ export class Schedule {
   }
 
   /** Resolves once the signal has aborted or the client has been closed, and the work has ended. */
-  async run(tenures: Tenures): Promise<void> {
-    if (tenures.closed.aborted) throw closedError()
+  async run(locks: LockManager): Promise<void> {
+    if (locks.closed.aborted) throw closedError()
     const { name, options } = this.#definition
-    const stopped = AbortSignal.any([tenures.closed, options.signal ?? tenures.closed])
+    const stopped = AbortSignal.any([locks.closed, options.signal ?? locks.closed])
     while (!stopped.aborted) {
-      const { wasLost, result } = await tenures
+      const { wasLost, result } = await locks
         .hold(`schedule/${name}/leader`, (held) => this.#lead(held), options)
         .catch((error: unknown) => ({ wasLost: false, result: { error } }))
       if ('value' in result) throw result.value.error
-      if (stopped.aborted || isOfLoss(result.error, wasLost)) continue
+      if (stopped.aborted || isCausedByLockLoss(result.error, wasLost)) continue
       if (!hasCode(result.error, 'NO_SPACE')) throw result.error
       options.onError?.(result.error, undefined)
       await this.#caller.pause(NO_SPACE_RETRY_MS, stopped)
@@ -144,7 +144,7 @@ export class Schedule {
         continue
       }
       const token = await this.#write(held, next, revision)
-      if (token === undefined || isLoss(signal.reason)) continue
+      if (token === undefined || isLockLost(signal.reason)) continue
       const failure = await this.#runTick(held, next, token)
       if (failure !== undefined) return failure
     }
@@ -174,9 +174,10 @@ export class Schedule {
     try {
       await work(tick)
     } catch (error) {
-      if (signal.aborted && (error === signal.reason || isOfLoss(error, true))) return undefined
+      if (signal.aborted && (error === signal.reason || isCausedByLockLoss(error, true)))
+        return undefined
       // LOCK_LOST may come from another lock. This write fails if it means the schedule's own.
-      if (isLoss(error)) await finish()
+      if (isLockLost(error)) await finish()
       // If the write fails, the tick counts as interrupted. The work's error matters more.
       else if (record.isPending) await finish().catch(() => undefined)
       if (options.onError === undefined) return { error }
@@ -210,7 +211,7 @@ export class Schedule {
       try {
         return await request()
       } catch (error) {
-        if (!(error instanceof RaftbaseError && isWorthRepeating(error, true))) throw error
+        if (!(error instanceof RaftbaseError && isRetryable(error, true))) throw error
       }
       await this.#caller.pause(RETRY_MS, signal)
     }
@@ -257,6 +258,6 @@ function invalid(field: string, problem: string): RaftbaseError {
 function oneOf(...words: readonly string[]): Kind {
   return {
     accepted: words.map((word) => `'${word}'`).join(' or '),
-    isIt: (value) => words.some((word) => word === value),
+    isValid: (value) => words.some((word) => word === value),
   }
 }

@@ -30,15 +30,15 @@ export class Transaction {
 
   /** Reads a key. The result does not include this transaction's own writes. */
   async get(key: Key): Promise<Entry | Missing> {
-    this.#mustGoOn()
+    this.#mustBeOpen()
     const bytes = Buffer.from(keyBytes(key))
-    const { entry } = await this.#readWithOthers(bytes)
+    const { entry } = await this.#readAtFixedRevision(bytes)
     this.#compares.set(nameOf(bytes), unchanged(bytes, entry.revision))
     return entry
   }
 
   put(key: Key, value: Value): void {
-    this.#mustGoOn()
+    this.#mustBeOpen()
     const put = newPutRequest({
       key: Buffer.from(keyBytes(key)),
       value: Buffer.from(valueBytes(value)),
@@ -47,13 +47,13 @@ export class Transaction {
   }
 
   delete(key: Key): void {
-    this.#mustGoOn()
+    this.#mustBeOpen()
     const value = newDeleteRangeRequest({ key: Buffer.from(keyBytes(key)) })
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }
 
   /** What comes after the function of the transaction has returned would be in no transaction. */
-  #mustGoOn(): void {
+  #mustBeOpen(): void {
     if (!this.#hasEnded) return
     const message =
       'the transaction has ended: await all of its operations before its function returns'
@@ -61,7 +61,7 @@ export class Transaction {
   }
 
   /** The first read decides which moment all of them are of. */
-  #readWithOthers(key: Uint8Array): ReturnType<Read> {
+  #readAtFixedRevision(key: Uint8Array): ReturnType<Read> {
     if (this.#revision !== undefined) {
       return this.#revision.then((revision) => this.#read(key, revision))
     }

@@ -1,6 +1,6 @@
 // How a simulated program reaches its cluster: through one member after the other, as over the network.
 
-import type { CallOptions, Channel, LastingCall, Listener, Reply } from '../client/channel.ts'
+import type { CallOptions, Channel, StreamingCall, Listener, Reply } from '../client/channel.ts'
 import { METHODS } from '../etcd-api/methods.ts'
 import { CODES, status, type Status } from '../grpc/status.ts'
 import type { FrontEnd } from './front-end.ts'
@@ -41,7 +41,7 @@ export class ProgramChannel implements Channel {
     return response === undefined ? { status: ending } : { status: ending, message: response }
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {
     const ended = (ending: Status | undefined): void => {
       this.#leave()
       listener.ended(ending ?? LOST)

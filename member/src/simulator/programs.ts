@@ -1,7 +1,7 @@
 // Programs that use a simulated cluster through the client that real ones have, while members crash, stop and are cut off and
 // messages are lost and late: all from one seed.
 
-import type { ClientWorld } from '../client/caller.ts'
+import type { ClientDependencies } from '../client/caller.ts'
 import { Caller } from '../client/caller.ts'
 import { allCheckers } from './checkers/all.ts'
 import { SimCluster } from './cluster.ts'
@@ -82,7 +82,7 @@ export class Programs {
     const after = (delayMs: number, callback: () => void): { cancel(): void } => {
       return world.schedule({ delayMs, run: () => world.act(callback) })
     }
-    const timers: ClientWorld['timers'] = {
+    const timers: ClientDependencies['timers'] = {
       after,
       endOfTurn: (callback) => void after(0, callback),
       every: () => {

@@ -8,7 +8,7 @@ import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { Keys } from '../sdk/keys.ts'
 import { Machine } from '../sdk/machine/machine.ts'
-import { isPassing } from '../sdk/machine/follower.ts'
+import { isTransient } from '../sdk/machine/follower.ts'
 import { checkDefinition, type MachineDefinition } from '../sdk/machine/definition.ts'
 import { checkArgument, FUNCTION, isWhole } from '../client/options.ts'
 import { commandText, type Envelope, MachineJournal, type Tracked } from './machine-journal.ts'
@@ -59,7 +59,7 @@ export async function simulateMachine<State, Command, Result>(
     checkArgument('simulateMachine', 'command', options.command, FUNCTION)
     checkArgument('simulateMachine', 'programs', options.programs ?? 1, {
       accepted: 'a whole number from 1',
-      isIt: isWhole(1),
+      isValid: isWhole(1),
     })
     return await new Simulation(definition, options).run()
   } catch (error) {
@@ -214,5 +214,5 @@ class Simulation<State, Command, Result> {
 }
 
 function isUnavailable(error: unknown): boolean {
-  return !hasCode(error, 'INTERNAL') && (isPassing(error) || hasCode(error, 'TIMEOUT'))
+  return !hasCode(error, 'INTERNAL') && (isTransient(error) || hasCode(error, 'TIMEOUT'))
 }

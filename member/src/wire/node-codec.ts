@@ -98,17 +98,17 @@ const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
 ])
 
 function readMemberAsk(r: Reader): MemberAsk {
-  const ask = reconfiguration.readMemberAsk(r)
-  const action = ACTIONS.find((known) => known === ask.action)
+  const request = reconfiguration.readMemberAsk(r)
+  const action = ACTIONS.find((known) => known === request.action)
   if (action === undefined) malformed('action is unknown')
-  return { type: 'MemberAsk', ...ask, action, id: ask.id as MemberAsk['id'] }
+  return { type: 'MemberAsk', ...request, action, id: request.id as MemberAsk['id'] }
 }
 
 function readMemberTold(r: Reader): MemberTold {
-  const told = reconfiguration.readMemberTold(r)
-  const verdict = VERDICTS.find((known) => known === told.verdict)
+  const response = reconfiguration.readMemberTold(r)
+  const verdict = VERDICTS.find((known) => known === response.verdict)
   if (verdict === undefined) malformed('verdict is unknown')
-  return { type: 'MemberTold', ...told, verdict }
+  return { type: 'MemberTold', ...response, verdict }
 }
 
 function encodeBody(tag: number, write: (w: Writer) => void): Uint8Array {

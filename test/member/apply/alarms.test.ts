@@ -83,7 +83,7 @@ test('a snapshot keeps alarms, and a new cluster that is made of it has none', (
     { memberId: idOf(2), alarm: 'NOSPACE' },
   ])
   expect(apply(restored, PUT)).toBe('corrupt')
-  expect(apply(restored.refound({ ...CLUSTER, raiseRevisionBy: 0, compacts: false }), PUT)).toBe(
-    'done',
-  )
+  expect(
+    apply(restored.forNewCluster({ ...CLUSTER, raiseRevisionBy: 0, compacts: false }), PUT),
+  ).toBe('done')
 })

@@ -121,7 +121,7 @@ test('a snapshot has the users of its moment, and a cluster that is restored fro
   for (const chunk of snapshot.chunks()) restorer.addChunk(chunk)
   const restored = restorer.finish()
   expect([restored.hash(), restored.auth.state]).toEqual([hash, state])
-  const cluster = restored.refound({ ...CLUSTER, raiseRevisionBy: 0, compacts: false })
+  const cluster = restored.forNewCluster({ ...CLUSTER, raiseRevisionBy: 0, compacts: false })
   expect([apply(cluster, PUT), apply(cluster, PUT, app)]).toEqual(['userEmpty', 'done'])
 })
 

@@ -91,9 +91,9 @@ test.each([
     const old = apply(founded(), PUT, PUT)
     old.applyConfChange(3, TERM, new Uint8Array(0), confStateOf([1, 2]))
     const founders = { members: [record(3)], confState: confStateOf([3]) }
-    const first = old.refound({ ...founders, ...options })
+    const first = old.forNewCluster({ ...founders, ...options })
     // The second finds its newest revision compacted already.
-    const again = restoredFrom(first).refound({ ...founders, ...options, raiseRevisionBy: 0 })
+    const again = restoredFrom(first).forNewCluster({ ...founders, ...options, raiseRevisionBy: 0 })
     for (const machine of [first, again]) {
       const { store, appliedIndex, appliedTerm, membershipEpoch, removed, members } = machine
       expect([store.revision, store.compactRevision]).toEqual(revisions)

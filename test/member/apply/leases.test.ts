@@ -107,7 +107,7 @@ test('a new cluster that is made of the state has its leases and its level, and 
   grant(FIRST)
   put('a', FIRST)
   put('b')
-  machine = machine.refound({
+  machine = machine.forNewCluster({
     members: [MEMBER],
     confState: CONF_STATE,
     raiseRevisionBy: 1000,

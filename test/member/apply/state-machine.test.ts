@@ -349,7 +349,7 @@ describe('the feature level of the cluster', () => {
     const restored = restore(streamOf(raised.machine), 1)
     expect([restored.level, restored.hash()]).toEqual([1, raised.machine.hash()])
     const founders = { members: [record(C)], confState: conf({ voters: [C] }) }
-    const refounded = restored.refound({ ...founders, raiseRevisionBy: 0, compacts: false })
+    const refounded = restored.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false })
     expect(refounded.level).toBe(1)
   })
 

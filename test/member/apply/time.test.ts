@@ -79,7 +79,7 @@ test('times outlive compaction and a restore, and skipped revisions have none', 
   const old = writtenAt([200])
   apply(old, { type: 'raiseRevision', revision: 3 }, 300)
   apply(old, PUT)
-  const machine = old.refound({ ...CLUSTER, raiseRevisionBy: 1, compacts: true })
+  const machine = old.forNewCluster({ ...CLUSTER, raiseRevisionBy: 1, compacts: true })
   expect(machine.lineage).toBeUndefined()
   apply(machine, PUT, 400)
   expect([undefined, old.lineage]).not.toContain(machine.lineage)

@@ -17,7 +17,7 @@ test.each([
   ]
   const channel = { call: () => Promise.resolve({ status: endings.shift() }) } as unknown as Channel
   const caller = new Caller(channel, SYSTEM_WORLD)
-  const written = caller.call({ ...TXN, isRepeatable: true }, newTxnRequest())
+  const written = caller.call({ ...TXN, isIdempotent: true }, newTxnRequest())
   await expect(written).rejects.toMatchObject({ code })
   expect(endings).toEqual([])
 })

@@ -26,7 +26,7 @@ function listener() {
   const heard: number[] = []
   const owner: Parameters<Watchers['add']>[1] & { isReady: boolean } = {
     isReady: true,
-    tell: (told) => void heard.push(...told.rows.map((row) => told.records.modRevision(row))),
+    deliver: (told) => void heard.push(...told.rows.map((row) => told.records.modRevision(row))),
     compacted: (revision) => void heard.push(-revision),
   }
   return { heard, owner }
@@ -140,7 +140,7 @@ describe('a watcher', () => {
       while (watchers.catchUp(SLICE));
       return revision
     })
-    expect([heard, watchers.isInStep(watcher), watchers.count]).toEqual([expected, true, 1])
+    expect([heard, watchers.isSynced(watcher), watchers.count]).toEqual([expected, true, 1])
   })
 
   test.each(['inStep', 'behind', 'paused'])(
@@ -155,7 +155,7 @@ describe('a watcher', () => {
       watchers.changed()
       owner.isReady = true
       if (standing === 'behind') watchers.resume(watcher)
-      expect(watcher.standing).toBe(standing)
+      expect(watcher.state).toBe(standing)
       for (let i = 0; i < 2; i++) watchers.remove(watcher)
       watchers.resume(watcher)
       put(store, 'a')
@@ -178,7 +178,7 @@ describe('a watcher', () => {
     all.push(watchers.add({ key: bytes('a'), startRevision: 1 }, late.owner))
     const more = [0, 1, 2].map(() => watchers.catchUp(SLICE))
     expect([early.heard, late.heard, more.at(-1)]).toEqual([revisions, revisions, false])
-    expect(all.map((one) => watchers.isInStep(one))).toEqual([true, true])
+    expect(all.map((one) => watchers.isSynced(one))).toEqual([true, true])
   })
 
   test('that is behind is told no more at once than a slice has bytes', () => {

@@ -16,7 +16,7 @@ test('thousands of watchers of other keys do not slow changes down', () => {
   const heard: number[] = []
   const owner: WatchOwner = {
     isReady: true,
-    tell: ({ revision }: Told) => heard.push(revision),
+    deliver: ({ revision }: Told) => heard.push(revision),
     compacted: () => undefined,
   }
   for (let i = 0; i < WATCHERS; i++) {

@@ -99,7 +99,7 @@ test.each(['compaction', 'trim'])(
     const heard: unknown[] = []
     const watcher = watchers.add(ALL, {
       isReady: true,
-      tell({ revision, records, rows: told }) {
+      deliver({ revision, records, rows: told }) {
         const before = told.filter((row) => watchers.before(records.key(row), revision))
         heard.push([revision, told.length, before.length])
       },
@@ -110,13 +110,13 @@ test.each(['compaction', 'trim'])(
     if (removal === 'trim') store.maybeTrim(bytes('k'), store.revision)
     else store.compact(store.revision)
     watchers.changed()
-    expect([heard, watchers.isInStep(watcher)]).toEqual([[], false])
+    expect([heard, watchers.isSynced(watcher)]).toEqual([[], false])
     do store.compactStep(Infinity)
     while (watchers.catchUp({ recordsMax: 10, bytesMax: 1000 }))
     expect(heard).toEqual([
       [revision, 10_000, 10_000],
       [revision + 1, 1, 0],
     ])
-    expect([store.compactStep(Infinity), watchers.isInStep(watcher)]).toEqual([false, true])
+    expect([store.compactStep(Infinity), watchers.isSynced(watcher)]).toEqual([false, true])
   },
 )

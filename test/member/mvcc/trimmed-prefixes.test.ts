@@ -75,7 +75,7 @@ test('a trim waits for a fingerprint, frees memory, and ends only the watches th
       { key: bytes('a'), rangeEnd: bytes(end), startRevision: 1 },
       {
         isReady: true,
-        tell: () => (heard[end] = 'told'),
+        deliver: () => (heard[end] = 'told'),
         compacted: (revision) => (heard[end] = revision),
       },
     )

@@ -40,7 +40,7 @@ class Listener implements WatchOwner {
     this.start = startRevision === 0 ? revision + 1 : startRevision
   }
 
-  tell({ revision, records, rows }: Told): void {
+  deliver({ revision, records, rows }: Told): void {
     assert(this.isReady, 'told while it takes nothing')
     assert(rows.length > 0)
     const before = this.heard.at(-1)?.main ?? 0
@@ -107,14 +107,14 @@ export class WatchedStore {
       listener.isReady = true
       this.#watchers.resume(watcher)
     }
-    for (let round = 0; this.#watchers.hasBehind; round++) {
+    for (let round = 0; this.#watchers.hasUnsynced; round++) {
       assert(round < 10_000, 'nobody ever gets into step')
       this.#watchers.catchUp({ recordsMax: 10, bytesMax: 10_000 })
     }
     this.#forgetCompacted()
     assert.equal(this.#watchers.count, this.#watched.size)
     for (const [listener, watcher] of this.#watched) {
-      assert.equal(this.#watchers.isInStep(watcher), listener.start <= this.#store.revision + 1)
+      assert.equal(this.#watchers.isSynced(watcher), listener.start <= this.#store.revision + 1)
     }
     for (const listener of this.#all) this.#check(listener)
     return this.#all.reduce((sum, { heard }) => sum + heard.length, 0)

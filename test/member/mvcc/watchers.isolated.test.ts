@@ -17,7 +17,7 @@ test('one whose history is gone ends by itself: another goes on from the compact
       { key: bytes('a'), startRevision },
       {
         isReady: true,
-        tell: ({ records, rows }) => {
+        deliver: ({ records, rows }) => {
           revisions.push(...rows.map((row) => records.modRevision(row)))
         },
         compacted: (compactRevision) => revisions.push(-compactRevision),
@@ -34,7 +34,7 @@ const SLICE = { recordsMax: 10, bytesMax: 1000 }
 function owner(heard: number[], onTell: () => void = () => undefined): WatchOwner {
   return {
     isReady: true,
-    tell: ({ revision }) => {
+    deliver: ({ revision }) => {
       heard.push(revision)
       onTell()
     },
@@ -74,10 +74,10 @@ test('each is led through history from where it asked to begin, in however many 
   const starts = [2, 9, 15, 30]
   const heard = starts.map((startRevision) => {
     const revisions: number[] = []
-    const tell: WatchOwner['tell'] = ({ records, rows }) => {
+    const tell: WatchOwner['deliver'] = ({ records, rows }) => {
       revisions.push(...rows.map((row) => records.modRevision(row)))
     }
-    watchers.add({ key: bytes('a'), startRevision }, { ...owner([]), tell })
+    watchers.add({ key: bytes('a'), startRevision }, { ...owner([]), deliver: tell })
     return revisions
   })
   while (watchers.catchUp({ recordsMax: 3, bytesMax: 1000 }));
@@ -119,7 +119,7 @@ test('nothing is left out where much has changed at once, nobody takes it, or an
       get isReady() {
         return isReady
       },
-      tell: ({ rows, records }) => {
+      deliver: ({ rows, records }) => {
         expect(isReady).toBe(true)
         heard.push(...rows.map((row) => records.modRevision(row)))
       },
@@ -149,7 +149,7 @@ test('one is in step when it has heard of everything that the store has and that
   const [now, later, behind] = [0, 5, 1].map((startRevision) =>
     watchers.add({ key: bytes('a'), startRevision }, owner([])),
   ) as [Watcher, Watcher, Watcher]
-  const inStep = (): boolean[] => [now, later, behind].map((one) => watchers.isInStep(one))
+  const inStep = (): boolean[] => [now, later, behind].map((one) => watchers.isSynced(one))
   expect(inStep()).toEqual([true, false, false])
   watchers.catchUp(SLICE)
   expect(inStep()).toEqual([true, false, true])

@@ -139,5 +139,5 @@ test.each([
 ])('a restore under a name of %i characters is at level %i', (length, level) => {
   const founders = foundersOf('token', [{ name: 'n'.repeat(length), peerUrls: [] }])
   const old = new StateMachine(foundersOf('token', [{ name: 'n1', peerUrls: [] }]))
-  expect(old.refound({ ...founders, raiseRevisionBy: 0, compacts: false }).level).toBe(level)
+  expect(old.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false }).level).toBe(level)
 })

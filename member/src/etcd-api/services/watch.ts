@@ -337,7 +337,7 @@ class ClientWatch implements WatchOwner {
     this.#call.forget(this)
   }
 
-  tell(batch: Told): void {
+  deliver(batch: Told): void {
     this.#hasSentEvents = true
     const revision = this.#headerRevision(batch)
     if (!this.#call.answers.sendEvents(batch, revision, this)) this.#call.isReady = false
@@ -345,7 +345,7 @@ class ClientWatch implements WatchOwner {
 
   /** With the past a client learns how far the store is. */
   #headerRevision({ revision }: Told): number {
-    return this.watcher.standing === 'behind' ? this.#member.stateMachine.store.revision : revision
+    return this.watcher.state === 'behind' ? this.#member.stateMachine.store.revision : revision
   }
 
   compacted(compactRevision: number): void {

@@ -177,7 +177,7 @@ class OneWatch implements WatchOwner, KeyWatch {
     return this.#listener.admit?.(bytes) ?? true
   }
 
-  tell({ records, rows, largeBytes }: Told): void {
+  deliver({ records, rows, largeBytes }: Told): void {
     const changeAt = (row: number): KeyChange => ({
       key: records.key(row),
       modRevision: records.modRevision(row),

@@ -51,7 +51,7 @@ export class Watching {
   }
 
   isInStep(watcher: Watcher): boolean {
-    return this.#watchers.isInStep(watcher)
+    return this.#watchers.isSynced(watcher)
   }
 
   before(key: Uint8Array, main: number): KeyValue | undefined {
@@ -75,7 +75,7 @@ export class Watching {
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#isStopped || !this.#watchers.hasBehind) return
+    if (this.#isScheduled || this.#isStopped || !this.#watchers.hasUnsynced) return
     this.#isScheduled = true
     this.#timers.endOfTurn(() => {
       this.#isScheduled = false

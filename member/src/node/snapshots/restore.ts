@@ -206,7 +206,7 @@ function refound(
 ): { readonly machine: StateMachine; readonly identity: Identity } {
   const { name, token, members, raiseRevisionBy, compacts } = options
   const founders = foundersOf(token, members)
-  const machine = stateMachine.refound({ ...founders, raiseRevisionBy, compacts })
+  const machine = stateMachine.forNewCluster({ ...founders, raiseRevisionBy, compacts })
   const made = identityOf({ token, name, members })
   const { initialCluster } = made
   const { digest } = source

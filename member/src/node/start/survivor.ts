@@ -114,7 +114,7 @@ export class Survivor {
     refuseUsed(directory, hardState !== undefined || lastIndex > snapshot.meta.index)
     const old = await restoreState(snapshots.read(snapshot.path), this.#yielder(), FEATURE_LEVEL)
     const founders = foundersOf(identity.token, membersOf(identity.initialCluster))
-    const machine = old.refound({ ...founders, raiseRevisionBy: 0, compacts: false })
+    const machine = old.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false })
     await this.#replace(directory, { machine, identity, isWanted: () => true })
   }
 
@@ -250,7 +250,7 @@ function leaveAlone(
   const { memberId: id, name } = options.identity
   const told = old.members.get(id) ?? { clientUrls: [], apiUrls: [], version: '', level: 0 }
   const own: MemberRecord = { ...told, id, name, peerUrls: options.peerUrls }
-  const machine = old.refound({
+  const machine = old.forNewCluster({
     members: [own],
     confState: votersAre([...new Set([id, ...old.members.keys(), ...old.removed])]),
     raiseRevisionBy: RECOVERY_REVISION_RAISE,

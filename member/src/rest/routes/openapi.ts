@@ -77,8 +77,8 @@ export function registerOpenApi(app: FastifyInstance): void {
 /** Adds what the hooks contribute to a route, and names its parts as clients know them. */
 function describeRoute({ schema, url, route }: Parameters<SwaggerTransform>[0]) {
   if (schema.hide === true) return { schema, url }
-  const { needs, operatorShows } = route.config!.rule!
-  const or = operatorShows === undefined ? '' : OPERATOR_EXCEPTIONS[operatorShows]
+  const { needs, operatorPresents } = route.config!.rule!
+  const or = operatorPresents === undefined ? '' : OPERATOR_EXCEPTIONS[operatorPresents]
   const description = `With authentication on it needs ${NEEDS[needs]}${or}.`
   const described: FastifySchema = { ...schema, description }
   if (needs === 'nothing') described.security = []

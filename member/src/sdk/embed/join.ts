@@ -50,7 +50,7 @@ export function readJoin(given: unknown, settings: MemberSettings): JoinOptions 
   for (const field of ['initialCluster', 'initialClusterState'] as const) {
     checkArgument('startMember', field, settings[field], {
       accepted: 'nothing together with join, which asks the cluster for its members',
-      isIt: (value) => value === undefined,
+      isValid: (value) => value === undefined,
     })
   }
   return options as JoinOptions

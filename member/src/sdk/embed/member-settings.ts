@@ -33,7 +33,7 @@ export function configOf(settings: MemberSettings): MemberConfig {
     workingDirectory: process.cwd(),
     memoryLimitBytes: memberMemoryBytes(),
   })
-  if (loaded.kind === 'refused') problems.push(...loaded.problems.map(inProgram))
+  if (loaded.kind === 'refused') problems.push(...loaded.problems.map(toOptionProblem))
   if (problems.length === 0 && loaded.kind === 'config') return loaded.config
   throw refusal(problems)
 }
@@ -96,7 +96,7 @@ function textOf(value: unknown): string {
 }
 
 /** A problem of the command line, in the words of a program. */
-function inProgram({ field: flag, reason, ...rest }: ConfigProblem): ConfigProblem {
+function toOptionProblem({ field: flag, reason, ...rest }: ConfigProblem): ConfigProblem {
   const field = fieldOf(flag)
   const name = SETTINGS.get(field)
   const accepted = name === undefined ? {} : { accepted: acceptedOf(name) }

@@ -66,7 +66,7 @@ export class EmbeddedMember extends Cluster {
   #hasLeft = false
   #state: MemberState | undefined
   /** What of it `change` has told. */
-  #told = ''
+  #lastSummary = ''
   #failure: Error | undefined
 
   /** @internal */
@@ -90,7 +90,7 @@ export class EmbeddedMember extends Cluster {
         this.#log.warn({ machine }, MACHINE_MISSING)
         this.events.emit('machineMissing', machine)
       },
-      lookFailed: (err) => this.#log.debug({ err }, 'machines could not be listed'),
+      scanFailed: (err) => this.#log.debug({ err }, 'machines could not be listed'),
     })
     this.started = this.#starting.promise
     this.closed = this.#closing.promise
@@ -99,7 +99,7 @@ export class EmbeddedMember extends Cluster {
     followThread(worker, {
       message: (message) => this.#receive(message),
       failed: (error) => this.#fail(error),
-      exited: () => this.#over(),
+      exited: () => this.#onStopped(),
     })
   }
 
@@ -148,7 +148,7 @@ export class EmbeddedMember extends Cluster {
     checkOptions('leave', options, CALL_KINDS)
     this.#leaving ??= this.#leave(options).catch((error: unknown) => {
       this.#leaving = undefined
-      this.tenures.resume()
+      this.locks.resume()
       throw error
     })
     await this.#leaving
@@ -166,7 +166,7 @@ export class EmbeddedMember extends Cluster {
    */
   async close(): Promise<void> {
     this.#missingMachines.stop()
-    await this.tenures.close()
+    await this.locks.close()
     this.#channel.stop()
     await this.closed.catch(() => undefined)
   }
@@ -202,7 +202,7 @@ export class EmbeddedMember extends Cluster {
       const members = await listMembers(caller, deadline.call)
       const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
       // Once it is removed, the member cannot pass the revocations on.
-      await this.tenures.suspend()
+      await this.locks.suspend()
       if (this.#state?.status.role === 'leader') {
         const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }
         const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
@@ -216,7 +216,7 @@ export class EmbeddedMember extends Cluster {
       if (!this.#hasLeft) throw error
     }
     // The member marks its data directory as removed, and then stops by itself.
-    await caller.pause(LEAVE_STEP_MS, this.tenures.closed)
+    await caller.pause(LEAVE_STEP_MS, this.locks.closed)
     await this.close()
   }
 
@@ -244,7 +244,7 @@ export class EmbeddedMember extends Cluster {
         this.#fail(toldError(message.error))
         break
       default:
-        this.#over()
+        this.#onStopped()
     }
   }
 
@@ -252,9 +252,9 @@ export class EmbeddedMember extends Cluster {
     this.#state = state
     const { status, members, isReady } = state
     const { state: phase, role, term, leader } = status
-    const told = JSON.stringify([phase, role, term, leader, members, isReady])
-    if (told === this.#told) return
-    this.#told = told
+    const summary = JSON.stringify([phase, role, term, leader, members, isReady])
+    if (summary === this.#lastSummary) return
+    this.#lastSummary = summary
     this.events.emit('change', state)
   }
 
@@ -272,7 +272,7 @@ export class EmbeddedMember extends Cluster {
     this.events.emit('failed', error)
   }
 
-  #over(): void {
+  #onStopped(): void {
     this.#missingMachines.stop()
     this.#channel.close()
     this.#starting.reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))

@@ -9,7 +9,7 @@ import { RANGE } from '../../client/methods.ts'
 import { newRangeRequest } from '../../wire/kv.gen.ts'
 
 /** Also the time that a program has to open its machines after the start. */
-const LOOK_EVERY_MS = 5000
+const SCAN_INTERVAL_MS = 5000
 /** A look asks once for each name below the prefix. */
 const NAMES_MAX = 100
 const MACHINE_KEY = new RegExp(`^${MACHINES_PREFIX}([^/]+)/(log/|snapshot)?`)
@@ -20,7 +20,7 @@ export interface MissingMachineListener {
   /** Once for each name. */
   missing(name: string): void
   /** The next look follows all the same. */
-  lookFailed(error: unknown): void
+  scanFailed(error: unknown): void
 }
 
 export class MissingMachines {
@@ -43,10 +43,10 @@ export class MissingMachines {
   async run(): Promise<void> {
     const { signal } = this.#stopping
     for (;;) {
-      await this.#caller.pause(LOOK_EVERY_MS, signal)
+      await this.#caller.pause(SCAN_INTERVAL_MS, signal)
       if (signal.aborted) return
       if (!this.#listener.isInterested()) continue
-      for (const name of await this.#look(signal)) {
+      for (const name of await this.#scan(signal)) {
         if (this.#settled.has(name)) continue
         this.#settled.add(name)
         this.#listener.missing(name)
@@ -58,11 +58,11 @@ export class MissingMachines {
     this.#stopping.abort()
   }
 
-  async #look(signal: AbortSignal): Promise<readonly string[]> {
+  async #scan(signal: AbortSignal): Promise<readonly string[]> {
     try {
       return await machineNames(this.#caller, signal)
     } catch (error) {
-      if (!signal.aborted) this.#listener.lookFailed(error)
+      if (!signal.aborted) this.#listener.scanFailed(error)
       return []
     }
   }
@@ -73,7 +73,7 @@ async function machineNames(caller: Caller, signal: AbortSignal): Promise<readon
   const names: string[] = []
   let key: Uint8Array = Buffer.from(MACHINES_PREFIX)
   const rest = { rangeEnd: prefixEnd(key), limit: 1n, keysOnly: true, serializable: true }
-  for (let asked = 0; asked < NAMES_MAX; asked++) {
+  for (let requestCount = 0; requestCount < NAMES_MAX; requestCount++) {
     const { kvs } = await caller.call(RANGE, newRangeRequest({ key, ...rest }), { signal })
     const first = kvs[0]?.key
     if (first === undefined) break

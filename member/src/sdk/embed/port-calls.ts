@@ -15,7 +15,7 @@ const UNREAD_MAX = 16
  * A write that was proposed just before authentication was turned on is refused when it is applied.
  * A trusted program gets this status for it, and sends it again.
  */
-const OVERTAKEN: Status = {
+const AUTH_JUST_ENABLED: Status = {
   ...status('unavailable', 'authentication was turned on meanwhile'),
   isUndone: true,
 }
@@ -75,7 +75,7 @@ class PortCall implements Call {
   readonly #onClose: () => void
   #handler: CallHandler | undefined
   #unread = 0
-  #isOver = false
+  #isClosed = false
 
   constructor(
     { id, path, timeoutMs, token }: Extract<ToMember, { type: 'call' }>,
@@ -94,10 +94,10 @@ class PortCall implements Call {
   serve(accept: Accept, request: Uint8Array): void {
     const handler = accept(this)
     this.#handler = handler
-    if (this.#isOver) handler.closed()
+    if (this.#isClosed) handler.closed()
     else {
       handler.message(request)
-      if (!this.#isOver) handler.halfClosed()
+      if (!this.#isClosed) handler.halfClosed()
     }
   }
 
@@ -108,16 +108,17 @@ class PortCall implements Call {
   }
 
   send(message: Uint8Array): boolean {
-    if (this.#isOver) return true
+    if (this.#isClosed) return true
     this.#outbox.send({ type: 'message', id: this.#id, message: copied(message) })
     return ++this.#unread < UNREAD_MAX
   }
 
   end(ending: Status, message?: Uint8Array): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     const last = message === undefined ? undefined : copied(message)
-    const told = this.isTrusted && ending.message.endsWith(NO_USER) ? OVERTAKEN : ending
-    this.#outbox.send({ type: 'end', id: this.#id, status: told, message: last })
+    const finalStatus =
+      this.isTrusted && ending.message.endsWith(NO_USER) ? AUTH_JUST_ENABLED : ending
+    this.#outbox.send({ type: 'end', id: this.#id, status: finalStatus, message: last })
     this.close()
   }
 
@@ -128,8 +129,8 @@ class PortCall implements Call {
   }
 
   close(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isClosed) return
+    this.#isClosed = true
     this.#onClose()
     this.#handler?.closed()
   }

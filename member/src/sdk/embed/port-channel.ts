@@ -2,7 +2,7 @@
 // for anybody else.
 
 import type { Worker } from 'node:worker_threads'
-import type { Channel, LastingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
+import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
 import { status, type Status } from '../../grpc/status.ts'
 import { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
@@ -58,7 +58,7 @@ export class PortChannel implements Channel {
     })
   }
 
-  listen(path: string, request: Uint8Array, listener: Listener, token?: string): LastingCall {
+  listen(path: string, request: Uint8Array, listener: Listener, token?: string): StreamingCall {
     if (this.isClosed) {
       queueMicrotask(() => listener.ended(STOPPED))
       return { flow: () => undefined, cancel: () => undefined }

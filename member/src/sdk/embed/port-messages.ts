@@ -5,13 +5,13 @@ import type { NodeInfo, NodeStatus } from '../../node/types.ts'
 import type { Status } from '../../grpc/status.ts'
 
 /** What the other side makes the error anew from: its class does not travel. */
-export interface ToldError {
+export interface SerializedError {
   /** The code of a RaftbaseError, or that of the system, such as EIO. */
   readonly code: string | undefined
   readonly message: string
   readonly details: Readonly<Record<string, unknown>>
   readonly stack: string | undefined
-  readonly cause?: ToldError | undefined
+  readonly cause?: SerializedError | undefined
 }
 
 /** A managed member asks its program to put these rules in force. */
@@ -30,7 +30,7 @@ export type ProgramMessage =
       readonly type: 'activated'
       readonly activation: number
       /** A number is the version in force. */
-      readonly outcome: number | ToldError
+      readonly outcome: number | SerializedError
     }
 
 export type ToMember =
@@ -67,5 +67,5 @@ export type FromMember =
   | { readonly type: 'log'; readonly line: string }
   | { readonly type: 'state'; readonly state: MemberState }
   | { readonly type: 'started' }
-  | { readonly type: 'refused' | 'failed'; readonly error: ToldError }
+  | { readonly type: 'refused' | 'failed'; readonly error: SerializedError }
   | { readonly type: 'stopped' }

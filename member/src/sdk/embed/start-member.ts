@@ -77,6 +77,6 @@ async function launch(
 function mustBeObject(options: unknown): void {
   checkArgument('startMember', 'options', options, {
     accepted: "an object with settings: { name: 'n1', dataDir: './data/n1' }",
-    isIt: (value) => typeof value === 'object' && value !== null,
+    isValid: (value) => typeof value === 'object' && value !== null,
   })
 }

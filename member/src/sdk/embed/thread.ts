@@ -38,10 +38,10 @@ const parts = managed && openThreadParts(managed, { log, levels }, (one) => outb
 
 async function run(): Promise<void> {
   reachFarHosts()
-  const begun: ToMember[] = []
+  const earlyMessages: ToMember[] = []
   let serve = (message: ToMember): void => {
     if (message.type === 'stop') stopping.abort()
-    else begun.push(message)
+    else earlyMessages.push(message)
   }
   port.on('message', (messages: readonly ToMember[]) => {
     for (const message of messages) serve(message)
@@ -51,8 +51,8 @@ async function run(): Promise<void> {
   const member = await startAfterPredecessor(() => startMember(config, deps), waiting)
   const stop = Promise.withResolvers<void>()
   serve = servingCalls(member, stop.resolve)
-  for (const message of begun) serve(message)
-  tellState(member)
+  for (const message of earlyMessages) serve(message)
+  publishState(member)
   outbox.send({ type: 'started' })
   const failure = await Promise.race([stop.promise, member.failed])
   if (failure !== undefined) outbox.send({ type: 'failed', error: tellError(failure) })
@@ -84,19 +84,19 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
 }
 
 /** Changes of one turn are told once. */
-function tellState({ node }: RunningMember): void {
-  let isTold = false
-  const tell = (): void => {
-    if (isTold) return
-    isTold = true
+function publishState({ node }: RunningMember): void {
+  let isScheduled = false
+  const schedule = (): void => {
+    if (isScheduled) return
+    isScheduled = true
     queueMicrotask(() => {
-      isTold = false
+      isScheduled = false
       const state = { status: node.status(), members: node.nodes(), isReady: node.isReady() }
       outbox.send({ type: 'state', state })
     })
   }
-  node.onChange(tell)
-  tell()
+  node.onChange(schedule)
+  schedule()
 }
 
 /** Resolves when the member has ended, and the program has been told. */

@@ -1,13 +1,13 @@
 // Carries errors between threads, with their codes, details and causes.
 
 import { ERROR_CODES, RaftbaseError } from '../../../../lib/errors.ts'
-import type { ToldError } from './port-messages.ts'
+import type { SerializedError } from './port-messages.ts'
 import { fieldOf, withoutFlags } from './setting-names.ts'
 
 /** A chain of causes may be circular. */
 const CAUSES_MAX = 8
 
-export function tellError(error: unknown, causesLeft = CAUSES_MAX): ToldError {
+export function tellError(error: unknown, causesLeft = CAUSES_MAX): SerializedError {
   const known: NodeJS.ErrnoException = error instanceof Error ? error : new Error(String(error))
   const code = typeof known.code === 'string' ? known.code : undefined
   // Details may hold what cannot be copied: a function, for one.
@@ -17,14 +17,14 @@ export function tellError(error: unknown, causesLeft = CAUSES_MAX): ToldError {
   return { code, message: known.message, details, stack: known.stack, cause }
 }
 
-export function toldError(told: ToldError): Error {
-  const error = rebuild(told)
+export function toldError(serialized: SerializedError): Error {
+  const error = rebuild(serialized)
   if (error instanceof RaftbaseError) return error
   const message = `internal error in the member: ${error.message}`
   return new RaftbaseError('INTERNAL', message, { cause: error })
 }
 
-function rebuild({ code, message, details, stack, cause }: ToldError): Error {
+function rebuild({ code, message, details, stack, cause }: SerializedError): Error {
   const options = cause === undefined ? {} : { cause: rebuild(cause) }
   const known = ERROR_CODES.find((one) => one === code)
   if (known === undefined) return Object.assign(new Error(message, options), { code, stack })

@@ -16,7 +16,7 @@ const LOG_BYTES_MIN = 1024 * 1024
 const LOG_PER_STATE = 2
 const OLD_SNAPSHOT_ENTRIES = 1000
 /** The writer of a snapshot counts as gone when no piece has come for so long. */
-const PATIENCE_MS = 2000
+const WRITER_TIMEOUT_MS = 2000
 /** A quiet machine has a checkpoint after so long, or after a millisecond per byte of its state. */
 const QUIET_MS_MIN = 5000
 const PENDING_MAX = 2
@@ -160,7 +160,7 @@ export class Checkpoints {
     }
     // The writer may need longer to encode the state than this program did.
     const nowMs = caller.clock.monotonicMs()
-    this.#awaitedUntilMs = nowMs + (nowMs - startMs) + PATIENCE_MS
+    this.#awaitedUntilMs = nowMs + (nowMs - startMs) + WRITER_TIMEOUT_MS
   }
 
   pieceWritten(piece: KeyValue): void {
@@ -169,7 +169,7 @@ export class Checkpoints {
       if (key.startsWith(this.#options.storage.layout.piecesOf({ index })))
         stored.set(key, piece.value)
     }
-    this.#awaitedUntilMs = this.#options.caller.clock.monotonicMs() + PATIENCE_MS
+    this.#awaitedUntilMs = this.#options.caller.clock.monotonicMs() + WRITER_TIMEOUT_MS
   }
 
   /** Throws MACHINE_DIVERGED if this program had another state at the snapshot's checkpoint. */
@@ -194,7 +194,7 @@ export class Checkpoints {
   }
 
   /** Runs `write`, and again after freeing what the machine no longer needs if the store is full. */
-  async withRoom<T>(write: () => Promise<T>): Promise<T> {
+  async withFreeSpace<T>(write: () => Promise<T>): Promise<T> {
     const { caller, signal } = this.#options
     for (let attempt = 0; ; attempt++) {
       try {
@@ -216,7 +216,7 @@ export class Checkpoints {
       if (
         !(await storage.maybeSave(head, blocks, {
           ...stored,
-          withRoom: (write) => this.withRoom(write),
+          withFreeSpace: (write) => this.withFreeSpace(write),
         }))
       )
         return

@@ -50,7 +50,7 @@ const CALL = 'machine'
 
 const SYNCHRONOUS: Kind = {
   accepted: 'a synchronous function: commands are applied in a fixed order',
-  isIt: (value) =>
+  isValid: (value) =>
     typeof value === 'function' &&
     !types.isAsyncFunction(value) &&
     !types.isGeneratorFunction(value),
@@ -59,9 +59,9 @@ const SYNCHRONOUS: Kind = {
 const NEEDED = {
   name: {
     accepted: 'text that is not empty, without a slash',
-    isIt: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
+    isValid: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
   },
-  version: { accepted: 'a whole number, 1 at first', isIt: isWhole(1) },
+  version: { accepted: 'a whole number, 1 at first', isValid: isWhole(1) },
   initial: FUNCTION,
   apply: SYNCHRONOUS,
 } as const satisfies Record<string, Kind>

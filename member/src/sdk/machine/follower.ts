@@ -6,7 +6,7 @@ import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import type { Caller } from '../../client/caller.ts'
 import { type Change, changesOf } from '../changes.ts'
 import type { CallOptions } from '../../client/channel.ts'
-import { isWorthRepeating } from '../../client/failures.ts'
+import { isRetryable } from '../../client/failures.ts'
 import type { Keys } from '../keys.ts'
 import {
   type Head,
@@ -97,8 +97,8 @@ export class Follower {
         for await (const change of changesOf(caller, keys, options)) await this.#take(change)
       } catch (error) {
         // A machine outlasts an outage during a read, as its watch does.
-        const mayPass = hasCode(error, 'REVISION_COMPACTED') || isPassing(error)
-        if (!mayPass || signal.aborted || caller.isClosed) throw error
+        const mayRetry = hasCode(error, 'REVISION_COMPACTED') || isTransient(error)
+        if (!mayRetry || signal.aborted || caller.isClosed) throw error
       }
     }
   }
@@ -175,8 +175,8 @@ export class Follower {
 }
 
 /** Whether an idempotent request may succeed if it is sent again. */
-export function isPassing(error: unknown): boolean {
-  return error instanceof RaftbaseError && isWorthRepeating(error, true)
+export function isTransient(error: unknown): boolean {
+  return error instanceof RaftbaseError && isRetryable(error, true)
 }
 
 function continues(known: KeyValue | undefined, found: KeyValue | undefined): boolean {

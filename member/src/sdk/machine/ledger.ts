@@ -80,7 +80,7 @@ export class Ledger {
       throw this.#damaged('an entry was overwritten')
     }
     const pieces = [...all('piece'), ...all('oldPiece')].filter((kv) =>
-      this.#isOfSnapshot(textOf(kv.key)),
+      this.#isSnapshotPiece(textOf(kv.key)),
     )
     if (pieces.length !== ((this.head ?? this.oldHead)?.pieces ?? 0)) {
       throw this.#damaged('pieces of the snapshot were added or deleted')
@@ -94,7 +94,7 @@ export class Ledger {
     if (kind === 'counter') return this.#takeCounter(kv)
     if (this.#uncounted !== undefined) throw this.#damaged('an entry was added', this.#uncounted)
     const isReplaceable = kind === 'head' || kind === 'oldHead' || kind === 'oldPiece'
-    if ((!isReplaceable && kv.version > 1) || this.#isOfSnapshot(textOf(kv.key))) {
+    if ((!isReplaceable && kv.version > 1) || this.#isSnapshotPiece(textOf(kv.key))) {
       throw this.#damaged('a key was overwritten', kv)
     }
     if (kind === 'entry') {
@@ -117,7 +117,7 @@ export class Ledger {
       (kind === 'oldHead' && this.head === undefined) ||
       key === this.head?.lastKey ||
       this.#uncovered.has(key) ||
-      this.#isOfSnapshot(key)
+      this.#isSnapshotPiece(key)
     if (isNeeded) throw this.#layout.damaged('a key was deleted', revision)
   }
 
@@ -197,7 +197,7 @@ export class Ledger {
     }
   }
 
-  #isOfSnapshot(key: string): boolean {
+  #isSnapshotPiece(key: string): boolean {
     const head = this.head ?? this.oldHead
     return head !== undefined && key.startsWith(this.#layout.piecesOf(head))
   }

@@ -221,7 +221,7 @@ export class Machine<State, Command, Result> {
     this.#aborter.signal.throwIfAborted()
     const { clock } = this.#caller
     const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
-    if (this.format !== 2) await this.#checkpoints.withRoom(() => this.#beginFormat2(options))
+    if (this.format !== 2) await this.#checkpoints.withFreeSpace(() => this.#beginFormat2(options))
     await this.#follower.catchUp(options)
     while (this.#follower.ledger.needsOldKeys) {
       options.signal?.throwIfAborted()
@@ -269,13 +269,13 @@ export class Machine<State, Command, Result> {
     const batch = this.#proposer.claim(entry.key)
     const { commandCount, version } = replica
     let position = 0
-    const tell = (outcome: Outcome): void => {
+    const report = (outcome: Outcome): void => {
       const proposal = outcome.timer === undefined ? batch?.[position++] : undefined
       if (outcome.hasThrown) proposal?.reject(detach(outcome.value))
       else proposal?.resolve(detach(outcome.value))
       this.#publish(outcome)
     }
-    await this.#pacer.run(replica.apply(entry, tell))
+    await this.#pacer.run(replica.apply(entry, report))
     if (replica.version !== version) this.#host.onChange?.()
     const isOwn = batch !== undefined
     await checkpoints.applied(entry, { isOwn, isLive })

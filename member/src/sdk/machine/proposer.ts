@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { Checkpoints } from './checkpoints.ts'
-import { type Follower, isPassing, type MachineParts } from './follower.ts'
+import { type Follower, isTransient, type MachineParts } from './follower.ts'
 import { type EntryHeader, seal } from './layout.ts'
 import { Alarm } from './pacing.ts'
 import type { Append } from './storage.ts'
@@ -20,7 +20,12 @@ const OLD_SENDERS_MAX = 256
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 20
 /** When a machine ends with one of these, a command that was sent rejects with it too. */
-const OPEN_ENDINGS = ['SHUTTING_DOWN', 'INTERNAL', 'MACHINE_DAMAGED', 'MACHINE_DIVERGED'] as const
+const PASS_THROUGH_CODES = [
+  'SHUTTING_DOWN',
+  'INTERNAL',
+  'MACHINE_DAMAGED',
+  'MACHINE_DIVERGED',
+] as const
 
 export interface Proposal {
   readonly line: string
@@ -49,7 +54,7 @@ export class Proposer {
   #senderCount = 0
   #batchLengthMax = BATCH_LENGTH_MAX
   /** Why the last attempt failed. It explains the timeout of a command that was never sent. */
-  #obstacle: unknown
+  #lastError: unknown
 
   constructor(options: ProposerOptions) {
     this.#options = options
@@ -57,7 +62,9 @@ export class Proposer {
     options.signal.addEventListener('abort', () => {
       const reason: unknown = options.signal.reason
       for (const { reject } of this.#queue) reject(reason)
-      const error = OPEN_ENDINGS.some((code) => hasCode(reason, code)) ? reason : inDoubt(reason)
+      const error = PASS_THROUGH_CODES.some((code) => hasCode(reason, code))
+        ? reason
+        : inDoubt(reason)
       for (const { reject } of this.#unsettled) reject(error)
     })
   }
@@ -105,7 +112,7 @@ export class Proposer {
   async chooseFormat(): Promise<void> {
     const { follower, storage, checkpoints } = this.#options
     if (follower.ledger.format === undefined && (await storage.maybeTrimHistory())) {
-      await checkpoints.withRoom(() => storage.beginFormat2('ifEmpty'))
+      await checkpoints.withFreeSpace(() => storage.beginFormat2('ifEmpty'))
       await follower.catchUp({})
     }
   }
@@ -149,8 +156,8 @@ export class Proposer {
         this.#queue = new Set([...this.#waitingOf(unsent), ...this.#queue])
         this.#expire()
       } catch (error) {
-        if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#obstacle = error
-        if (this.#mayPass(error)) await caller.pause(PAUSE_MS, signal)
+        if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#lastError = error
+        if (this.#mayRetry(error)) await caller.pause(PAUSE_MS, signal)
         else for (const { reject } of this.#queue) reject(error)
       }
     }
@@ -185,7 +192,7 @@ export class Proposer {
     try {
       const revision = await this.#write(append, batch)
       if (revision !== undefined) {
-        this.#obstacle = undefined
+        this.#lastError = undefined
         void this.#awaitResults(append.key, revision)
         return []
       }
@@ -225,12 +232,12 @@ export class Proposer {
       const isGuarded = isInDoubt || append.counter !== undefined
       const attempt: Append = { ...append, headRevision: isGuarded ? headRevision : undefined }
       try {
-        const answer = await checkpoints.withRoom(() =>
+        const appended = await checkpoints.withFreeSpace(() =>
           storage.append(attempt, untilMs - caller.clock.monotonicMs()),
         )
-        if (answer.type === 'written') return answer.revision
-        if (answer.type === 'newHead' && !isInDoubt) {
-          headRevision = answer.revision
+        if (appended.type === 'written') return appended.revision
+        if (appended.type === 'newHead' && !isInDoubt) {
+          headRevision = appended.revision
           continue
         }
         // No earlier attempt can succeed any more, and the watch tells whether one has.
@@ -240,9 +247,9 @@ export class Proposer {
       } catch (cause) {
         isInDoubt ||= hasCode(cause, 'OUTCOME_UNKNOWN')
         const error = isInDoubt ? inDoubt(cause) : cause
-        if (!this.#mayPass(cause)) throw error
+        if (!this.#mayRetry(cause)) throw error
         if (!isInDoubt) {
-          this.#obstacle = cause
+          this.#lastError = cause
           // The caller has tried until the first deadline. A new entry leaves out those commands.
           for (const one of waiting) if (one.deadlineMs <= untilMs + PAUSE_MS) one.reject(error)
           return undefined
@@ -275,7 +282,7 @@ export class Proposer {
       if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs)
       else
         reject(
-          this.#obstacle ?? new RaftbaseError('TIMEOUT', 'the command could not be sent in time'),
+          this.#lastError ?? new RaftbaseError('TIMEOUT', 'the command could not be sent in time'),
         )
     }
     this.#expiry.set(nextMs)
@@ -285,8 +292,8 @@ export class Proposer {
     return batch.filter((proposal) => this.#unsettled.has(proposal))
   }
 
-  #mayPass(error: unknown): boolean {
-    return isPassing(error) && !this.#options.caller.isClosed && !this.#options.signal.aborted
+  #mayRetry(error: unknown): boolean {
+    return isTransient(error) && !this.#options.caller.isClosed && !this.#options.signal.aborted
   }
 }
 

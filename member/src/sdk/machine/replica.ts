@@ -18,7 +18,7 @@ import { type Timer, TimerQueue } from './timer-queue.ts'
 
 /** More timers than this wait for the next entry. */
 const FIRED_PER_ENTRY_MAX = 1000
-const DELAY: Kind = { accepted: 'a finite number of milliseconds', isIt: Number.isFinite }
+const DELAY: Kind = { accepted: 'a finite number of milliseconds', isValid: Number.isFinite }
 
 /** What one line of an entry, or one timer, has done. `value` may still be part of the state. */
 export interface Outcome {
@@ -76,7 +76,7 @@ export class Replica<State, Command, Result> {
   }
 
   /** Tells of the timers that are due, and then of every line. */
-  *apply(entry: LogEntry, tell: (outcome: Outcome) => void): Generator<void, void> {
+  *apply(entry: LogEntry, report: (outcome: Outcome) => void): Generator<void, void> {
     this.#prng = undefined
     if (entry.header !== undefined) {
       this.index++
@@ -87,11 +87,11 @@ export class Replica<State, Command, Result> {
       const timer = this.#timers.first
       if (timer === undefined || timer.dueMs > this.now || timer.order > orderMax) break
       this.#timers.delete(timer.name)
-      tell(this.#run(entry, timer.line, timer.name))
+      report(this.#run(entry, timer.line, timer.name))
       yield
     }
     for (const line of entry.lines) {
-      tell(line === '' ? NO_COMMAND : this.#run(entry, line, undefined))
+      report(line === '' ? NO_COMMAND : this.#run(entry, line, undefined))
       yield
     }
   }

@@ -6,7 +6,7 @@
 // another if it does not. Ranks only order the attempts: any program may safely write a snapshot.
 
 import type { Checkpoints } from './checkpoints.ts'
-import { type Follower, isPassing, type MachineParts } from './follower.ts'
+import { type Follower, isTransient, type MachineParts } from './follower.ts'
 import type { LogEntry } from './layout.ts'
 import type { Proposer } from './proposer.ts'
 
@@ -38,7 +38,7 @@ export class Seniority {
   /** The indexes of the last entries with an announcement, and with a command. */
   #announcementIndex = 0
   #commandIndex = 0
-  #hasAskedLast = false
+  #requestedLastCheckpoint = false
   #cannotCompare = false
 
   constructor(options: SeniorityOptions) {
@@ -51,7 +51,7 @@ export class Seniority {
 
   /** A program that has stepped in goes on, so that an absent senior delays commands only once. */
   get isWriter(): boolean {
-    return this.#hasAskedLast || this.#rank === 0
+    return this.#requestedLastCheckpoint || this.#rank === 0
   }
 
   get #rank(): number {
@@ -66,7 +66,7 @@ export class Seniority {
   ): void {
     const { checkpoints } = this.#options
     if (hasCommands) this.#commandIndex = index
-    if (index > 0 && checkpoints.lastIndex === index) this.#hasAskedLast = isOwn
+    if (index > 0 && checkpoints.lastIndex === index) this.#requestedLastCheckpoint = isOwn
     for (const line of lines) {
       if (!line.startsWith(ANNOUNCEMENT)) continue
       this.#announcementIndex = index
@@ -83,7 +83,7 @@ export class Seniority {
       checkpoints.lastIndex > lastIndex || checkpoints.storedIndex > storedIndex
     let turns = 0
     const isOver = (): boolean =>
-      isTaken() || turns >= this.#rank || (this.#hasAskedLast && checkpoints.isDue)
+      isTaken() || turns >= this.#rank || (this.#requestedLastCheckpoint && checkpoints.isDue)
     let hasWaitedAgain = false
     while (!isOver()) {
       if (await follower.waiters.until(isOver, TURN_MS)) break
@@ -115,14 +115,14 @@ export class Seniority {
         if (await this.#waitForNeed()) await proposer.checkpoint()
         if (checkpoints.storedIndex > storedIndex) backoffMs = RETRY_MS
       } catch (error) {
-        const isLasting = !isPassing(error)
+        const isPermanent = !isTransient(error)
         checkpoints.failed(error)
-        if (isLasting) {
+        if (isPermanent) {
           // A full store or a read-only user must not block the rollout that may be the cure.
           if (!signal.aborted) this.#waiveComparison()
           backoffMs = Math.min(2 * backoffMs, RETRY_MS_MAX)
         }
-        await caller.pause(isLasting ? backoffMs : RETRY_MS, signal)
+        await caller.pause(isPermanent ? backoffMs : RETRY_MS, signal)
       }
     }
   }

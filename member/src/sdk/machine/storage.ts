@@ -42,12 +42,12 @@ const DELETES_MAX = 100
 const PIECE_BYTES = 256 * 1024
 const PIECE_BYTES_MIN = 256
 
-const IDEMPOTENT_TXN: typeof TXN = { ...TXN, isRepeatable: true }
+const IDEMPOTENT_TXN: typeof TXN = { ...TXN, isIdempotent: true }
 const TRIM_HISTORY: Method<TrimHistoryRequest, undefined> = {
   path: '/raftbase.Machines/TrimHistory',
   encode: encodeTrimHistoryRequest,
   decode: () => undefined,
-  isRepeatable: true,
+  isIdempotent: true,
 }
 
 export interface Append {
@@ -67,7 +67,7 @@ export type Appended =
 interface SaveOptions {
   readonly headRevision: number
   /** Makes room and repeats a write that finds the store full. */
-  readonly withRoom: (write: () => Promise<TxnResponse>) => Promise<TxnResponse>
+  readonly withFreeSpace: (write: () => Promise<TxnResponse>) => Promise<TxnResponse>
 }
 
 export class Storage {
@@ -99,9 +99,9 @@ export class Storage {
     if (counter !== undefined) success.push(put(counterKey, counter.value))
     const failure = [key, head, counterKey].map((one) => find({ key: Buffer.from(one) }))
     const options = { ...this.#background, timeoutMs }
-    const answer = await this.#caller.call(TXN, { compare, success, failure }, options)
-    if (answer.succeeded) return { type: 'written', revision: answer.header?.revision ?? 0 }
-    const [own, newHead, newCounter] = foundBy(answer)
+    const response = await this.#caller.call(TXN, { compare, success, failure }, options)
+    if (response.succeeded) return { type: 'written', revision: response.header?.revision ?? 0 }
+    const [own, newHead, newCounter] = foundBy(response)
     if (own !== undefined) return { type: 'written', revision: own.createRevision }
     if ((newCounter?.createRevision ?? 0) !== token) return { type: 'newFormat' }
     return { type: 'newHead', revision: newHead?.modRevision ?? 0 }
@@ -170,26 +170,26 @@ export class Storage {
   async maybeSave(
     head: Omit<Head, 'pieces'>,
     blocks: Uint8Array[],
-    { headRevision, withRoom }: SaveOptions,
+    { headRevision, withFreeSpace }: SaveOptions,
   ): Promise<boolean> {
     const { layout } = this
     const [headKey, prefix] = [layout.keyOf('head'), layout.piecesOf(head)]
     // Each write requires the piece before it, so `dropPieces` fences an unfinished snapshot.
     const compare = [isAt(headKey, headRevision)]
     const write = (request: Partial<TxnRequest>): Promise<TxnResponse> =>
-      withRoom(() => this.#txn(request))
+      withFreeSpace(() => this.#txn(request))
     let pieces = 0
     while (blocks.length > 0) {
       const [key, piece] = [pieceKey(prefix, pieces), takeBytes(blocks, this.#pieceBytes)]
       try {
-        const answer = await write({
+        const response = await write({
           compare: [...compare, isAt(key, 0)],
           success: [put(key, piece)],
           failure: [find({ key: Buffer.from(key) })],
         })
-        const revision = answer.succeeded
-          ? answer.header?.revision
-          : foundBy(answer)[0]?.createRevision
+        const revision = response.succeeded
+          ? response.header?.revision
+          : foundBy(response)[0]?.createRevision
         if (revision === undefined) return false
         compare[1] = isAt(key, revision)
         pieces++
@@ -199,7 +199,7 @@ export class Storage {
         blocks.unshift(piece)
       }
     }
-    if (pieces > 1 && !(await this.#isWhole(prefix, pieces))) return false
+    if (pieces > 1 && !(await this.#isIntact(prefix, pieces))) return false
     const [all, own] = [below(layout.keyOf('piece')), below(prefix)]
     const success = [
       put(headKey, seal(headKey, JSON.stringify({ ...head, pieces }))),
@@ -255,7 +255,7 @@ export class Storage {
   }
 
   /** A snapshot that was damaged while it was written must not replace a good one. */
-  async #isWhole(prefix: string, pieces: number): Promise<boolean> {
+  async #isIntact(prefix: string, pieces: number): Promise<boolean> {
     let count = 0
     for await (const page of this.#pages({ ...below(prefix), keysOnly: true })) {
       count += page.filter(({ version }) => version === 1).length

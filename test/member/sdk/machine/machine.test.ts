@@ -190,7 +190,7 @@ test('missing machines are told once each, also after a look that failed or that
   const machines = new MissingMachines(program.caller, {
     isInterested: () => isInterested,
     missing: (name) => told.push(name),
-    lookFailed: () => told.push('failed'),
+    scanFailed: () => told.push('failed'),
   })
   const outcome = outcomeOf(machines.run())
   machines.opened('b')

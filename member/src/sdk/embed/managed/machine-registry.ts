@@ -5,7 +5,7 @@ import type { MachineReport } from '../../../../../lib/contracts/application.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { terminationMessage } from '../../../../../lib/process/termination-message.ts'
-import { isPassing } from '../../machine/follower.ts'
+import { isTransient } from '../../machine/follower.ts'
 import type { Machine } from '../../machine/machine.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
@@ -66,7 +66,7 @@ export class MachineRegistry {
       this.report()
       await tracked.machine.closed
     } catch (err) {
-      if (!isPassing(err)) {
+      if (!isTransient(err)) {
         tracked.failure = withoutState(err, name)
         this.#log.error({ err, machine: name }, 'machine has stopped')
       }

@@ -52,14 +52,14 @@ export class ProgramLink implements Application {
     if (this.#activations.size >= ACTIVATIONS_MAX) {
       throw new RaftbaseError('OVERLOADED', 'too many activations wait for the program')
     }
-    const [id, answer] = [++this.#lastId, Promise.withResolvers<number>()]
+    const [id, pending] = [++this.#lastId, Promise.withResolvers<number>()]
     // The entry stays after a timeout, which bounds the messages to a blocked program.
-    this.#activations.set(id, answer)
+    this.#activations.set(id, pending)
     this.#options.send({ type: 'activate', activation: id, ...request, timeoutMs })
     const timer = this.#options.timers.after(timeoutMs, () => {
-      answer.reject(new RaftbaseError('OUTCOME_UNKNOWN', 'the program has not answered in time'))
+      pending.reject(new RaftbaseError('OUTCOME_UNKNOWN', 'the program has not answered in time'))
     })
-    return answer.promise.finally(() => timer.cancel())
+    return pending.promise.finally(() => timer.cancel())
   }
 
   receive(message: ProgramMessage): void {
@@ -69,10 +69,10 @@ export class ProgramLink implements Application {
       return
     }
     const { activation, outcome } = message
-    const answer = this.#activations.get(activation)
+    const pending = this.#activations.get(activation)
     this.#activations.delete(activation)
-    if (typeof outcome === 'number') answer?.resolve(outcome)
-    else answer?.reject(toldError(outcome))
+    if (typeof outcome === 'number') pending?.resolve(outcome)
+    else pending?.reject(toldError(outcome))
   }
 
   stop(): void {
