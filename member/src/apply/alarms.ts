@@ -1,21 +1,25 @@
-// The alarms of a cluster, as etcd has them: part of the replicated state, each raised for one member, and obeyed by all until
-// somebody ends it. What a member knows of its own quota and disk is in node/status.ts.
+// The cluster's alarms, as in etcd. They are part of the replicated state. Each is raised for one
+// member, and all members obey it until it is cleared. A member's knowledge of its own quota and
+// disk is in node/status.ts.
 
 import type { MemberId } from '../raft/types.ts'
 import type * as wire from '../wire/request.gen.ts'
 
 export interface RaisedAlarm {
-  /** Need not belong to the cluster. */
+  /** The member need not belong to the cluster. */
   readonly memberId: MemberId
   readonly alarm: 'NOSPACE' | 'CORRUPT'
 }
 
 export interface AlarmChange extends RaisedAlarm {
-  /** `refuseWrite` stands in the log in place of a write without room: it raises the alarm, and its outcome is the refusal. */
+  /**
+   * `refuseWrite` is logged in place of a write that exceeds the quota. It raises the alarm, and
+   * its outcome is the write's refusal.
+   */
   readonly action: 'raise' | 'end' | 'refuseWrite'
 }
 
-/** Clients may raise alarms for any id. */
+/** The list needs a limit, because clients may raise alarms for any ID. */
 export const ALARMS_MAX = 256
 
 export class Alarms {
@@ -25,7 +29,7 @@ export class Alarms {
     this.#all = all
   }
 
-  /** In the order in which they were raised. The list never changes. */
+  /** The alarms in the order in which they were raised. A returned list is never modified. */
   get all(): readonly RaisedAlarm[] {
     return this.#all
   }
@@ -35,7 +39,7 @@ export class Alarms {
     return false
   }
 
-  /** Returns whether it is raised now. */
+  /** Returns true if the alarm is raised afterwards. */
   raise(one: RaisedAlarm): boolean {
     if (this.#all.some((other) => isSame(one, other))) return true
     if (this.#all.length >= ALARMS_MAX) return false
@@ -43,7 +47,7 @@ export class Alarms {
     return true
   }
 
-  /** Returns whether it had been raised. */
+  /** Returns true if the alarm was raised before. */
   end(one: RaisedAlarm): boolean {
     const before = this.#all.length
     this.#all = this.#all.filter((other) => !isSame(one, other))

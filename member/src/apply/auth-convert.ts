@@ -1,4 +1,5 @@
-// Callers, changes of users and roles, and their state, to and from their messages in the log and in snapshots.
+// Converts callers, auth changes and the auth state to and from their messages in the log and in
+// snapshots.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import {
@@ -12,7 +13,7 @@ import type * as etcd from '../wire/auth.gen.ts'
 import type * as wire from '../wire/request.gen.ts'
 import type * as stored from '../wire/state.gen.ts'
 
-/** In the order of their numbers in request.proto. */
+/** The actions are in the order of their numbers in request.proto. */
 const ACTIONS = [
   'enable',
   'disable',
@@ -35,7 +36,7 @@ export function fromPermission({ type, key, rangeEnd }: Permission): etcd.Permis
   return { permType: PERMISSION_TYPES.indexOf(type), key, rangeEnd }
 }
 
-/** Undefined for a type that this version does not know. */
+/** Returns undefined for a type that this version does not know. */
 export function toPermission({ permType, key, rangeEnd }: etcd.Permission): Permission | undefined {
   const type = PERMISSION_TYPES[permType]
   return type === undefined ? undefined : { type, key, rangeEnd }
@@ -52,7 +53,7 @@ export function fromAuthChange(change: AuthChange): wire.AuthChange {
   }
 }
 
-/** Undefined for a change that this version does not know. */
+/** Returns undefined for a change that this version does not know. */
 export function toAuthChange(change: wire.AuthChange): AuthChange | undefined {
   const { user, role, passwordHash, hasNoPassword } = change
   const action = ACTIONS[change.action]
@@ -90,7 +91,10 @@ export function fromAuthState(state: AuthState): stored.AuthState {
   return { ...state, roles }
 }
 
-/** Copies the bytes: they are views into the whole header of a snapshot. A permission of an unknown type grants nothing. */
+/**
+ * Copies the bytes, because they are views into the whole header of a snapshot. A permission of an
+ * unknown type grants nothing.
+ */
 export function toAuthState(state: stored.AuthState): AuthState {
   const users = state.users.map((user) => ({
     ...user,

@@ -11,7 +11,7 @@ export interface BulkRequest extends DecodedRequest {
   readonly request: Extract<RequestBody, { type: 'deleteRange' | 'txn' | 'leaseRevoke' }>
 }
 
-/** Whether applying the request in one go may hold up other work. Members may disagree on this. */
+/** Returns true if applying the request at once may block other work. Members may disagree. */
 export function isBulk(
   decoded: DecodedRequest | undefined,
   store: Pick<Store, 'isCostlyTxn'>,

@@ -1,7 +1,7 @@
-// Requests to the key space between their wire form (etcd's messages) and the store's. Numbers that clients choose freely
-// are 64 bits on the wire: beyond 2^53 they count as 2^53 - 1, which no revision, version or limit reaches, so that every
-// comparison comes out the same (X20). A guard this version does not know is malformed; an unknown sort is passed on and
-// refused by the store.
+// Converts key-value requests between etcd's messages and the store's types. Numbers that clients
+// choose freely have 64 bits on the wire. Beyond 2^53 they count as 2^53 - 1, which no revision,
+// version or limit reaches, so every comparison has the same result (X20). An unknown guard is
+// malformed. An unknown sort is passed on, and the store refuses it.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type {
@@ -20,7 +20,7 @@ import { malformed } from '../wire/reader.ts'
 
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascend', 'descend']
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value']
-/** What an unknown sort is on the wire: any number that is not one of these. */
+/** An unknown sort is encoded as this number, which is outside both lists above. */
 const UNKNOWN_SORT = 0x7fff_ffff
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'notEqual']
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease']
@@ -192,19 +192,19 @@ function fromSafe(value = 0): bigint {
   return value === 0 ? 0n : BigInt(value)
 }
 
-/** The nearest safe integer. */
+/** Returns the nearest safe integer. */
 export function toSafe(value: bigint): number {
   if (value === 0n) return 0
-  // Rounding never takes a number that is beyond the safe ones back among them.
+  // Rounding never moves a number from outside the safe range into it.
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Number(value)))
 }
 
-/** A lease's 64 bits as 16 hex digits; '' for none. */
+/** Returns a lease ID as 16 hex digits, or '' for no lease. */
 export function toLease(lease: bigint): string {
   return lease === 0n ? '' : BigInt.asUintN(64, lease).toString(16).padStart(16, '0')
 }
 
-/** As etcd has it: a signed number, 0 for none. */
+/** Returns a lease ID in etcd's form: a signed number, or 0 for no lease. */
 export function fromLease(lease: string | undefined): bigint {
   return lease === undefined || lease === '' ? 0n : BigInt.asIntN(64, BigInt(`0x${lease}`))
 }

@@ -1,5 +1,5 @@
 // Keeps long member names out of clusters that can still roll back. Releases up to 0.2.0 do not
-// start with such a name in -name or -initial-cluster. Pure.
+// start with such a name in -name or -initial-cluster.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { WIDE_LIMITS_LEVEL } from './request.ts'
@@ -13,7 +13,7 @@ export function levelOfNames(members: Members): number {
   return members.some(({ name }) => name.length > NAME_LENGTH_MAX_OF_0_2) ? WIDE_LIMITS_LEVEL : 0
 }
 
-/** Returns undefined if the name may join. A cluster founded with a long name has no rollback. */
+/** Returns undefined if the name may join. A cluster created with a long name has no rollback. */
 export function whyNameTooLong(
   name: string,
   { level = 0, members }: { readonly level?: number; readonly members: Members },

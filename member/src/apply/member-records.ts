@@ -8,7 +8,8 @@ export function decodeContext(context: Uint8Array): ConfChangeContext | undefine
   try {
     return decodeConfChangeContext(context)
   } catch (error) {
-    // As for a request: the change itself is in force, its members stay without a description on all members alike.
+    // As with a malformed request, all members act alike: the change takes effect, and the members
+    // that it adds get blank records.
     if (isMalformed(error)) return undefined
     throw error
   }

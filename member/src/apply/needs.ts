@@ -1,5 +1,5 @@
-// What a request needs of its caller while authentication is on, and whether the caller has it. Writes are judged here when they
-// are applied, and reads by the state that they read.
+// Authorizes requests while authentication is on. A write is authorized when it is applied, and a
+// read against the state that it reads.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type {
@@ -18,7 +18,10 @@ export interface AuthorizationState {
   readonly store: Pick<Store, 'areLeasedKeysCovered'>
 }
 
-/** Why the caller does not have what is needed; undefined if it does, or if authentication is off. */
+/**
+ * Returns why the caller lacks the permission, or undefined if it has the permission or
+ * authentication is off.
+ */
 export function refusalOfNeed(
   { auth, store }: AuthorizationState,
   caller: Caller | undefined,
@@ -40,7 +43,7 @@ export function refusalOfNeed(
     : 'permissionDenied'
 }
 
-/** As `refusalOfNeed`, for all that the request needs. */
+/** Acts as `refusalOfNeed`, for all permissions that the request needs. */
 export function refusalOfRequest(
   state: AuthorizationState,
   caller: Caller | undefined,
@@ -54,7 +57,7 @@ export function refusalOfRequest(
 class KeyAuthorizer {
   readonly #permissions: UserPermissions
   readonly #store: AuthorizationState['store']
-  /** A transaction may name one large lease in each of its puts. */
+  /** This is a cache, because a transaction may name one large lease in each of its puts. */
   #writableLeases: Set<string> | undefined
 
   constructor(permissions: UserPermissions, store: AuthorizationState['store']) {
@@ -101,7 +104,10 @@ class KeyAuthorizer {
     )
   }
 
-  /** Whoever puts a key on a lease keeps others from renewing and revoking it. */
+  /**
+   * Attaching a key needs permission, because it can keep others from renewing or revoking the
+   * lease.
+   */
   #allowsLeaseOf({ lease = '' }: PutRequest): boolean {
     if (lease === '' || this.#writableLeases?.has(lease) === true) return true
     if (!this.#allowsLease(lease, 'write')) return false

@@ -21,17 +21,17 @@ export const LEASE_COST_BYTES = 64
 /** A put counts as this many bytes beside its key and value. */
 const PUT_COST_BYTES = 256
 
-/** What the cluster knows about a member beside its part in quorums. */
+/** The attributes that the cluster stores for a member, apart from its role in quorums. */
 export interface MemberRecord {
   readonly id: MemberId
   readonly name: string
-  /** None in a request means: as they are. */
+  /** In a request, an empty list keeps the current URLs. */
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
   readonly apiUrls: readonly string[]
-  /** Of the program; empty until the member has told. */
+  /** The member's raftbase version. It is empty until the member has published it. */
   readonly version: string
-  /** The highest feature level it understands. */
+  /** The highest feature level that the member supports. */
   readonly level: number
 }
 
@@ -41,7 +41,7 @@ export interface CompactionRequest {
 
 export interface FinalizeRequest {
   readonly level: number
-  /** Of the membership that is meant; undefined: whatever it is. */
+  /** The membership epoch that the request requires, or undefined for any. */
   readonly epoch: number | undefined
 }
 
@@ -49,7 +49,7 @@ export interface LeaseRevoke {
   readonly id: string
 }
 
-/** Of a simple token. */
+/** A login that issues a simple token. */
 export interface Login {
   readonly digest: Uint8Array
   readonly ttlSeconds: number
@@ -75,13 +75,13 @@ export type RequestBody =
 
 /** The permission that a caller needs while authentication is on. */
 export type Need =
-  /** To be known by a token or a certificate. */
+  /** Any user that a token or a certificate has authenticated. */
   | { readonly type: 'user' }
   | { readonly type: 'root' }
   | ({ readonly type: 'read' | 'write' } & KeyRange)
-  /** All that its guards and both of its branches need. */
+  /** The permissions for the guards and both branches of a transaction. */
   | { readonly type: 'txn'; readonly txn: TxnRequest }
-  /** To read or write every key of these leases. */
+  /** The permission to read or write every key of these leases. */
   | { readonly type: 'leases'; readonly use: 'read' | 'write'; readonly ids: Iterable<string> }
 
 const USER: Need = { type: 'user' }
@@ -90,9 +90,9 @@ const ROOT: Need = { type: 'root' }
 interface Operation<Body> {
   /** The feature level that the cluster must have reached. */
   readonly level: (body: Body) => number
-  /** What happens to the operation while a CORRUPT alarm is raised. */
+  /** The operation's fate while a CORRUPT alarm is raised. */
   readonly whenCorrupt: 'refused' | 'applied'
-  /** What it counts against the quota. A NOSPACE alarm refuses whatever costs more than 0. */
+  /** The bytes that count against the quota. A NOSPACE alarm refuses any cost above 0. */
   readonly costBytes: (body: Body) => number
   readonly need: (body: Body) => Need | 'nothing'
 }

@@ -1,4 +1,4 @@
-// What becomes of a request when it is applied. It is the same on all members.
+// The outcome of applying a request, which is the same on all members.
 
 import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
@@ -10,15 +10,15 @@ import type { Login } from './request.ts'
 export type ApplyRefusal =
   | RefusalReason
   | AuthRefusal
-  /** Over the quota the request carries; nothing changed. */
+  /** The write would exceed the quota that the request carries. Nothing has changed. */
   | 'noSpace'
-  /** A key or value longer than any store can hold. */
+  /** A key or value is longer than any store can hold. */
   | 'tooLarge'
-  /** No request that this cluster has been raised to. */
+  /** The request is unknown at the cluster's feature level. */
   | 'unsupported'
   /** A member does not understand the feature level. */
   | 'levelTooHigh'
-  /** The membership is another one by now. */
+  /** The membership has changed since the request was made. */
   | 'epochDiffers'
   | 'memberNotFound'
   | 'leaseExists'
@@ -38,7 +38,7 @@ export type ApplyOutcome =
   | { readonly type: 'put'; readonly put: PutResult }
   | { readonly type: 'deleteRange'; readonly delete: DeleteResult }
   | { readonly type: 'txn'; readonly txn: TxnResult }
-  /** The store's revision, which a compaction leaves alone. */
+  /** `revision` is the store's revision, which a compaction does not change. */
   | { readonly type: 'compaction'; readonly revision: number }
   /** The store's revision afterwards. */
   | { readonly type: 'trimHistory'; readonly revision: number }
@@ -52,15 +52,15 @@ export type ApplyOutcome =
       readonly revision: number
       readonly caller?: Caller | undefined
     } & LeaseGrant)
-  /** With the revision after all of its keys are gone. */
+  /** `revision` is the store's revision after the lease's keys were deleted. */
   | { readonly type: 'leaseRevoke'; readonly id: string; readonly revision: number }
-  /** What was raised or ended. */
+  /** `alarms` lists the alarms that were raised or cleared. */
   | { readonly type: 'alarm'; readonly alarms: readonly RaisedAlarm[] }
-  /** Users, roles or whether they are asked for. */
+  /** A user or role has changed, or authentication was turned on or off. */
   | { readonly type: 'auth' }
-  /** With the position of its entry. */
+  /** The outcome includes the log position of the login's entry. */
   | ({ readonly type: 'login'; readonly caller: Caller } & Login & LogPosition)
-  /** Nothing changed. The store's revisions at the time. */
+  /** Nothing has changed. The revisions are the store's at that time. */
   | {
       readonly type: 'refused'
       readonly reason: ApplyRefusal
@@ -69,7 +69,7 @@ export type ApplyOutcome =
     }
 
 export interface ApplyResult {
-  /** Who waits for it, if still there. */
+  /** The process that waits for the result, if it is still running. */
   readonly origin: string
   readonly sequence: number
   readonly outcome: ApplyOutcome

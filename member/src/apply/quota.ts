@@ -1,11 +1,12 @@
-// What of the key space counts against the quota, which writes it has no room for, and whether it is full. A write is refused
-// by what the log says alone; that one was refused is remembered for the alarm of this member, and is no part of the
-// replicated state: a member that starts again hears of it with the next refusal.
+// Accounts for the key space against the quota, and decides which writes fit and whether the store
+// is full. A refusal depends only on the log. The fact that a write was refused is remembered for
+// this member's alarm, and is not part of the replicated state: a restarted member learns of it
+// with the next refusal.
 
 import type { Store } from '../mvcc/store.ts'
 import { LEASE_COST_BYTES } from './operations.ts'
 
-/** What one record of the store beside key and value counts against the quota. */
+/** A key counts this many bytes against the quota in addition to its key and value. */
 const KEY_OVERHEAD_BYTES = 256
 
 /** A lease takes about this much heap in the state, the leader's timers and a snapshot. */
@@ -30,7 +31,7 @@ export function footprintBytes(
 export class Quota {
   readonly #store: Pick<Store, 'liveBytes' | 'keyCount'>
   readonly #leases: { readonly size: number }
-  /** What the dearest write costs that was refused and that there has been no room for since. */
+  /** The cost of the largest refused write that has not fitted at any time since. */
   #refusedBytes = 0
 
   constructor(
@@ -46,15 +47,15 @@ export class Quota {
     return liveBytes + keyCount * KEY_OVERHEAD_BYTES + this.#leases.size * LEASE_COST_BYTES
   }
 
-  /** Whether a write of this cost, in bytes, may be applied. One that costs nothing always may. */
+  /** Returns true if a write of this cost may be applied. A write that costs nothing always may. */
   takes(costBytes: number, quotaBytes: number): boolean {
     if (costBytes === 0) return true
     if (this.usedBytes + costBytes >= quotaBytes) {
-      // No room is ever made for a write that is dearer than the whole quota: it says nothing about the store.
+      // A write larger than the whole quota can never fit, so it does not show a full store.
       if (costBytes < quotaBytes) this.#refusedBytes = Math.max(this.#refusedBytes, costBytes)
       return false
     }
-    // There has been room for what was refused: later writes may fill the store up to their own size again.
+    // The refused write would fit now, so later writes are limited only by their own size.
     if (this.#refusedBytes > 0 && !this.isFull(quotaBytes)) this.#refusedBytes = 0
     return true
   }
@@ -63,7 +64,7 @@ export class Quota {
     this.#refusedBytes = 0
   }
 
-  /** Whether writes are refused: the quota is used up, or there is still no room for one that was refused. */
+  /** Returns true if the quota is used up, or if a refused write still does not fit. */
   isFull(quotaBytes: number): boolean {
     return this.usedBytes + this.#refusedBytes >= quotaBytes
   }

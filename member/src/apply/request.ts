@@ -1,6 +1,6 @@
-// The requests that change the replicated state, and their bytes in the log (member/proto/request.proto). Each carries who
-// waits for it, the quota its proposer runs with and the feature level it needs, so that what becomes of it is a function
-// of the log alone.
+// The requests that change the replicated state, and their encoding in the log
+// (member/proto/request.proto). Each carries its origin, its proposer's quota and the feature level
+// that it needs, so that its outcome is a function of the log alone.
 
 import { Buffer } from 'node:buffer'
 import { unreachable } from '../../../lib/assert.ts'
@@ -43,10 +43,11 @@ export type {
 } from './operations.ts'
 
 /**
- * The highest feature level of this version. A request that an older version would not understand, or would understand
- * differently, needs a higher level than that version's; it is applied only once the cluster's level was raised so far, which
- * happens by a request of its own (finalize) and never while the record of a member is below it. A file format that an older
- * version cannot read is written from such a level on, and not before.
+ * The highest feature level of this version. A request that an older version would not understand,
+ * or would apply differently, needs a higher level than that version's. It is applied only once the
+ * cluster has reached that level. A separate request (finalize) raises the level, but never while
+ * the record of a member is below it. Likewise, a file format that an older version cannot read is
+ * written only from such a level on.
  */
 export const FEATURE_LEVEL = 2
 
@@ -56,10 +57,10 @@ export const TIME_LEVEL = 2
 /** Requests above 16 MiB and member names above 63 characters need this level. */
 export const WIDE_LIMITS_LEVEL = 2
 
-/** Half of the safe integers: the other half is left for writes. */
+/** This is half of the safe integers. The other half is left for writes. */
 export const RAISED_REVISION_MAX = 2 ** 52
 
-/** How a program says that it is older than the feature level of its cluster: etcd's words for it. */
+/** etcd's message for a member that is older than the feature level of its cluster. */
 export const INVALID_DOWNGRADE =
   'invalid downgrade; server version is lower than determined cluster version'
 
@@ -70,16 +71,16 @@ interface ReplicatedRequest {
   /** The process that waits for the result: 16 hex digits. */
   readonly origin: string
   readonly sequence: number
-  /** Absent: 2 GiB. Infinity: no quota. */
+  /** The default is 2 GiB. Infinity means no quota. */
   readonly quotaBytes?: number
-  /** Absent: nobody, who is refused while authentication is on. */
+  /** A request without a caller is anonymous, and is refused while authentication is on. */
   readonly caller?: Caller | undefined
   /** Members leave this out: the leader adds it with `RequestEncoder.stamp`. */
   readonly timeMs?: number
   readonly request: RequestBody
 }
 
-/** What an entry's data says. */
+/** The decoded data of a log entry. */
 export interface DecodedRequest {
   readonly origin: string
   readonly sequence: number
@@ -88,17 +89,20 @@ export interface DecodedRequest {
   readonly caller: Caller | undefined
   /** The leader's timestamp, or 0 if the entry has the time of the one before. */
   readonly timeMs: number
-  /** Undefined: none that this version knows. */
+  /** This is undefined if this version does not know the request. */
   readonly request: RequestBody | undefined
 }
 
-/** Where a member is reached from now on. */
+/** The new peer URLs of a member. */
 interface MovedMember {
   readonly id: MemberId
   readonly peerUrls: readonly string[]
 }
 
-/** The context of a membership change: who waits for it, the records of the members it adds, and who has moved. */
+/**
+ * The context of a membership change: its origin, the records of the members that it adds, and the
+ * members whose peer URLs change.
+ */
 export interface ConfChangeContext {
   readonly origin: string
   readonly sequence: number
@@ -106,12 +110,12 @@ export interface ConfChangeContext {
   readonly moved: readonly MovedMember[]
 }
 
-/** Room for everything of an operation beside its keys and value. */
+/** The buffer space for an operation, apart from its keys and value. */
 const OVERHEAD_BYTES = 64
-/** The same of a caller, beside a name of up to three bytes a character. */
+/** The buffer space for a caller, apart from its name of up to three bytes per character. */
 const CALLER_OVERHEAD_BYTES = 32
 
-/** Of the memory that requests share: a larger one has memory of its own. */
+/** The size of a buffer that requests share. A large request gets its own buffer. */
 const SHARED_BYTES = 64 * 1024
 const SHARED_REQUEST_BYTES_MAX = SHARED_BYTES / 8
 
@@ -127,14 +131,14 @@ export function encodeRequest(request: ReplicatedRequest): Uint8Array {
 }
 
 /**
- * Encodes requests one behind the other into memory they share: they live and go together as entries of the log, and memory
- * for each of them would cost more than many a request.
+ * Encodes requests one after another into shared buffers. As log entries they are freed at about
+ * the same time, and a separate allocation would cost more than encoding a typical request.
  */
 export class RequestEncoder {
   #memory = Buffer.alloc(0)
   #used = 0
 
-  /** The bytes are the caller's, and are not touched again. */
+  /** The caller owns the returned bytes, which the encoder does not touch again. */
   encode(request: ReplicatedRequest): Uint8Array {
     const capacity = capacityFor(request)
     if (capacity === undefined || capacity > SHARED_REQUEST_BYTES_MAX) return encodeRequest(request)
@@ -165,7 +169,10 @@ export class RequestEncoder {
   }
 }
 
-/** Enough for nearly every put and transaction: a writer that needs more moves to memory of its own. Undefined for the others. */
+/**
+ * Estimates the size of a put or transaction, and returns undefined for other requests. The
+ * estimate nearly always suffices. Otherwise the writer moves to its own buffer.
+ */
 function capacityFor({ request, caller }: ReplicatedRequest): number | undefined {
   if (request.type !== 'put' && request.type !== 'txn') return undefined
   const callerBytes = caller === undefined ? 0 : CALLER_OVERHEAD_BYTES + 3 * caller.user.length
@@ -228,7 +235,7 @@ export function decodeRequest(bytes: Uint8Array): DecodedRequest {
   }
 }
 
-/** What an entry's data says; undefined where there is none, or it is malformed. */
+/** Decodes an entry's data. Returns undefined if the data is empty or malformed. */
 export function requestIn(data: Uint8Array): DecodedRequest | undefined {
   if (data.length === 0) return undefined
   try {
@@ -239,7 +246,7 @@ export function requestIn(data: Uint8Array): DecodedRequest | undefined {
   }
 }
 
-/** Whether an encoded request asks to raise the feature level. Its body is not decoded. */
+/** Returns true if an encoded request raises the feature level. Its body is not decoded. */
 export function isFinalize(data: Uint8Array): boolean {
   const r = new Reader(data)
   try {
@@ -269,7 +276,7 @@ export function decodeConfChangeContext(bytes: Uint8Array): ConfChangeContext {
   }
 }
 
-/** Any 64 bits are an identifier. */
+/** The cast is safe, because any 64 bits are a valid member ID. */
 export function toMemberRecord(record: wire.MemberRecord): MemberRecord {
   return { ...record, id: record.id as MemberId }
 }
@@ -315,7 +322,7 @@ function toWire(body: RequestBody): wire.Request['op'] {
   }
 }
 
-/** Written out: spreading would cost more than all the rest of decoding a put. */
+/** The fields are listed, because a spread would cost more than the rest of decoding a put. */
 export function toPutBody(m: kv.PutRequest): PutBody {
   const { key, value, lease, prevKv, ignoreValue, ignoreLease } = m
   return { type: 'put', key, value, lease: toLease(lease), prevKv, ignoreValue, ignoreLease }

@@ -81,7 +81,7 @@ export class RevisionBlock {
     return this.#memory.subarray(0, this.#used)
   }
 
-  /** What the block counts against the table's bound. Only a very long name makes it larger. */
+  /** The bytes that count against the table's limit. Only a very long name makes a block larger. */
   get chargedBytes(): number {
     return Math.max(BLOCK_BYTES, this.#used)
   }

@@ -1,7 +1,8 @@
-// The replicated state: the key space, what is known about the members, and the position in the log they stand for. Pure:
-// the state and each result are a function of the entries applied, errors included (docs/architecture.md, promise 9), so
-// members that applied the same log hold the same state. Nothing a request contains makes it fail otherwise than by a
-// refusal. Where entries come from and who is answered is the driver's business.
+// The replicated state: the key space, the member records, and the log position that they reflect.
+// It does no I/O. The state and each result, including errors, are a function of the applied
+// entries (docs/architecture.md, guarantee 9), so members that applied the same log hold the same
+// state. A request's contents can cause a refusal, but no other failure. The driver supplies the
+// entries and sends the responses.
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -44,7 +45,7 @@ export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './out
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
 
-/** What every snapshot carries in its header. */
+/** Leases are limited because every snapshot carries all of them in its header. */
 export const LEASES_MAX = 1_000_000
 
 export class StateMachine {
@@ -54,7 +55,7 @@ export class StateMachine {
   readonly #auth: AuthStore
   readonly #time: TimeState
   readonly #members = new Map<MemberId, MemberRecord>()
-  /** By id: the seconds that each was granted for. In the order of their grants, which is the same on all members. */
+  /** The granted TTL in seconds, by lease ID. The map is in grant order on all members. */
   readonly #leases: Map<string, number>
   readonly #removed: Set<MemberId>
   #confState: ConfState
@@ -62,7 +63,7 @@ export class StateMachine {
   #appliedIndex: number
   #appliedTerm: number
   readonly #knownLevel: number
-  /** Invariant: never falls, and never was above what a member of the time understood. */
+  /** Invariant: the level never falls, and was never raised above the level of any member. */
   #level: number
   #isNew: boolean
   readonly #leaseExists = (lease: string): boolean => this.#leases.has(lease)
@@ -91,7 +92,7 @@ export class StateMachine {
     return this.#appliedIndex
   }
 
-  /** Term of the entry at `appliedIndex`; 0 before the first. */
+  /** The term of the entry at `appliedIndex`, or 0 before the first entry. */
   get appliedTerm(): number {
     return this.#appliedTerm
   }
@@ -100,7 +101,7 @@ export class StateMachine {
     return this.#confState
   }
 
-  /** Index of the newest membership change; 0: as the cluster was made. */
+  /** The index of the latest membership change, or 0 for the initial membership. */
   get membershipEpoch(): number {
     return this.#membershipEpoch
   }
@@ -110,12 +111,12 @@ export class StateMachine {
     return this.#removed
   }
 
-  /** A record for each member of the configuration; blank but for its id where nobody told more. */
+  /** A record for each member of the configuration. It has only the ID until attributes are set. */
   get members(): ReadonlyMap<MemberId, MemberRecord> {
     return this.#members
   }
 
-  /** The seconds that each lease was granted for, by its id. Who lets them run out is the leader's business. */
+  /** The granted TTL in seconds, by lease ID. Expiry is left to the leader. */
   get leases(): ReadonlyMap<string, number> {
     return this.#leases
   }
@@ -134,8 +135,9 @@ export class StateMachine {
   }
 
   /**
-   * These 16 hex digits tell apart clusters that were created or restored with the same flags. The
-   * request that raises the level to 2 fixes them, and so does the first request after `refound`.
+   * These 16 hex digits distinguish clusters that were created or restored with the same flags. The
+   * request that raises the level to 2 fixes them, and so does the first request after
+   * `forNewCluster`.
    */
   get lineage(): string | undefined {
     return this.#time.lineage
@@ -145,7 +147,7 @@ export class StateMachine {
     return this.#time.revisions
   }
 
-  /** What counts against the quota. */
+  /** The bytes that count against the quota. */
   get quotaUsedBytes(): number {
     return this.#quota.usedBytes
   }
@@ -154,12 +156,12 @@ export class StateMachine {
     return footprintBytes(this.#store, this.#leases.size)
   }
 
-  /** Whether writes are refused for want of space, for a member that runs with this quota. */
+  /** Returns true if a member with this quota refuses writes for lack of space. */
   isFull(quotaBytes: number): boolean {
     return this.#quota.isFull(quotaBytes)
   }
 
-  /** The feature level of the cluster, as it was raised last: what its requests and files may need. */
+  /** The cluster's feature level, which limits the requests and file formats that it may use. */
   get level(): number {
     return this.#level
   }
@@ -170,27 +172,29 @@ export class StateMachine {
   }
 
   /**
-   * Whether this one has applied every entry of its cluster, and no member in them was of an older version. No part of the
-   * replicated state: it only tells whether the level will rise by itself.
+   * True if this instance has applied every entry of its cluster, and no member in them ran an
+   * older version. This is not replicated state. It only shows whether the level will rise
+   * automatically.
    */
   get isNew(): boolean {
     return this.#isNew
   }
 
-  /** The highest feature level that every member understands, as far as each has told. */
+  /** The highest feature level that every member has reported to support. */
   get commonLevel(): number {
     return lowestLevel(this.#members)
   }
 
-  /** To read; only `apply…` changes it. */
+  /** A read-only view of the store. Only the `apply…` methods change it. */
   get store(): Omit<Store, StoreWrite> {
     return this.#store
   }
 
   /**
-   * Applies the next entry; undefined if its data is empty or malformed. Throws PROTOCOL_MISMATCH for a request
-   * that the others may have applied and this version does not know: this member must not go on (it was downgraded).
-   * A caller that has decoded `data` already passes the result.
+   * Applies the next entry. Returns undefined if its data is empty or malformed. Throws
+   * PROTOCOL_MISMATCH for a request that other members may have applied but this version does not
+   * know: this member was downgraded and must stop. A caller that has already decoded `data` passes
+   * the result as `decoded`.
    */
   applyNormal(
     index: number,
@@ -210,7 +214,7 @@ export class StateMachine {
     return this.#resultOf(decoded, outcome, revision)
   }
 
-  /** As `applyNormal`. The state and its applied index change together, in the last slice. */
+  /** Acts as `applyNormal`. The state and its applied index change together, in the last slice. */
   *applyInSlices(
     { index, term }: { readonly index: number; readonly term: number },
     decoded: BulkRequest,
@@ -235,7 +239,10 @@ export class StateMachine {
     return { origin: decoded.origin, sequence: decoded.sequence, outcome }
   }
 
-  /** Applies the next entry, a membership change whose effect the driver knows. Undefined if nobody waits for it. */
+  /**
+   * Applies the next entry, a membership change whose resulting configuration the driver passes.
+   * Returns undefined if the entry names no origin that waits for it.
+   */
   applyConfChange(
     index: number,
     term: number,
@@ -259,34 +266,38 @@ export class StateMachine {
     return { origin, sequence, outcome: { type: 'confChange', confState } }
   }
 
-  /** A bounded part of the physical work that compaction leaves behind. Returns whether more is left. */
+  /** Does a bounded part of the physical work of compaction. Returns true if more is left. */
   maintain(maxRecords: number): boolean {
     return this.#store.compactStep(maxRecords)
   }
 
-  /** In [0, 2^32), equal on members that applied the same log up to `appliedIndex`. Reads the whole state. */
+  /**
+   * Returns a hash in [0, 2^32), which is equal on members that applied the same log up to
+   * `appliedIndex`. It reads the whole state.
+   */
   hash(): number {
     const result = this.#store.hash(0)
     invariant(result.ok, 'the latest revision cannot be hashed')
     return hashOfHeader(this.#header(), result.hash)
   }
 
-  /** Pins the state as it is now; to be released when its chunks have been read. */
+  /** Pins the current state. The caller must release the snapshot after reading its chunks. */
   capture(): StateSnapshot {
     return new StateSnapshot(this.#header(), this.#store.capture())
   }
 
   /**
-   * The state with which a new cluster of these members begins: the same key space and users at the same position, its
-   * membership as made, nobody removed, no alarm raised. Takes the key space with it: nothing else may be asked of this one afterwards. Throws
-   * INVALID_ARGUMENT if the revision cannot be raised by so much.
+   * Returns the state with which a new cluster of these members begins. It has the same key space,
+   * users and log position, an initial membership, no removed members and no alarms. It takes over
+   * the key space, so this instance must not be used afterwards. Throws INVALID_ARGUMENT if the
+   * revision cannot be raised that far.
    */
   forNewCluster(options: {
     readonly members: readonly MemberRecord[]
     readonly confState: ConfState
     /** See Store.raiseRevision. */
     readonly raiseRevisionBy: number
-    /** Whether only the present can be read afterwards: a watch from an earlier revision is told so. */
+    /** If true, all history is compacted, so a watch from an earlier revision gets an error. */
     readonly compacts: boolean
   }): StateMachine {
     const { members, confState, raiseRevisionBy, compacts } = options
@@ -334,7 +345,7 @@ export class StateMachine {
     this.#appliedTerm = term
   }
 
-  /** Why `request` is refused before anything is looked up in the store, if it is. */
+  /** Returns the reason, if any, to refuse `request` before anything is looked up in the store. */
   #refuse(request: RequestBody, quotaBytes: number): ApplyRefusal | undefined {
     const operation = operationOf(request)
     const costBytes = operation.costBytes(request)
@@ -434,7 +445,7 @@ export class StateMachine {
     return { type: 'memberAttributes' }
   }
 
-  /** What has been raised stays so: a caller whose answer was lost repeats the request in whatever membership. */
+  /** This is idempotent: after a lost response, a retry succeeds even if the membership changed. */
   #finalize({ level, epoch }: FinalizeRequest): ApplyOutcome {
     if (level > this.#level) {
       if (epoch !== undefined && epoch !== this.#membershipEpoch)
@@ -467,7 +478,7 @@ export class StateMachine {
     return { type: 'refused', reason, revision, compactRevision }
   }
 
-  /** Drops the records of members that are gone and adds blank ones for members nobody described. */
+  /** Drops the records of removed members, and adds blank records for members that have none. */
   #keepMembersOf(confState: ConfState): void {
     const { voters, votersOutgoing, learners, learnersNext } = confState
     const ids = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])

@@ -1,4 +1,4 @@
-// What a state machine is built from: the members of a new cluster, or a restored state.
+// The input of a new state machine: the members of a new cluster, or a restored state.
 
 import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
@@ -12,9 +12,9 @@ export interface StateMachineOptions {
   readonly members: readonly MemberRecord[]
   /** Invariant: names exactly the members that have a record. */
   readonly confState: ConfState
-  /** Of a restored state; a new one is empty and at index 0. */
+  /** Without this, the state is empty and at index 0. */
   readonly restored?: RestoredPosition
-  /** The highest feature level this program understands; tests bring their own. */
+  /** The highest feature level that this program supports. Tests override it. */
   readonly knownLevel?: number
 }
 

@@ -1,5 +1,5 @@
-// Reads the stream of a snapshot (format: state-snapshot.ts). The bytes come from a disk or from another member: damage is
-// an error, never a state.
+// Reads the stream of a snapshot (format: state-snapshot.ts). The bytes come from a disk or from
+// another member, so damage always causes an error and never yields a state.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { StoreRestorer } from '../mvcc/restore.ts'
@@ -19,14 +19,14 @@ import {
   type StateHeader,
 } from './state-snapshot.ts'
 
-/** Above what any membership, all leases and all users need: a longer header is damage, and is not collected. */
+/** No membership, leases and users need more. A longer header is corrupt, and is not buffered. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024
 
 interface ReadHeader extends Omit<StateHeader, 'revisionBlocks'> {
   readonly revisionBlockCount: number
 }
 
-/** What a state machine is built from. */
+/** The decoded parts from which a state machine is built. */
 interface RestoredState extends ReadHeader {
   readonly revisionBlocks: readonly RevisionBlock[]
   readonly store: Store
@@ -41,12 +41,12 @@ export class StateMachineRestorer {
     this.#knownLevel = knownLevel
   }
 
-  /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
+  /** Takes the next bytes, split anywhere, and keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {
     this.#reader.addChunk(bytes)
   }
 
-  /** Once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
+  /** Call this after the last chunk. Throws SNAPSHOT_CORRUPT if the stream is incomplete. */
   finish(): StateMachine {
     const { meta, members, ...rest } = this.#reader.finish()
     const { index, term, confState } = meta
@@ -64,7 +64,7 @@ class StateReader {
   #header: ReadHeader | undefined
   readonly #blocks: RevisionBlock[] = []
 
-  /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
+  /** Takes the next bytes, split anywhere, and keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {
     let rest = bytes
     while (this.#blocks.length !== this.#header?.revisionBlockCount) {
@@ -99,7 +99,9 @@ class StateReader {
     this.#blocks.push(block)
   }
 
-  /** The state, once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
+  /**
+   * Returns the state after the last chunk. Throws SNAPSHOT_CORRUPT if the stream is incomplete.
+   */
   finish(): RestoredState {
     if (this.#header === undefined) corrupt('snapshot ends early')
     const store = this.#store.finish()

@@ -14,7 +14,7 @@ import { fromAlarm, type RaisedAlarm } from './alarms.ts'
 import { fromAuthState } from './auth-convert.ts'
 import type { MemberRecord } from './request.ts'
 
-/** Of everything in the stream but the key space, which names its own. */
+/** The format version of the stream, except for the key space, which has its own. */
 export const STATE_FORMAT = 1
 /** This format is written only for a state with a revision table, which needs feature level 2. */
 export const STATE_FORMAT_TIMED = 2
@@ -53,19 +53,19 @@ export class StateSnapshot {
     this.#store = store
   }
 
-  /** An upper bound of what chunks() yields, in bytes, the header aside. */
+  /** An upper bound on the bytes that chunks() yields, excluding the header. */
   get bytes(): number {
     return this.#store.bytes + sectionBytes(this.#header.revisionBlocks)
   }
 
-  /** The stream in pieces of bounded size, made when asked for; writes go on meanwhile. */
+  /** Yields the stream in bounded chunks, each made on demand. Writes continue meanwhile. */
   *chunks(options?: ChunkOptions): Generator<Uint8Array, void, undefined> {
     const sections = [encoded(this.#header), ...this.#header.revisionBlocks]
     while (sections.length > 0) yield chunkOf(sections.splice(0, SECTIONS_PER_CHUNK))
     yield* this.#store.chunks(undefined, options)
   }
 
-  /** Lets go of the pinned state; chunks() must not be read afterwards. Calling it again does nothing. */
+  /** Unpins the state, after which chunks() must not be read. This is idempotent. */
   release(): void {
     this.#store.release()
   }

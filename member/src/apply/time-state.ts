@@ -1,4 +1,4 @@
-// What the replicated state keeps about time from feature level 2 on: the last timestamp of the
+// The time-related part of the replicated state, from feature level 2 on: the last timestamp of the
 // log, the lineage and the revision table. No outcome of a request depends on any of them.
 
 import type { DecodedRequest } from './request.ts'
@@ -24,7 +24,7 @@ export class TimeState {
     this.lineage = restored.lineage
   }
 
-  /** Notes a request that was executed or refused. The store had the revision `before` until then. */
+  /** Records a request that was executed or refused. `before` is the store's previous revision. */
   applied(decoded: DecodedRequest, before: number, auth: { readonly isEnabled: boolean }): void {
     const { timeMs, caller, request } = decoded
     this.lineage ??= lineageOf(decoded)
@@ -50,7 +50,7 @@ export class TimeState {
   }
 }
 
-/** The origin is 64 random bits, which a member draws anew whenever it opens its data. */
+/** The origin is 64 random bits, which a member draws again whenever it opens its data. */
 function lineageOf({ origin, timeMs }: DecodedRequest): string {
   return (BigInt(`0x0${origin}`) ^ BigInt(timeMs)).toString(16).padStart(16, '0')
 }

@@ -1,5 +1,6 @@
-// The users and roles of a cluster, and what each user may do. Pure, and part of the replicated state: a change is applied
-// whole or refused. Passwords arrive as hashes; tokens are the business of node/auth/.
+// The users and roles of a cluster, and each user's permissions. They are part of the replicated
+// state, so this module does no I/O, and a change is applied completely or refused. Passwords
+// arrive as hashes, and node/auth/ handles tokens.
 
 import { Buffer } from 'node:buffer'
 import { unreachable } from '../../../lib/assert.ts'
@@ -21,13 +22,13 @@ export { isValidRange, type KeyRange, type Permission, PERMISSION_TYPES } from '
 export type { AuthChange, AuthRefusal, AuthState, Caller } from './records.ts'
 export { ROOT_NAME } from './records.ts'
 
-/** Of all users and roles together: every snapshot has them in its header. */
+/** The limit for all users and roles together, because every snapshot has them in its header. */
 export const AUTH_BYTES_MAX = 8 * 1024 * 1024
-/** What a user, a role, a grant or a permission counts beside its own bytes. */
+/** A user, role, grant or permission counts this many bytes in addition to its own. */
 const RECORD_BYTES = 64
 const FIRST_REVISION = 1
 
-/** What one user may do with keys. */
+/** The effective permissions of one user on keys. */
 export interface UserPermissions {
   readonly isRoot: boolean
   readonly read: { covers(range: KeyRange): boolean }
@@ -45,7 +46,7 @@ const NO_PERMISSIONS: UserPermissions = {
 export class AuthStore {
   readonly #users = new Map<string, User>()
   readonly #roles = new Map<string, Role>()
-  /** By the roles of a user; worked out when first asked for after a change. */
+  /** The permissions by a user's list of roles. They are computed on first use after a change. */
   readonly #permissionCache = new Map<readonly string[], UserPermissions>()
   #isEnabled: boolean
   #revision: number
@@ -64,12 +65,12 @@ export class AuthStore {
     return this.#isEnabled
   }
 
-  /** Rises with every change but turning authentication on. */
+  /** The auth revision, which rises with every change except turning authentication on. */
   get revision(): number {
     return this.#revision
   }
 
-  /** Whether anything was ever changed. Until then the log and the snapshots say nothing about users. */
+  /** True once anything was changed. Until then, the log and the snapshots contain no auth data. */
   get isUsed(): boolean {
     return this.#revision > FIRST_REVISION
   }
@@ -82,7 +83,7 @@ export class AuthStore {
     return this.#roles
   }
 
-  /** Undefined while nothing was ever changed. Later changes leave it as it is. */
+  /** A copy that later changes do not affect, or undefined if nothing was ever changed. */
   get state(): AuthState | undefined {
     if (!this.isUsed) return undefined
     return {
@@ -94,14 +95,17 @@ export class AuthStore {
     }
   }
 
-  /** Whether the user was deleted, the password changed or authentication turned off since the caller's login. */
+  /**
+   * Returns true if the user was deleted, the password was changed or authentication was turned off
+   * since the caller's login.
+   */
   isVoid({ user, revision }: Caller): boolean {
     if (revision === 0) return false
     const passwordRevision = this.#users.get(user)?.passwordRevision ?? Infinity
     return revision < passwordRevision || revision < this.#disabledRevision
   }
 
-  /** None for a name that is no user's. */
+  /** An unknown user has no permissions. */
   rightsOf(name: string): UserPermissions {
     const roles = this.#users.get(name)?.roles
     if (roles === undefined) return NO_PERMISSIONS
@@ -111,7 +115,9 @@ export class AuthStore {
     return permissions
   }
 
-  /** Returns why nothing has changed, if it is refused. Keeps no reference to the bytes of `change`. */
+  /**
+   * Returns the reason if the change is refused. It keeps no reference to the bytes of `change`.
+   */
   apply(change: AuthChange): AuthRefusal | undefined {
     if ('user' in change) return this.#changeUser(change)
     if ('role' in change) return this.#changeRole(change)
@@ -153,7 +159,7 @@ export class AuthStore {
         return this.#save(this.#users, { ...user, ...password })
       }
       case 'grantRole':
-        // The role root has its rights whether it was added or not.
+        // The role root has its permissions even if it was never added.
         if (change.role !== ROOT_NAME && !this.#roles.has(change.role)) return 'roleNotFound'
         if (user.roles.includes(change.role)) return undefined
         return this.#save(this.#users, { ...user, roles: sorted([...user.roles, change.role]) })
@@ -238,7 +244,7 @@ export class AuthStore {
   }
 }
 
-/** In the order of their bytes, as etcd lists names. */
+/** Sorts names by their bytes, as etcd lists them. */
 export function sorted(names: Iterable<string>): string[] {
   return Array.from(names, (name) => ({ name, bytes: Buffer.from(name) }))
     .toSorted((a, b) => compareBytes(a.bytes, b.bytes))

@@ -6,11 +6,12 @@ export interface AccessRule {
   /** The last three require a user whose roles cover the keys that the request names. */
   readonly needs: 'nothing' | 'user' | 'root' | 'readKey' | 'writeKey' | 'readPrefix'
   /**
-   * What is enough instead over REST, at a member that the operator runs. The status requires
-   * nothing there: the operator may have no certificate, and a lost password must not blind it.
+   * The credential that suffices over REST instead, at a member that the operator runs. The status
+   * requires nothing there: the operator may have no certificate, and must still see the status if
+   * a password is lost.
    */
   readonly operatorPresents?: 'certificate' | 'nothing'
-  /** The stream opens for anybody, and each request on it is refused by itself. */
+  /** The stream opens for any caller, and each request on it is authorized separately. */
   readonly isPerMessage?: true
 }
 
@@ -75,7 +76,7 @@ const TABLE = [
     rest: ['getCluster', 'getNodes', 'getMembers'],
     methods: cluster('MemberList'),
   },
-  // Raising or clearing an alarm requires root on top, and so does reading another's user or role.
+  // Raising or clearing an alarm also requires root, as does reading another's user or role.
   { needs: 'user', methods: maintenance('Alarm') },
   { needs: 'user', methods: auth('UserGet', 'RoleGet') },
 

@@ -1,5 +1,6 @@
-// Permissions on ranges of keys, and whether several of them together cover a range. Ranges follow etcd's convention: without an
-// end the key alone, with the end 0x00 every key from there on.
+// Permissions on ranges of keys, and the check whether several of them together cover a range.
+// Ranges follow etcd's convention: no end means the key alone, and the end 0x00 means every key
+// from there on.
 
 import { compareBytes, equalBytes } from '../../../lib/bytes.ts'
 
@@ -8,7 +9,7 @@ export interface KeyRange {
   readonly rangeEnd?: Uint8Array | undefined
 }
 
-/** In the order of their numbers on the wire. */
+/** The types are in the order of their numbers on the wire. */
 export const PERMISSION_TYPES = ['read', 'write', 'readWrite'] as const
 
 export interface Permission {
@@ -17,13 +18,13 @@ export interface Permission {
   readonly rangeEnd: Uint8Array
 }
 
-/** From `start` to before `end`. Without an end it has every key from `start` on. */
+/** The keys in [start, end). Without an end, the span has every key from `start` on. */
 interface Span {
   readonly start: Uint8Array
   readonly end: Uint8Array | undefined
 }
 
-/** Whether the range has at least one key. */
+/** Returns true if the range has at least one key. */
 export function isValidRange({ key, rangeEnd }: Permission): boolean {
   if (key.length === 0) return false
   return rangeEnd.length === 0 || isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0
@@ -35,7 +36,7 @@ export function isSameRange(a: Omit<Permission, 'type'>, b: Omit<Permission, 'ty
 
 /** The union of valid ranges. [a, c), [b, d) and the key d together cover [a, d\0). */
 export class Coverage {
-  /** Sorted; no two of them touch. */
+  /** Invariant: the spans are sorted, and no two of them touch. */
   readonly #spans: Span[] = []
 
   constructor(permissions: readonly Permission[]) {
@@ -47,7 +48,7 @@ export class Coverage {
     }
   }
 
-  /** A range that ends before it begins is judged by its key. */
+  /** For a range that ends before it begins, only its key is checked. */
   covers({ key, rangeEnd }: KeyRange): boolean {
     const span = this.#lastFrom(key)
     if (span === undefined) return false
@@ -75,7 +76,7 @@ function spanOf({ key, rangeEnd }: Permission): Span {
   return { start: key, end }
 }
 
-/** Whether the span ends at `bound` or later. No bound lies behind every key. */
+/** Returns true if the span ends at `bound` or later. An undefined bound is after every key. */
 function reaches({ end }: Span, bound: Uint8Array | undefined): boolean {
   return end === undefined || (bound !== undefined && compareBytes(bound, end) <= 0)
 }

@@ -1,17 +1,23 @@
-// Users, roles and the changes to them, as data. A record never changes once it is made, so that a snapshot can hold on to it.
+// Users, roles and the changes to them, as data. Records are immutable, so that a snapshot can keep
+// references to them.
 
 import type { Permission } from './permissions.ts'
 
-/** The user that must exist before authentication is turned on, and the role that may do everything. */
+/**
+ * The user that must exist before authentication is turned on, and the role that may do anything.
+ */
 export const ROOT_NAME = 'root'
 
 export interface User {
   readonly name: string
-  /** Of bcrypt. Empty: no password is right. */
+  /** The bcrypt hash. If it is empty, no password matches. */
   readonly passwordHash: Uint8Array
-  /** Such a user is known by a certificate only. */
+  /** Such a user can authenticate only with a certificate. */
   readonly hasNoPassword: boolean
-  /** The auth revision at which the user was added or the password changed. Older logins are void. */
+  /**
+   * The auth revision at which the user was added or the password changed. Older logins are
+   * invalid.
+   */
   readonly passwordRevision: number
   /** Sorted. */
   readonly roles: readonly string[]
@@ -26,21 +32,25 @@ export interface Role {
 export interface AuthState {
   readonly isEnabled: boolean
   readonly revision: number
-  /** The auth revision at which authentication was last turned off. Older logins are void. */
+  /** The auth revision at which authentication was last turned off. Older logins are invalid. */
   readonly disabledRevision: number
-  /** Both in the order in which they were added, which is the same on all members. */
+  /**
+   * Users and roles are in the order in which they were added, which is the same on all members.
+   */
   readonly users: readonly User[]
   readonly roles: readonly Role[]
 }
 
-/** Who makes a request. */
+/** The identity that makes a request. */
 export interface Caller {
   readonly user: string
   /** The auth revision at which the password was checked; 0 for a certificate. */
   readonly revision: number
-  /** Keys are refused once the auth revision is a later one: etcd's rule for a JWT. */
+  /**
+   * If true, access to keys is refused at any later auth revision. This is etcd's rule for a JWT.
+   */
   readonly isPinned?: boolean
-  /** The member itself, which may do everything. */
+  /** True if the caller is the member itself, which may do anything. */
   readonly isOwn?: boolean
 }
 
@@ -67,7 +77,7 @@ export type RoleChange =
 export type AuthChange = { readonly action: 'enable' | 'disable' } | UserChange | RoleChange
 
 export type AuthRefusal =
-  // Of a caller
+  // These reasons refuse a caller.
   | 'userEmpty'
   | 'invalidToken'
   | 'authFailed'
@@ -77,7 +87,7 @@ export type AuthRefusal =
   | 'authNotEnabled'
   /** This member has no private key for tokens. */
   | 'cannotSign'
-  // Of a change
+  // These reasons refuse a change.
   | 'rootUserMissing'
   | 'rootRoleMissing'
   | 'userExists'
@@ -88,5 +98,5 @@ export type AuthRefusal =
   | 'roleNotGranted'
   | 'permissionNotGranted'
   | 'invalidAuthChange'
-  /** Users and roles take all the room that they have. */
+  /** Users and roles have reached their size limit. */
   | 'authFull'

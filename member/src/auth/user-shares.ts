@@ -1,6 +1,6 @@
 // Keeps one user from using up a limit that all clients share (docs/auth.md#shared-limits). A
 // confined user, which is one without the role root, may hold no more of a limit than it leaves
-// free. Nobody is confined while authentication is off. Shares are never checked when an entry is
+// free. No user is confined while authentication is off. Shares are never checked when an entry is
 // applied, so members of different versions still agree.
 
 import type { AuthStore, Caller } from './auth-store.ts'
@@ -17,7 +17,7 @@ export function confinedUserOf(
   return auth.rightsOf(caller.user).isRoot ? undefined : caller.user
 }
 
-/** How much of one limit each confined user holds. An undefined user is not confined. */
+/** Tracks how much of one limit each confined user holds. An undefined user is not confined. */
 export class UserShares {
   readonly #held = new Map<string, number>()
 
@@ -25,7 +25,9 @@ export class UserShares {
     return this.#held.get(user) ?? 0
   }
 
-  /** Whether the user may take `amount` of what is `free`. One that holds nothing always may. */
+  /**
+   * Returns true if the user may take `amount` out of `free`. A user who holds nothing always may.
+   */
   allows(user: string | undefined, amount: number, free: number): boolean {
     const held = user === undefined ? 0 : this.heldBy(user)
     return held === 0 || held + amount <= free - amount

@@ -1,5 +1,5 @@
-// Sends requests until they are answered: a leader that is being elected, or a member that goes away, costs a program time and
-// no error. What may have happened is sent again only where doing it twice does no harm.
+// Sends requests and retries them, so that an election or a failed member causes a delay and not an
+// error. A request that may have been applied is retried only if it is idempotent.
 
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -8,7 +8,7 @@ import { CODES } from '../grpc/status.ts'
 import type { CallOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 
-/** How long a request may take whose caller does not say. */
+/** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
 const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 500
@@ -18,19 +18,19 @@ export interface Method<Request, Response> {
   readonly path: string
   readonly encode: (request: Request) => Uint8Array
   readonly decode: (bytes: Uint8Array) => Response
-  /** Whether doing it twice is doing it once. */
+  /** True if applying the request twice has the same effect as applying it once. */
   readonly isIdempotent: boolean
-  /** Whether it changes nothing: a failure leaves nobody in doubt about what has happened. */
+  /** True if the request changes nothing, so that a failure never has an unknown outcome. */
   readonly isRead?: true
   /** The request is never sent again here, because a retry may have to go to another member. */
   readonly isSentOnce?: true
 }
 
-/** What a client needs of the world; a simulation brings its own. */
+/** The clock, timers and ID source of a client. A simulation supplies its own. */
 export interface ClientDependencies {
   readonly clock: Clock
   readonly timers: Timers
-  /** Never the same twice. */
+  /** Returns a unique ID. */
   readonly newId: () => string
 }
 
@@ -87,7 +87,7 @@ export class Caller {
       isInDoubt ||=
         method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
       if (isLastAttempt || this.isClosed || !isRetryable(error, method.isIdempotent)) {
-        // What the last attempt has certainly not done, an earlier one may have.
+        // Even if the last attempt was certainly not applied, an earlier one may have been.
         throw isInDoubt
           ? new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
           : error
@@ -120,7 +120,7 @@ export class Caller {
   }
 }
 
-/** For whoever asks something of a client, or of a member, that has been closed. */
+/** Returns the error for a call on a client or member that has been closed. */
 export function closedError(cause?: Error): RaftbaseError {
   return new RaftbaseError('SHUTTING_DOWN', 'it has been closed', { cause })
 }

@@ -1,4 +1,5 @@
-// What a client needs of whatever carries its calls to a member: another thread of this process, or the network.
+// The interface of the transport that carries a client's calls to a member, either to another
+// thread of this process or over the network.
 
 import type { Status } from '../grpc/status.ts'
 
@@ -9,42 +10,45 @@ export interface CallOptions {
 }
 
 export interface SendOptions extends CallOptions {
-  /** Of a login. */
+  /** The auth token from a login. */
   readonly token?: string | undefined
 }
 
-/** How a call with one answer has ended. */
+/** The result of a unary call. */
 export interface Reply {
   readonly status: Status
-  /** With status OK. */
+  /** The response, if the status is OK. */
   readonly message?: Uint8Array
-  /** Whether no member has seen the request. */
+  /** True if no member has seen the request. */
   readonly isUnsent?: boolean
   /** The connection's error, if one kept the request from being sent, or the member's failure. */
   readonly cause?: Error | undefined
-  /** The member had the request and has gone without a word: `status` is not its answer. */
+  /** True if the member got the request and stopped without responding. `status` is then local. */
   readonly isUnanswered?: true
 }
 
-/** Takes what comes back on a call that lasts. None of its functions may throw. */
+/** Receives the responses of a streaming call. None of its functions may throw. */
 export interface Listener {
   /** If this is set, a call over the network stays open for more requests, which `send` takes. */
   readonly opened?: ((send: (request: Uint8Array) => void) => void) | undefined
   message(bytes: Uint8Array): void
-  /** The last of all, unless the client cancelled the call. */
+  /** This is called last, unless the client cancelled the call. */
   ended(ending: Status): void
 }
 
 export interface StreamingCall {
-  /** Whether messages shall come; those under way still do. */
+  /** Resumes or pauses the stream. Messages that are already in flight still arrive. */
   flow(isWanted: boolean): void
   cancel(): void
-  /** For a refusal that came inside a message. Returns whether it is one of the token, which the next call has renewed. */
+  /**
+   * Handles a refusal that arrived inside a message. Returns true if the token was refused, in
+   * which case the next call logs in again.
+   */
   maybeRenewToken?(refusal: string): boolean
 }
 
 export interface Channel {
-  /** Whether no call can succeed any more. */
+  /** True if no call can succeed any more. */
   readonly isClosed: boolean
   /** The failure of an embedded member, if that is what closed the channel. */
   readonly failure?: Error | undefined

@@ -1,14 +1,14 @@
-// Conditions that a write depends on.
+// Builds the compares of conditional writes.
 
 import { type Compare, CompareResult, CompareTarget, newCompare } from '../wire/kv.gen.ts'
 
-/** Somebody leads, or holds a lock, as long as this key has this create revision. */
+/** A program holds a lock or leadership as long as `key` has the create revision `token`. */
 export interface LockOwnership {
   readonly key: Uint8Array
   readonly token: number
 }
 
-/** The last change of the key has this revision; 0: there is no such key. */
+/** Requires that the key was last changed at `revision`, or with 0 that it does not exist. */
 export function unchanged(key: Uint8Array, revision: number): Compare {
   const targetUnion = { type: 'modRevision', value: BigInt(revision) } as const
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.MOD, targetUnion })

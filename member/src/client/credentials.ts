@@ -1,5 +1,5 @@
-// What a program gives for TLS, read as a member reads its files: in any form in which people and other programs have saved it, or
-// refused with what to do about it.
+// Reads a program's TLS options in the same way as a member reads its files. It accepts every
+// common encoding, and rejects anything else with a remedy.
 
 import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -14,7 +14,7 @@ export interface ClientTls {
   readonly key?: string | Uint8Array | undefined
 }
 
-/** PEM, as Node.js takes it. */
+/** The credentials in PEM, as Node.js takes them. */
 export interface Credentials {
   readonly ca?: string
   readonly cert?: string
@@ -67,7 +67,7 @@ function isField(name: string): name is Field {
   return (FIELDS as readonly string[]).includes(name)
 }
 
-/** Commands and members take paths here; a program gives what is in the file. */
+/** Explains a path given in place of a file's contents. Only commands and members take paths. */
 function whyPath(value: string | Uint8Array): string | undefined {
   const isPath = typeof value === 'string' && /^[^\r\n]*[./\\][^\r\n]*$/.test(value)
   if (!isPath || value.includes('-----')) return undefined

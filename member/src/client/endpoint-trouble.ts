@@ -1,4 +1,5 @@
-// PURE: why a member cannot be used, for somebody who gave its address to `connect`: what is wrong, and what to give instead.
+// Explains to the caller of `connect` why an endpoint cannot be used, and what to pass instead. It
+// does no I/O.
 
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { whyNotBelieved } from '../../../lib/tls/dialled-certificate.ts'
@@ -9,18 +10,18 @@ import type { Credentials } from './credentials.ts'
 interface Attempt {
   readonly endpoint: string
   readonly credentials: Credentials
-  /** Of the connection, if it had one. */
+  /** The connection's error, if there was one. */
   readonly error: Error | undefined
-  /** What the other side said as it hung up. */
+  /** The reason that the member gave in its GOAWAY frame. */
   readonly goawayReason: string
   readonly nowMs: number
 }
 
 interface EndpointProblem {
   readonly text: string
-  /** It does not pass by itself, as a member that starts anew does: an address or a certificate has to be another one. */
+  /** True if the address or a certificate must change. A restarting member is not permanent. */
   readonly isPermanent: boolean
-  /** The member has turned away what the program shows, which stays the same. */
+  /** True if the member rejected the credentials that the program presents, which do not change. */
   readonly isOurs: boolean
 }
 
@@ -58,7 +59,7 @@ function permanentProblemOf({
   }
   const handshake = troubleOfDial(error)
   if (handshake === SPEAKS_NO_TLS) return `${handshake} (try http://${new URL(endpoint).host})`
-  // Not HTTP/2, says its parser.
+  // This code means that the server does not speak HTTP/2.
   const isOther = error !== undefined && 'code' in error && error.code === 'ERR_HTTP2_ERROR'
   return handshake ?? (isOther ? GIVE_CLIENT_URL : undefined)
 }

@@ -1,11 +1,11 @@
-// How a member's refusals and failures reach a program: as RaftbaseError with a code of docs/errors.md. etcd says what went
-// wrong in exact sentences; a code of gRPC alone says less.
+// Converts a member's gRPC statuses into RaftbaseErrors with the codes of docs/errors.md. It
+// matches etcd's exact messages, because they are more specific than the gRPC code.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { CODES } from '../grpc/status.ts'
 import type { Reply } from './channel.ts'
 
-/** Of the ones that a program can meet, with what they mean to somebody who does not know etcd. */
+/** The etcd messages that a program can get, reworded for readers who do not know etcd. */
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['no leader', ['NO_LEADER', 'the members have no leader: a majority has to be up and connected']],
   ['member is not serving yet', ['NO_LEADER', 'the member has not joined its cluster yet']],
@@ -80,13 +80,13 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
       'no role of the user allows this: root can grant the keys to one; membership changes and snapshots need the role root',
     ],
   ],
-  // Nothing was done, and the next attempt is judged anew.
+  // Nothing was applied, and the next attempt is authorized again.
   ['revision of auth store is old', ['TIMEOUT', 'users or roles changed during each attempt']],
 ])
 
 const LATE = 'no answer came in time'
 
-/** For all other sentences. A code that is not here either means that a write may have happened. */
+/** The codes for all other messages. Any other status means that a write may have been applied. */
 const CODE_OF_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [CODES.invalidArgument, 'INVALID_ARGUMENT'],
   [CODES.unimplemented, 'LEVEL_UNSUPPORTED'],
@@ -113,23 +113,26 @@ export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseErr
   return new RaftbaseError(code, hint ?? meaning, { details, cause })
 }
 
-/** Without what etcd puts in front. The reason of a cancelled watch is a whole status, as Go prints it. */
+/** Strips etcd's prefixes. The reason of a cancelled watch is a whole status, as Go prints it. */
 export function sentenceOf(message: string): string {
   return message.replace(/^(rpc error: code = \w+ desc = )?(etcdserver: )?(mvcc: )?/, '')
 }
 
-/** Codes after which another try may find what this one missed: a leader, a place, or a member that has come back. */
+/** After these errors a retry may find a leader, free capacity or a restarted member. */
 const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   'NO_LEADER',
   'NOT_READY',
   'OVERLOADED',
   'SHUTTING_DOWN',
   'PEER_UNREACHABLE',
-  // Said only where it has certainly not happened.
+  // TIMEOUT is reported only for a request that was certainly not applied.
   'TIMEOUT',
 ])
 
-/** Whether the same request may be sent again. One that changes something must not have happened. */
+/**
+ * Returns true if the request may be retried. One that is not idempotent must certainly not have
+ * been applied.
+ */
 export function isRetryable({ code, details }: RaftbaseError, isIdempotent: boolean): boolean {
   if (details['isLasting'] === true) return false
   return TRANSIENT_CODES.has(code) || (isIdempotent && code === 'OUTCOME_UNKNOWN')

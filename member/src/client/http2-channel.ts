@@ -1,5 +1,5 @@
-// Calls over the network, to one member at a time: to the next as soon as this one is gone, hangs or has no leader. The only
-// client of ours that knows Node.js' HTTP/2.
+// Carries calls over the network to one member at a time, and fails over to the next when that
+// member is down, hangs or has no leader. It is our only client that uses Node.js's HTTP/2.
 
 import { Buffer } from 'node:buffer'
 import {
@@ -18,9 +18,9 @@ import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './cha
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-trouble.ts'
 
-/** A member that does not answer a ping for so long hangs, or its network does. */
+/** If a ping gets no response for this long, the member or its network is considered hung. */
 const PING_MS = 2000
-/** Beyond the time that the member was given, for its answer to arrive. */
+/** The response gets this much longer to arrive than the timeout that the member was given. */
 const GRACE_MS = 500
 const MESSAGE_BYTES_MAX = 1024 * 1024 * 1024
 const WINDOW_BYTES = 4 * 1024 * 1024
@@ -34,7 +34,7 @@ interface ChannelOptions {
   readonly endpoints: readonly string[]
   readonly credentials: Credentials
   readonly timers: Timers
-  /** The endpoint that is asked first. */
+  /** The index of the endpoint to try first. */
   readonly first: number
   /** Unless this is false, a member without a leader refuses a call at once. */
   readonly requiresLeader?: boolean
@@ -45,9 +45,9 @@ export class Http2Channel implements Channel {
   readonly #options: ChannelOptions
   #next: number
   #connection: Connection | undefined
-  /** Endpoints that cannot be used as they are. */
+  /** The endpoints that have a permanent problem. */
   readonly #unusable = new Set<string>()
-  /** Any of them has: what is wrong with a member then may be over soon. */
+  /** True once any endpoint has worked. From then on, a member's problem may be temporary. */
   #hasWorked = false
   isClosed = false
 
@@ -122,7 +122,7 @@ export class Http2Channel implements Channel {
     return this.#connection
   }
 
-  /** Why nothing was sent over it; undefined when it was open. */
+  /** Returns why nothing could be sent on the connection, or undefined if it was open. */
   #connectFailureOf(connection: Connection): Status | undefined {
     if (connection.wasOpen) {
       this.#hasWorked = true
@@ -139,7 +139,7 @@ export class Http2Channel implements Channel {
       : ending
   }
 
-  /** What comes next goes to another member; calls under way stay where they are. */
+  /** Sends later calls to the next member. Calls in flight stay on their connection. */
   #leave(connection: Connection): void {
     if (connection !== this.#connection) return
     this.#next++
@@ -148,7 +148,7 @@ export class Http2Channel implements Channel {
   }
 }
 
-/** Any other code is the member's verdict on the request: the others would say the same. */
+/** Any other code is the member's decision on the request, and the others would decide alike. */
 function shouldFailOver({ code }: Status): boolean {
   return code === CODES.unavailable
 }
@@ -160,9 +160,9 @@ class Connection {
   readonly #options: ChannelOptions
   #isResponsive = true
   error: Error | undefined
-  /** What the member said as it hung up. */
+  /** The reason that the member gave in its GOAWAY frame. */
   #goawayReason = ''
-  /** Whether the member has said its first word: before it, no request counts. */
+  /** True once the member has sent its SETTINGS frame. Until then, requests count as unsent. */
   wasOpen = false
 
   constructor(endpoint: string, channel: ChannelOptions) {
@@ -171,7 +171,7 @@ class Connection {
     this.#options = channel
     const options = {
       ...credentials,
-      // As Go's programs do: an authority that is given counts, also when another one signed it.
+      // As in Go, a given CA is trusted even if it is an intermediate.
       allowPartialTrustChain: true,
       autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
       // Node.js resets calls once unsent requests exceed this many megabytes, 10 by default.
@@ -188,7 +188,7 @@ class Connection {
       this.wasOpen = false
       this.#goawayReason = Buffer.from(debugData ?? []).toString()
     })
-    // Each call hears of it by its own end.
+    // Each call learns of the error when its own stream closes.
     this.#session.on('error', (error) => {
       this.error = error
     })
@@ -200,7 +200,7 @@ class Connection {
     return !this.#session.closed && !this.#session.destroyed
   }
 
-  /** Why nobody answers there. */
+  /** Explains why the endpoint does not respond. */
   get problem(): ReturnType<typeof diagnoseEndpoint> {
     return diagnoseEndpoint({
       endpoint: this.endpoint,
@@ -226,10 +226,10 @@ class Connection {
       ...(token === undefined ? {} : { token }),
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${Math.ceil(timeoutMs)}m` }),
     })
-    // It hears of what ends the connection before the connection says so; its own `close` follows.
+    // The stream gets a connection's error before the session does. Its own `close` follows.
     stream.on('error', (error) => {
       const cause = error.cause instanceof Error ? error.cause : error
-      // It was given up here, and that is no reason.
+      // A local cancellation does not explain why the connection failed.
       if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.error ??= cause
     })
     if (opened === undefined) stream.end(framed(request))
@@ -242,7 +242,7 @@ class Connection {
     return new Http2Call(stream, messageBytesMax)
   }
 
-  /** No more calls; ends with the last of them. */
+  /** Accepts no more calls, and closes the connection when the last one ends. */
   finish(): void {
     if (this.isUsable) this.#session.close()
   }
@@ -309,7 +309,7 @@ class Http2Call implements StreamingCall {
   }
 }
 
-/** Undefined while the call goes on. */
+/** Returns undefined for headers that do not end the call. */
 function statusOf(headers: IncomingHttpHeaders): Status | undefined {
   const code = headers['grpc-status']
   if (code === undefined) {
@@ -329,7 +329,7 @@ function statusOf(headers: IncomingHttpHeaders): Status | undefined {
   }
 }
 
-/** Undefined where a member says nothing that can be read. */
+/** Returns undefined if the header is missing or malformed. */
 function detailsOf(text: string | readonly string[] | undefined): StatusDetails | undefined {
   if (typeof text !== 'string') return undefined
   try {

@@ -1,5 +1,6 @@
-// A channel whose calls are made as a user. It logs in before the first call, and again when a member no longer takes its token.
-// A member refuses a token before it does anything, so the refusal is passed on as "not done" and the caller sends the call again.
+// A channel that makes its calls as a user. It logs in before the first call, and again when a
+// member no longer accepts its token. A member checks the token before it does anything, so the
+// refusal is reported as "not applied" and the caller retries.
 
 import { CODES, status, type Status } from '../grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
@@ -9,14 +10,15 @@ import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
 import { checkArgument, type Kind, type Kinds, NAME } from './options.ts'
 
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
-/** Of one attempt, which all waiting calls share. */
+/** The timeout of one login attempt, which all waiting calls share. */
 const LOGIN_MS = 10_000
 /**
- * Sent while authentication is off, where tokens are ignored. Once it is on, this one is refused and the client logs in. With no
- * token at all, calls would be made as the user of the client's certificate.
+ * This token is sent while authentication is off, when tokens are ignored. Once authentication is
+ * on, it is refused and the client logs in. Without any token, calls would be made as the user of
+ * the client's certificate.
  */
 const PLACEHOLDER_TOKEN = 'none'
-/** What etcd says when a new token helps. */
+/** The etcd errors that a new token resolves. */
 const TOKEN_REFUSALS: ReadonlySet<string> = new Set([
   'invalid auth token',
   'revision of auth store is old',
@@ -42,7 +44,7 @@ export const LOGIN_KINDS: Kinds<LoginOptions> = {
   password: { accepted: 'text', isValid: (value) => typeof value === 'string' },
 }
 
-/** Undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
+/** Returns undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
 export function accountOf(call: string, { user, password }: LoginOptions): Account | undefined {
   if (user === undefined && password === undefined) return undefined
   checkArgument(call, 'user', user, beside('password', LOGIN_KINDS.user))
@@ -62,7 +64,7 @@ export function withLogin(
   return account === undefined ? channel : new LoginChannel(channel, account, dependencies)
 }
 
-/** A token, or the end of the call that needed one. */
+/** A token, or else the reply for the call that needed one. */
 type Login = string | Reply
 
 class LoginChannel implements Channel {
@@ -70,7 +72,7 @@ class LoginChannel implements Channel {
   readonly #account: Account
   readonly #dependencies: ClientDependencies
   #token: string | undefined
-  /** Defined while a login is under way. */
+  /** The calls that wait for a login. It is undefined while no login is in progress. */
   #waiting: Set<(login: Login) => void> | undefined
 
   constructor(channel: Channel, account: Account, dependencies: ClientDependencies) {
@@ -118,7 +120,7 @@ class LoginChannel implements Channel {
     if (this.#token !== undefined) begin(this.#token)
     else void this.#waitForLogin({ signal: cancelled.signal }).then(begin)
     return {
-      // No message has come before the call has begun, so nobody has asked for a pause.
+      // No message arrives before the call has begun, so there is no earlier pause to remember.
       flow: (isWanted) => begun?.call.flow(isWanted),
       cancel: () => {
         cancelled.abort()
@@ -132,14 +134,14 @@ class LoginChannel implements Channel {
     this.#channel.close()
   }
 
-  /** Whether the refusal is one of the token. Calls that were refused together cause one login. */
+  /** Returns true if the token was refused. Calls that were refused together cause one login. */
   #maybeForget(token: string, refusal: string): boolean {
     if (refusal === '' || !TOKEN_REFUSALS.has(sentenceOf(refusal))) return false
     if (this.#token === token) this.#token = undefined
     return true
   }
 
-  /** The login goes on for the others when this call gives up. */
+  /** If this call gives up, the login continues for the other calls. */
   #waitForLogin({ timeoutMs, signal }: CallOptions): Promise<Login> {
     const waiting = this.#waiting ?? this.#beginLogin()
     return new Promise((resolve) => {
@@ -175,7 +177,7 @@ class LoginChannel implements Channel {
   }
 }
 
-/** Whatever became of a login that failed, the call that waited for it was not sent. */
+/** However a login failed, the call that waited for it was not sent. */
 function loginOf(reply: Reply): Login {
   const { code, message } = reply.status
   if (code === CODES.ok) return tokenIn(reply.message ?? new Uint8Array(0))
@@ -191,7 +193,7 @@ function tokenIn(response: Uint8Array): Login {
     const { token } = decodeAuthenticateResponse(response)
     if (/^[!-~]+$/.test(token)) return token
   } catch {
-    // Said below.
+    // The error below also covers a malformed response.
   }
   return { status: undone('the login response has no token') }
 }

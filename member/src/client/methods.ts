@@ -97,7 +97,7 @@ export const TXN: Method<TxnRequest, TxnResponse> = {
   isIdempotent: false,
 }
 
-/** One that nobody learns of runs out by itself. */
+/** A retry is safe, because a lease whose ID the client never learns expires by itself. */
 export const LEASE_GRANT: Method<LeaseGrantRequest, LeaseGrantResponse> = {
   path: '/etcdserverpb.Lease/LeaseGrant',
   encode: encodeLeaseGrantRequest,
@@ -127,7 +127,7 @@ export const LEASE_REVOKE: Method<LeaseRevokeRequest, LeaseRevokeResponse> = {
   isIdempotent: true,
 }
 
-/** The place in the queue belongs to the lease: who asks again keeps it. */
+/** A retry keeps its position in the queue, because the position belongs to the lease. */
 export const CAMPAIGN: Method<CampaignRequest, CampaignResponse> = {
   path: '/v3electionpb.Election/Campaign',
   encode: encodeCampaignRequest,

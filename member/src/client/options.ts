@@ -1,21 +1,21 @@
-// What a program passes to a call, judged before anything is sent. An option that nobody knows would be passed over without a
-// word: it is refused, with the name that was probably meant.
+// Validates the arguments of a call before anything is sent. An unknown option is not silently
+// ignored: it is rejected, with the name that was probably meant.
 
 import { types } from 'node:util'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { editDistance, suggest } from '../../../lib/config/suggest.ts'
 
-/** What one option takes: in words, and as a test of what was given. */
+/** The values that one option accepts, as a description and as a predicate. */
 export interface Kind {
   readonly accepted: string
   readonly isValid: (value: unknown) => boolean
 }
 
-/** Each option of a type, so that none can be forgotten here. */
+/** Requires a Kind for every option of a type, so that none can be forgotten. */
 export type Kinds<Options> = { readonly [Name in keyof Options]-?: Kind }
 
 const { isUint8Array } = types
-/** Shorter parts of a name say nothing. */
+/** Shorter substrings are too unspecific to suggest a name. */
 const PART_LENGTH_MIN = 3
 
 export const FLAG: Kind = {
@@ -63,7 +63,10 @@ function isSignal(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'aborted' in value && 'reason' in value
 }
 
-/** Throws INVALID_ARGUMENT for anything but an object with these options. `call` is what the program wrote: `kv.put`. */
+/**
+ * Throws INVALID_ARGUMENT unless `options` is an object with only these options. `call` names the
+ * method in the error, such as `kv.put`.
+ */
 export function checkOptions(
   call: string,
   options: unknown,
@@ -116,7 +119,7 @@ function unknownOption(
   )
 }
 
-/** The name that was probably meant: spelled otherwise, a part of it, or mistyped. */
+/** Returns the name that was probably meant by another spelling, a substring or a typo. */
 export function nearest(word: string, names: readonly string[]): string | undefined {
   const squashed = squash(word)
   const bySquashed = new Map(names.map((name) => [squash(name), name]))
@@ -133,7 +136,7 @@ export function nearest(word: string, names: readonly string[]): string | undefi
   return found === undefined ? undefined : bySquashed.get(found)
 }
 
-/** `port` is nearer to `cors` than to anything else, and still another word. */
+/** Limits the edit distance: `cors` is the nearest name to `port`, but is another word. */
 function mistyped(word: string, names: readonly string[]): string | undefined {
   const name = suggest(word, names)
   return name !== undefined && editDistance(word, name) <= word.length / 3 ? name : undefined

@@ -20,7 +20,7 @@ export interface Pair {
   readonly target: KeyValue | undefined
 }
 
-/** The first key that sorts behind `key`. */
+/** Returns the first key that sorts after `key`. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   return Buffer.concat([key, Uint8Array.of(0)])
 }
@@ -34,7 +34,7 @@ export async function* readPages(
   for (;;) {
     const { kvs, more } = await next
     if (more) next = read(keyAfter(kvs.at(-1)!.key), nextLimit(kvs))
-    // A failure is thrown where the page is awaited. A caller that stops earlier does not need it.
+    // A failure is thrown where the page is awaited. A caller that stops earlier ignores it.
     next.catch(() => undefined)
     yield kvs
     if (!more) return
@@ -88,7 +88,7 @@ class Cursor {
     this.#pages = pages
   }
 
-  /** Whether `head` is the next key, or there is none left. */
+  /** True if `head` is the next key, or if no key is left. */
   get isFilled(): boolean {
     return this.#isAtEnd || this.#at < this.#page.length
   }

@@ -1,8 +1,11 @@
-// Many small requests, a bounded number at a time.
+// Runs many small requests with bounded concurrency.
 
 const AT_ONCE = 64
 
-/** Begins the items in their order. After a failure it begins no more, waits for those under way, and rejects. */
+/**
+ * Starts the items in order. After a failure it starts no more, waits for those in flight, and
+ * rejects.
+ */
 export async function inParallel<Item>(
   items: Iterable<Item>,
   work: (item: Item) => Promise<void>,

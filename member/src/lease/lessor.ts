@@ -1,11 +1,15 @@
-// PURE: how long each lease still lasts, as its leader counts it. Looked at now and then; in between, renewing one only moves
-// its deadline, so that leases cost nothing while nobody lets them run out.
+// The leader's count of the time that each lease has left. It does no I/O, and is polled for
+// expired leases. Between polls, a renewal only moves a deadline, so leases cost nothing until they
+// expire.
 
-/** Time that passed between two looks counts up to this much: nobody could renew a lease while the process stood still. */
+/**
+ * At most this much time counts between two clock readings, because no client could renew a lease
+ * while the process was paused.
+ */
 const CLOCK_STEP_MS_MAX = 2000
 const BUCKET_MS = 1000
 
-/** A lease's id is 16 hex digits here, wherever it stands. */
+/** A lease ID is always 16 hex digits in this module. */
 export interface LeaseGrant {
   readonly id: string
   readonly ttlSeconds: number
@@ -15,7 +19,10 @@ interface Lease {
   readonly id: string
   readonly ttlMs: number
   deadlineMs: number
-  /** The bucket that it waits in; a later deadline does not move it. Undefined once its end has been proposed. */
+  /**
+   * The bucket in which the lease waits. A later deadline does not move it. It is undefined once
+   * the revocation has been proposed.
+   */
   bucket: number | undefined
 }
 
@@ -26,15 +33,15 @@ export interface Remaining {
 
 export class Lessor {
   readonly #leases = new Map<string, Lease>()
-  /** By the second in which they were due when they were put there; looked at again then. */
+  /** The leases by the second in which they were due when inserted. They are checked again then. */
   readonly #buckets = new Map<number, Set<Lease>>()
   #firstBucket = 0
   #nowMs = 0
   #lastClockMs: number
 
   /**
-   * All leases begin anew, `graceMs` longer than they were granted for: the leader before may have renewed any of them until
-   * a moment ago.
+   * Restarts all leases with `graceMs` more than their TTL, because the previous leader may have
+   * renewed any of them until a moment ago.
    */
   constructor(
     leases: ReadonlyMap<string, number>,
@@ -62,7 +69,9 @@ export class Lessor {
     this.#takeOut(lease)
   }
 
-  /** What is left of it; negative once it has run out. Undefined for one that does not exist. */
+  /**
+   * Returns the remaining time, which is negative after expiry, or undefined for an unknown lease.
+   */
   remaining(id: string, clockMs: number): Remaining | undefined {
     this.#advanceClock(clockMs)
     const lease = this.#leases.get(id)
@@ -71,7 +80,7 @@ export class Lessor {
     return { remainingMs: Math.floor(deadlineMs - this.#nowMs), grantedSeconds: ttlMs / 1000 }
   }
 
-  /** Whether its time began anew: one that has run out stays so. */
+  /** Returns true if the TTL was restarted. An expired lease cannot be renewed. */
   renew(id: string, clockMs: number): boolean {
     this.#advanceClock(clockMs)
     const lease = this.#leases.get(id)
@@ -85,7 +94,7 @@ export class Lessor {
     return true
   }
 
-  /** Up to `max` leases that have run out and whose end nobody has proposed yet. Each is named once. */
+  /** Returns up to `max` expired leases whose revocation is not proposed yet, each only once. */
   takeExpired(clockMs: number, max: number): string[] {
     this.#advanceClock(clockMs)
     const expired: string[] = []
@@ -98,19 +107,19 @@ export class Lessor {
         if (isDue) expired.push(lease.id)
         else this.#putIn(lease)
       }
-      // The rest of this second is due at a later look.
+      // The rest of this second is due at a later poll.
       if ((this.#firstBucket + 1) * BUCKET_MS > this.#nowMs) break
     }
     return expired
   }
 
-  /** Whether `takeExpired` has named this lease. It is false for a new lease with the same id. */
+  /** Returns true if `takeExpired` has returned this lease, and false for a new one with its ID. */
   isEnding(id: string): boolean {
     const lease = this.#leases.get(id)
     return lease !== undefined && lease.bucket === undefined
   }
 
-  /** Its end was not taken into the log: it is named again. */
+  /** The revocation did not reach the log, so `takeExpired` returns the lease again. */
   endFailed(id: string): void {
     if (this.isEnding(id)) this.#putIn(this.#leases.get(id)!)
   }
@@ -137,7 +146,7 @@ export class Lessor {
     lease.bucket = undefined
   }
 
-  /** Sees the time that has passed. */
+  /** Adds the time that has passed since the last clock reading. */
   #advanceClock(clockMs: number): void {
     this.#nowMs += Math.min(clockMs - this.#lastClockMs, CLOCK_STEP_MS_MAX)
     this.#lastClockMs = clockMs

@@ -1,8 +1,13 @@
-// Compaction in two parts. Logically it is one number, raised at once. Physically, bounded steps later (a) hash the state
-// as it was before, which members remember for their last compactions, and (b) sweep the slabs: keys whose
-// newest record is an old deletion leave the index, and slabs that are a quarter or more dead are copied without what is
-// dead, and joined with the one before if both are small. Nothing visible depends on how far the steps have come. Deletions of
-// the compact revision itself are kept, so that a watch from there misses nothing.
+// Compaction has two parts. Logically, it raises one number at once. Physically, bounded steps
+// later do two things:
+//
+// - They hash the state as it was before. Members remember the hashes of their last compactions.
+// - They sweep the slabs. Keys whose newest record is an old deletion leave the index. A slab that
+//   is at least a quarter dead is copied without its dead records, and is joined with the slab
+//   before it if both are small.
+//
+// Nothing visible depends on the progress of these steps. Deletions at the compact revision itself
+// are kept, so that a watch from that revision misses nothing.
 
 import { type HashScope, HashTask, WORDS_PER_RECORD } from './hash.ts'
 import { type Refusal, refuse } from './refusal.ts'
@@ -11,7 +16,7 @@ import type { Slices } from './slices.ts'
 import type { State } from './state.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
-/** Compactions whose hash is remembered. */
+/** The hashes of this many compactions are remembered. */
 export const REMEMBERED_MAX = 10
 /** Copying a record is cheaper than looking at it by about this factor. */
 const COPIES_PER_RECORD = 8
@@ -25,8 +30,8 @@ const EXTRA_BUDGETS_MAX = 64
 /** A slab is copied once this part of it is dead: 1/4. */
 const DEAD_PART = 4
 /**
- * In a store that is smaller than one slab, a compaction already copies for this many dead words.
- * A small quota would otherwise get no room back until a quarter of all its data is deleted.
+ * In a store that is smaller than one slab, a compaction already copies for this many dead words. A
+ * small quota would otherwise regain no space until a quarter of all its data is deleted.
  */
 const SMALL_STORE_DEAD_WORDS = 256
 
@@ -46,26 +51,26 @@ export interface HashResult {
 export interface Remembered {
   readonly revision: number
   readonly previousCompactRevision: number
-  /** Undefined until a step or a reader has computed it; nothing is removed before. */
+  /** This is undefined until a step or a reader has computed it. Nothing is removed before then. */
   hash: number | undefined
   /** The prefixes that were trimmed at the time. */
   readonly trimmed: TrimmedPrefixes
 }
 
-/** How far history is removed: for all keys, and for those below the trimmed prefixes. */
+/** The revisions up to which history is removed, for all keys and for the trimmed prefixes. */
 interface Horizon {
   readonly revision: number
   readonly trimmed: TrimmedPrefixes
 }
 
 interface Sweep extends Horizon {
-  /** The next record: position of its slab, and its own there. */
+  /** The next record to examine: the position of its slab, and its position in that slab. */
   position: number
   record: number
-  /** Found dead in the current slab. */
+  /** The dead records found so far in the current slab. */
   deadWords: number
   deadCount: number
-  /** Whether the slab keeps a record that a later trim may remove. */
+  /** True if the slab keeps a record that a later trim may remove. */
   isTrimmable: boolean
 }
 
@@ -75,12 +80,12 @@ export class Compactor {
   #remembered: Remembered[]
   #task: HashTask | undefined
   #sweep: Sweep | undefined
-  /** Of the last sweep that came to its end. Invariant: at most the compact revision. */
+  /** The horizon of the last completed sweep. Invariant: it is at most the compact revision. */
   #sweptRevision: number
   #sweptTrimmed: TrimmedPrefixes
   /** The size of the records after the last step, if that left work to do. */
   #bytesAfterStep = Infinity
-  /** Revisions that are being read in slices: no sweep goes beyond the oldest. */
+  /** The revisions that are being read in slices. No sweep goes beyond the oldest of them. */
   readonly #pins: Horizon[] = []
   #suspensions = 0
   /** Sealed slabs that keep nothing below these prefixes. Trims are frequent, and skip them. */
@@ -151,7 +156,10 @@ export class Compactor {
     return { ok: true, hash: task.value, hashRevision, compactRevision, revision }
   }
 
-  /** The hash if it is known, why there is none, or what it has to be computed from, all of which is there at this moment. */
+  /**
+   * Returns the hash if it is known, a refusal, or else the scope from which to compute the hash.
+   * All records of that scope are present at this moment.
+   */
   hashAt(requestedRevision: number): HashResult | Refusal | HashScope {
     const state = this.#state
     const { revision, compactRevision } = state
@@ -227,7 +235,10 @@ export class Compactor {
     return left
   }
 
-  /** Looks at records of one slab, and finishes the slab if that was the last one. Returns the budget left. */
+  /**
+   * Examines records of one slab, and finishes the slab after its last record. Returns the
+   * remaining budget.
+   */
   #stepSweep(sweep: Sweep, budget: number): number {
     const slab = this.#state.log.slabs[sweep.position]
     if (slab === undefined || slab.firstMain >= Math.max(sweep.revision, sweep.trimmed.revision)) {
@@ -260,12 +271,12 @@ export class Compactor {
     if (!slab.isTombstone(word) || slab.supersededBy(word) !== Infinity) return
     const { index } = this.#state
     const place = index.seek(slab.key(word))
-    // A later life of the key has an entry of its own if this one was removed before.
+    // If the entry was removed earlier and the key was created again, the new entry must stay.
     const isNewest = index.hit && index.sequenceAt(place) === slab.sequenceAt(sweep.record)
     if (isNewest) index.remove(place)
   }
 
-  /** Copies the slab without its dead records if that is worth it. Returns the work done, in records. */
+  /** Copies the slab without its dead records if worthwhile. Returns the work done, in records. */
   #finishSlab(slab: Slab, sweep: Sweep): number {
     const { log } = this.#state
     const { position, deadWords, deadCount } = sweep
@@ -314,7 +325,7 @@ function isKept(slab: Slab, word: number, { revision, trimmed }: Horizon): boole
   return isRetained(slab, word, revision) && !trimmed.drops(slab, word)
 }
 
-/** A new slab with the records of `sources` that compaction keeps; there is at least one. */
+/** Returns a new slab with the records of `sources` that compaction keeps. At least one is kept. */
 function copyRetained(
   sources: readonly Slab[],
   horizon: Horizon,

@@ -1,5 +1,5 @@
 // Finds a key that a transaction may write twice, by etcd's rules. Every member runs this check
-// when it applies the transaction, so the verdicts must never change between versions.
+// when it applies the transaction, so the results must never change between versions.
 //
 // Each write claims the keys that it covers, and a put of a claimed key is a duplicate. A branch
 // claims for its deletes first, then for its nested transactions in order, then for its puts.

@@ -1,11 +1,12 @@
-// The state hash: equal on all members at an equal revision, whatever each of them has removed from memory. It
-// runs over the words of records in revision order, without what is local (references between records).
+// The state hash, which is equal on all members at the same revision, however far each has swept
+// its memory. It covers the words of the records in revision order, except for the references
+// between records, which are local.
 
 import { invariant } from '../../../lib/assert.ts'
 import { CHAINED, FIXED_WORDS, type Slab } from './slab.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
-/** Words hashed that count as one more record of work. */
+/** Hashing this many words counts as one more record of work. */
 export const WORDS_PER_RECORD = 128
 
 /** A 32-bit hash over words, in order. */
@@ -59,7 +60,10 @@ export class HashTask {
   #record = 0
   #lastMain = 0
 
-  /** Of the records with a main revision up to `revision` that compaction at `compactRevision` leaves visible. */
+  /**
+   * The hash covers the records up to `revision` that a compaction at `compactRevision` leaves
+   * visible.
+   */
   constructor(options: HashScope) {
     this.trimmed = options.trimmed
     this.#includesTrimmed = options.includesTrimmed === true
@@ -71,7 +75,10 @@ export class HashTask {
     return this.#hash.value
   }
 
-  /** Continues over `slabs`, which must only have grown at the end since the last call. Returns the budget left. */
+  /**
+   * Continues over `slabs`, which may only have grown at the end since the last call. Returns the
+   * remaining budget.
+   */
   step(slabs: readonly Slab[], budget: number): { left: number; isDone: boolean } {
     let left = budget
     for (; this.#position < slabs.length; this.#position++, this.#record = 0) {
@@ -87,7 +94,7 @@ export class HashTask {
     return { left, isDone: true }
   }
 
-  /** Adds one record, if it belongs in. To be called for all records in revision order. */
+  /** Adds one record if it is in scope. It must be called for all records in revision order. */
   add(slab: Slab, word: number): void {
     const main = slab.main(word)
     invariant(main >= this.#lastMain, 'records hashed out of order', { main })
@@ -102,7 +109,7 @@ export class HashTask {
   }
 }
 
-/** Adds what is the same on all members: everything but the references to and from other records. */
+/** Adds the words that are equal on all members, which excludes references between records. */
 function addRecord(hash: WordHash, slab: Slab, word: number): void {
   const { words } = slab
   const isChained = (words[word]! & CHAINED) !== 0

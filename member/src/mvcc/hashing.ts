@@ -1,5 +1,6 @@
-// The state hash at a revision for a reader that lets others work meanwhile: computed a part at a time, while changes and
-// compactions go on. What it has seen stays true until a compaction may remove what it has not; then it begins again.
+// Computes the state hash at a revision in steps, while writes and compactions continue. Its
+// progress stays valid until a compaction may remove records that it has not read. It then starts
+// again.
 
 import type { Compactor, HashResult } from './compaction.ts'
 import { HashTask, WORDS_PER_RECORD } from './hash.ts'
@@ -14,14 +15,14 @@ export class Hashing {
   /** The sequence number of the first record that has not been added. */
   #from = 0
 
-  /** @param revision not 0 for the latest, which would be another one at each step. */
+  /** `revision` must not be 0 for the latest, which could differ at each step. */
   constructor(state: State, compactor: Compactor, revision: number) {
     this.#state = state
     this.#compactor = compactor
     this.#revision = revision
   }
 
-  /** Reads about `maxRecords` records of ordinary size. Undefined while more is left. */
+  /** Reads about `maxRecords` records of ordinary size. Returns undefined while more are left. */
   step(maxRecords: number): HashResult | Refusal | undefined {
     const found = this.#compactor.hashAt(this.#revision)
     if ('ok' in found) return found
@@ -39,7 +40,7 @@ export class Hashing {
     return { ok: true, hash, hashRevision: revision, compactRevision, revision: current }
   }
 
-  /** Returns whether that was all. */
+  /** Returns true if all records have been read. */
   #read(task: HashTask, maxRecords: number): boolean {
     const { log } = this.#state
     const { slabs } = log

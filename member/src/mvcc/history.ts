@@ -7,11 +7,11 @@ import type { State } from './state.ts'
 
 export interface ChangesResult {
   readonly ok: true
-  /** In revision order; deletions are rows of their own. Never part of a revision. */
+  /** The changes of whole revisions, in revision order. Each deletion has its own row. */
   readonly records: Records
-  /** Where to continue: everything below has been returned. */
+  /** The revision at which to continue. All changes below it have been returned. */
   readonly nextRevision: number
-  /** Set if `nextRevision` is above `revisionKeysMax`. It is for `readRevision` then. */
+  /** True if `nextRevision` has more changes than `revisionKeysMax`, and needs `readRevision`. */
   readonly isNextLarge?: true
 }
 
@@ -23,7 +23,7 @@ interface ChangesQuery {
   readonly revisionKeysMax: number
 }
 
-/** From revision `from` on, ending with the revision in which one of the bounds is reached. */
+/** Reads the changes from `from` on, up to the end of the revision that reaches a limit. */
 export function readChanges(state: State, query: ChangesQuery): ChangesResult {
   const { from, maxCount, maxBytes, revisionKeysMax } = query
   const end = Math.max(from, state.revision + 1)
@@ -57,7 +57,7 @@ export function readChanges(state: State, query: ChangesQuery): ChangesResult {
   return { ok: true, records, nextRevision: end }
 }
 
-/** A deletion weighs as much as the value that it removed, which a watcher may ask for. */
+/** A deletion weighs as much as the value that it removed, which a watcher may request. */
 function weightOf({ log }: State, slab: Slab, word: number): number {
   const before = slab.isTombstone(word) ? log.locate(slab.previous(word)) : -1
   const valueBytes =

@@ -1,20 +1,21 @@
-// Which of many intervals of keys hold a given key. Single keys are found by their name; the others lie in a treap ordered by
-// their first key, where each node knows the last end below it: a key that nothing matches costs a few comparisons, however
-// many intervals there are.
+// Finds the intervals that contain a given key. Single keys are looked up in a map. The other
+// intervals are in a treap ordered by their first key, in which each node knows the greatest end in
+// its subtree. A key that matches nothing therefore costs a few comparisons, however many intervals
+// there are.
 
 import { asBuffer, compareBytes } from '../../../lib/bytes.ts'
 import { type Interval, intervalKind } from './requests.ts'
 
 interface Node<Item> {
   readonly key: Uint8Array
-  /** Exclusive; undefined: to the end of all keys. */
+  /** The exclusive end, or undefined for the end of the key space. */
   readonly end: Uint8Array | undefined
   /** Equal intervals share a node. */
   readonly items: Set<Item>
   readonly priority: number
   left: Node<Item> | undefined
   right: Node<Item> | undefined
-  /** The last end of this node and of all below it. */
+  /** The greatest end in this node's subtree. */
   lastEnd: Uint8Array | undefined
 }
 
@@ -42,7 +43,7 @@ export class IntervalIndex<Item> {
     this.#root = this.#insert(this.#root, { key, end, item })
   }
 
-  /** With the interval it was added with. */
+  /** `interval` must be the one with which the item was added. */
   delete(interval: Interval, item: Item): void {
     this.#count--
     if (intervalKind(interval) === 'point') {
@@ -62,7 +63,7 @@ export class IntervalIndex<Item> {
     if (this.#root !== undefined) visit(this.#root, key, found)
   }
 
-  /** Every item, as they are now. */
+  /** Returns a copy of the list of all items. */
   all(): Item[] {
     const items: Item[] = []
     for (const set of this.#points.values()) for (const item of set) items.push(item)
@@ -93,7 +94,7 @@ export class IntervalIndex<Item> {
     return node
   }
 
-  /** Xorshift: a treap is balanced whatever order the intervals come in. */
+  /** Xorshift priorities keep the treap balanced in any order of insertion. */
   #nextPriority(): number {
     let x = this.#random
     x ^= x << 13
@@ -191,7 +192,7 @@ function rotateLeft<Item>(node: Node<Item>): Node<Item> {
   return top
 }
 
-/** The children are as they are to stay: what the node knows of them follows. */
+/** Recomputes `lastEnd` after the node's children have changed. */
 function settle<Item>(node: Node<Item>): void {
   let last = node.end
   if (node.left !== undefined && compareEnds(node.left.lastEnd, last) > 0) last = node.left.lastEnd

@@ -1,16 +1,21 @@
-// The ordered index: every key that has a record (also one whose newest record is a deletion) to that newest record. Two
-// levels: leaves of up to 128 entries, and a directory of the leaves. An entry is 12 bytes: the newest record's
-// sequence number, and a hint that decides most comparisons without touching the record.
+// The ordered index, which maps every key that has a record to its newest record, even if that is a
+// deletion. It has two levels: leaves of up to 128 entries, and a directory of the leaves. An entry
+// takes 12 bytes: the newest record's sequence number, and a hint that decides most comparisons
+// without touching the record.
 //
-// The keys of a leaf share the first bytes of its label, as many as `#prefixLengths` says; the hint is the next four.
-// Example: a leaf with "/pods/a-1", "/pods/a-2", "/pods/b" has prefix length 6 and hints "a-1\0", "a-2\0", "b\0\0\0".
+// The keys of a leaf share the first `#prefixLengths[leaf]` bytes of its label, and the hint is the
+// next four bytes. For example, a leaf with "/pods/a-1", "/pods/a-2", "/pods/b" has the prefix
+// length 6 and the hints "a-1\0", "a-2\0", "b\0\0\0".
 
 import { invariant } from '../../../lib/assert.ts'
 import { LeafDirectory } from './leaf-directory.ts'
 import { LEAF_ENTRIES_MAX, LeafPool } from './leaf-pool.ts'
 import type { Location, RecordLog } from './record-log.ts'
 
-/** Place of an entry: position of its leaf times LEAF_ENTRIES_MAX, plus its slot. Valid until an insert or removal. */
+/**
+ * The place of an entry is the position of its leaf times LEAF_ENTRIES_MAX, plus its slot. It is
+ * valid until an insertion or removal.
+ */
 export type Place = number
 
 const FIRST_LEAVES = 64
@@ -21,12 +26,12 @@ export class KeyIndex {
   readonly #log: RecordLog
   readonly #pool = new LeafPool()
   readonly #directory = new LeafDirectory()
-  /** By leaf number. */
+  /** These arrays are indexed by leaf number. */
   #counts = new Uint8Array(FIRST_LEAVES)
   #liveCounts = new Uint8Array(FIRST_LEAVES)
   #prefixLengths = new Uint32Array(FIRST_LEAVES)
   #entryCount = 0
-  /** What the last {@link seek} found. */
+  /** The result of the last {@link seek}. */
   #seekPosition = 0
   #seekSlot = 0
   #hitLocation = -1
@@ -48,7 +53,10 @@ export class KeyIndex {
     )
   }
 
-  /** Whether the last {@link seek} found exactly its key, and where the newest record of it lies; -1 if not. */
+  /**
+   * True if the last {@link seek} found exactly its key. `hitLocation` is then the location of the
+   * key's newest record, and otherwise -1.
+   */
   get hit(): boolean {
     return this.#hitLocation >= 0
   }
@@ -57,7 +65,7 @@ export class KeyIndex {
     return this.#hitLocation
   }
 
-  /** Past the last entry. */
+  /** The place after the last entry. */
   get end(): Place {
     return this.#directory.count * LEAF_ENTRIES_MAX
   }
@@ -114,7 +122,10 @@ export class KeyIndex {
     if (wasLive !== isLive) this.#liveCounts[leaf]! += isLive ? 1 : -1
   }
 
-  /** Adds `key`, whose record is in the log already. Directly after a {@link seek} of the same key that found nothing. */
+  /**
+   * Adds `key`, whose record is already in the log. The call must directly follow a {@link seek} of
+   * the same key that found nothing.
+   */
   insert(key: Uint8Array, sequence: number, isLive: boolean): void {
     invariant(!this.hit, 'key inserted twice')
     const position = this.#seekPosition
@@ -157,7 +168,7 @@ export class KeyIndex {
     if (count - 1 < LEAF_ENTRIES_MAX / 4) this.#maybeMerge(position)
   }
 
-  /** Keys that exist at the latest revision from `from` up to, not including, `to`. */
+  /** Counts the keys in [from, to) that exist at the latest revision. */
   liveCount(from: Place, to: Place): number {
     if (from >= to) return 0
     const firstSlot = from % LEAF_ENTRIES_MAX
@@ -212,7 +223,7 @@ export class KeyIndex {
       else high = middle
     }
     low -= base
-    // Equal hints: the keys themselves decide. Usually there is one candidate.
+    // If hints are equal, the keys themselves decide. Usually there is one candidate.
     high = low
     while (high < count && hints[base + high] === hint) high++
     while (low < high) {
@@ -235,8 +246,8 @@ export class KeyIndex {
   }
 
   /**
-   * Finds out how the keys of the leaf start, and computes all its hints anew, which reads every key. `hintedAt` is the prefix
-   * length for which all hints are right already, if there is one.
+   * Finds the common prefix of the leaf's keys and recomputes all hints, which reads every key.
+   * `hintedAt` is the prefix length, if any, for which the hints are already correct.
    */
   #rehint(position: number, hintedAt = -1): void {
     const leaf = this.#directory.leafAt(position)
@@ -255,7 +266,10 @@ export class KeyIndex {
     }
   }
 
-  /** Lengthens the label if the keys share more bytes than it has. Returns how many of its bytes they share. */
+  /**
+   * Lengthens the label if the keys share a longer prefix. Returns how many bytes of the label they
+   * share.
+   */
   #fitLabel(position: number, leaf: number, count: number): number {
     const first = this.#keyIn(leaf, 0)
     const last = this.#keyIn(leaf, count - 1)
@@ -266,7 +280,7 @@ export class KeyIndex {
     return shared
   }
 
-  /** Makes room in a full leaf. Keys that arrive in order leave full leaves behind. */
+  /** Splits a full leaf. Keys that are inserted in ascending order leave full leaves behind. */
   #split(position: number, slot: number, key: Uint8Array): void {
     const leaf = this.#directory.leafAt(position)
     const isAscending = slot === LEAF_ENTRIES_MAX && position === this.#directory.count - 1
@@ -281,7 +295,7 @@ export class KeyIndex {
     this.#rehint(position + 1, hintedAt)
   }
 
-  /** Appends the entries of `source` from slot `from` on to `target` at slot `to`, and cuts them off. */
+  /** Moves the entries of `source` from slot `from` on to the end of `target`, at slot `to`. */
   #moveEntries(source: number, from: number, target: number, to: number): void {
     const moved = this.#counts[source]! - from
     const base = this.#pool.base(source)
@@ -297,7 +311,9 @@ export class KeyIndex {
     this.#liveCounts[target]! += live
   }
 
-  /** Joins a leaf that has become small with a neighbour; one that is empty always, unless it is the only one. */
+  /**
+   * Joins a small leaf with a neighbour. An empty leaf is always joined, unless it is the only one.
+   */
   #maybeMerge(position: number): void {
     if (position + 1 < this.#directory.count && this.#maybeJoin(position)) return
     if (position > 0) this.#maybeJoin(position - 1)
@@ -331,7 +347,7 @@ export class KeyIndex {
   }
 }
 
-/** The four bytes from `offset` of a key of `length` bytes that starts at `start`; zeros where it has ended. */
+/** Returns four bytes from `offset` of the key at `start`, padded with zeros after `length`. */
 function hintOf(bytes: Uint8Array, start: number, length: number, offset: number): number {
   let hint = 0
   for (let i = offset; i < offset + 4; i++)
@@ -339,7 +355,7 @@ function hintOf(bytes: Uint8Array, start: number, length: number, offset: number
   return hint >>> 0
 }
 
-/** Sizes of a leaf at which it is worth finding out again what its keys share. */
+/** At these sizes it is worth recomputing the common prefix of a leaf's keys. */
 function isMilestone(count: number): boolean {
   return count === 8 || count === 32
 }

@@ -1,6 +1,6 @@
-// A few intervals that together contain every key that was added, and may contain others. Keys under
-// different prefixes stay in different intervals, so a permission check can ask once per interval
-// instead of once per key. Keys are text of one character a byte, which sorts as the bytes do.
+// A few intervals that together contain every key that was added, and may contain others. Keys
+// under different prefixes stay in different intervals, so permissions can be checked once per
+// interval instead of once per key. Keys are Latin-1 strings, which sort as their bytes do.
 
 const SPANS_MAX = 16
 

@@ -1,7 +1,11 @@
-// The upper level of the key index: for each leaf, in key order, a byte string (its label) that is above every key of the
-// leaf before it and not above any of its own; where its keys start alike, it also holds how. The first leaf takes every
-// key below the second label. Packed in one buffer; labels given up are squeezed out when it is full. A new leaf moves what is
-// behind it: 1 to 2 MB at ten million keys, once in 64 new ones. For more keys a third level would go in here.
+// The upper level of the key index. For each leaf, in key order, it stores a label: a byte string
+// that is above every key of the previous leaf and not above any key of its own leaf. If the leaf's
+// keys have a common prefix, the label also contains it. The first leaf takes every key below the
+// second label.
+//
+// The labels are packed in one buffer, from which unused labels are dropped when it is full. A new
+// leaf shifts the entries after it, which moves 1 to 2 MB at ten million keys, once per 64 new
+// keys. More keys would need a third level here.
 //
 // Example: the leaves [/a/1, /a/2] [/b/31, /b/32] [/x] may have the labels "/a/", "/b/3", "/x".
 
@@ -10,13 +14,13 @@ const FIRST_LEAVES = 64
 
 export class LeafDirectory {
   #count = 0
-  /** By position in key order: leaf number, start and length of its label. */
+  /** The leaf number and the start and length of its label, indexed by position in key order. */
   #leaves = new Uint32Array(FIRST_LEAVES)
   #starts = new Uint32Array(FIRST_LEAVES)
   #lengths = new Uint32Array(FIRST_LEAVES)
   #bytes = new Uint8Array(FIRST_BYTES)
   #usedBytes = 0
-  /** Bytes at the start that all labels but the first have in common. */
+  /** The length of the prefix that all labels but the first have in common. */
   #commonLength = 0
   #foundShared = 0
 
@@ -32,7 +36,7 @@ export class LeafDirectory {
     return this.#leaves[position]!
   }
 
-  /** So many bytes at least the key of the last {@link find} shares with the label that was found. */
+  /** The key of the last {@link find} shares at least this many bytes with the label found. */
   get foundShared(): number {
     return this.#foundShared
   }
@@ -43,7 +47,7 @@ export class LeafDirectory {
     const keyLength = key.length
     let low = 0
     let high = this.#count - 1
-    // All labels between two share what both share with the key: no need to look at that again.
+    // A prefix that both bounds share with the key is shared by all labels between them.
     let lowShared = high === 0 ? 0 : this.#sharedUpTo(1, key, this.#commonLength)
     let highShared = lowShared
     while (low < high) {
@@ -82,7 +86,7 @@ export class LeafDirectory {
     this.#findCommonLength()
   }
 
-  /** Gives the leaf another label, on which its keys and its neighbours' agree as well. */
+  /** Replaces a leaf's label. The new label must still separate its keys from its neighbours'. */
   relabel(position: number, label: Uint8Array): void {
     if (this.#usedBytes + label.length > this.#bytes.length) this.#growBytes(label.length)
     this.#starts[position] = this.#usedBytes
@@ -96,14 +100,14 @@ export class LeafDirectory {
     return this.#lengths[position]!
   }
 
-  /** Bytes that the label and `key` share at their start. */
+  /** Returns the length of the common prefix of the label and `key`. */
   sharedBytes(position: number, key: Uint8Array): number {
     return this.#sharedUpTo(position, key, this.#lengths[position]!)
   }
 
   /**
-   * Negative, zero or positive as the first `length` bytes of the label sort before, as or after those of `key`. The first `shared`
-   * are known to be equal.
+   * Compares the first `length` bytes of the label with those of `key`, and returns a negative
+   * number, zero or a positive number. The first `shared` bytes are known to be equal.
    */
   comparePrefix(position: number, key: Uint8Array, length: number, shared: number): number {
     const bytes = this.#bytes
@@ -116,7 +120,7 @@ export class LeafDirectory {
     return length > key.length ? 1 : 0
   }
 
-  /** Gives the keys from this label on to the leaf before it. Not for the first leaf. */
+  /** Removes a label, whose range falls to the previous leaf. The first leaf cannot be removed. */
   remove(position: number): void {
     this.#leaves.copyWithin(position, position + 1, this.#count)
     this.#starts.copyWithin(position, position + 1, this.#count)
@@ -133,7 +137,9 @@ export class LeafDirectory {
     return length
   }
 
-  /** Labels are in order: what the second shares with the last, all between them share too. */
+  /**
+   * Labels are sorted, so the common prefix of the second and the last is common to all between.
+   */
   #findCommonLength(): void {
     this.#commonLength = 0
     if (this.#count < 2) return

@@ -1,14 +1,18 @@
-// Memory for the leaves of the key index: typed arrays in blocks, so that growing never copies what is there and a million
-// keys are a few hundred objects to the garbage collector. What the numbers mean belongs to key-index.ts.
+// Allocates the leaves of the key index in blocks of typed arrays. Growing never copies existing
+// leaves, and a million keys are only a few hundred objects for the garbage collector. key-index.ts
+// defines the meaning of the numbers.
 
-/** Entries of a leaf. With fewer a search from above takes longer, with more an insertion (`test/bench/mvcc.ts`). */
+/**
+ * Smaller leaves slow down the directory search, and larger ones slow down insertions
+ * (`test/bench/mvcc.ts`).
+ */
 export const LEAF_ENTRIES_MAX = 128
 const BLOCK_LEAVES = 64
 const BLOCK_ENTRIES = BLOCK_LEAVES * LEAF_ENTRIES_MAX
 
 /** The entries of a run of leaves; a leaf's own begin at {@link LeafPool.base}. */
 interface LeafBlock {
-  /** Sequence number of the newest record of the key, plus one; negated if that record is a deletion. */
+  /** The sequence number of the key's newest record plus one, negated if it is a deletion. */
   readonly heads: Float64Array
   /** Four bytes of the key, from where the keys of the leaf begin to differ. */
   readonly hints: Uint32Array
@@ -23,7 +27,7 @@ export class LeafPool {
     return this.#blocks.length * BLOCK_ENTRIES * 12
   }
 
-  /** A leaf's number. Its entries hold whatever they held before. */
+  /** Returns the number of a free leaf. Its entries are not cleared. */
   allocate(): number {
     const reused = this.#free.pop()
     if (reused !== undefined) return reused

@@ -1,4 +1,4 @@
-// Which keys hang on which lease. A key without one costs nothing here.
+// Tracks which keys are attached to which lease. A key without a lease costs nothing here.
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
@@ -6,21 +6,21 @@ import { addToSpans, filterSpans, isInSpans, type KeySpans, spansOfOne } from '.
 import { leaseText } from './records.ts'
 import type { SliceBudget, Slices } from './slices.ts'
 
-/** A key and the lease it hangs on: both halves zero for none. */
+/** A key and its lease. Both halves of the lease ID are zero if there is none. */
 interface LeasedKey {
   readonly key: Uint8Array
   readonly leaseHigh: number
   readonly leaseLow: number
 }
 
-/** Keys as text of one character a byte, which sorts as the bytes do. */
+/** The keys of one lease as Latin-1 strings, which sort as their bytes do. */
 interface Attached {
   readonly names: Set<string>
-  /** No name lies outside of these. They never shrink when a key goes. */
+  /** These spans contain every name. They do not shrink when a key is detached. */
   readonly spans: KeySpans
 }
 
-/** What an open write has done to one lease. */
+/** The changes that an open write has made to one lease. */
 interface Hidden {
   /** The lease as the write found it. Its names are changed in place. */
   readonly attached: Attached | undefined
@@ -81,8 +81,9 @@ export class LeasedKeys {
   }
 
   /**
-   * Whether each key of the lease is covered. `covers` must accept a range only if it would accept each key in it. A few
-   * questions are then enough for a lease whose keys lie under a few prefixes, however many keys it has.
+   * Returns true if every key of the lease is covered. `covers` must accept a range only if it
+   * would accept each key in it. A few calls then suffice for a lease whose keys lie under a few
+   * prefixes, however many keys it has.
    */
   areCovered(lease: string, covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean): boolean {
     const attached = this.#hidden.get(lease)?.attached ?? this.#leases.get(lease)
@@ -98,7 +99,7 @@ export class LeasedKeys {
     return true
   }
 
-  /** At least the number of the lease's keys. */
+  /** Returns an upper bound on the number of the lease's keys. */
   countMaxOf(lease: string): number {
     const removedCount = this.#hidden.get(lease)?.removed.length ?? 0
     return removedCount + (this.#leases.get(lease)?.names.size ?? 0)
@@ -130,7 +131,7 @@ function* keysOf(names: readonly string[]): Generator<Uint8Array, void> {
   for (const name of names) yield Buffer.from(name, 'latin1')
 }
 
-/** A merge sort, because that of arrays cannot pause. It overwrites `names`. */
+/** A merge sort, because the built-in sort cannot pause. It overwrites `names`. */
 function* sorted(names: string[], budget: SliceBudget): Slices<string[]> {
   const { length } = names
   let [from, to] = [names, names.slice()]

@@ -43,7 +43,7 @@ export function* measurePrefixes(
 /** Keys and sequence numbers stay valid between slices, unlike places and locations. */
 interface Scan {
   readonly tree: PrefixTree
-  /** Each slice fills these anew. */
+  /** Each slice refills these arrays. */
   readonly batch: Readonly<Record<'sequences' | 'locations' | 'prefetched', Float64Array>>
   readonly rangeEnd: Uint8Array
   /** The first key that has not been counted. */

@@ -5,7 +5,7 @@
 
 import { asBuffer, EMPTY_BYTES } from '../../../lib/bytes.ts'
 
-/** Keys that agree in this many bytes are not told apart. */
+/** Keys that agree in this many bytes are treated as equal. */
 export const LABEL_BYTES_MAX = 256
 /** A node is kept only if it has this share of the total weight, which bounds the tree's width. */
 const KEPT_SHARE = 1 / 1000
@@ -31,7 +31,7 @@ export interface Sums {
 
 export interface Group extends Sums {
   readonly label: string
-  /** Whether the group is the key `label` alone, and not every key that begins with it. */
+  /** True if the group is the key `label` alone, and not every key that begins with it. */
   readonly isKey: boolean
   /** The sum of `count` over all keys that sort before the group. */
   readonly countBefore: number

@@ -1,4 +1,4 @@
-// Reads: which keys an interval holds, and the order, limit and filters of a range request.
+// Evaluates range requests: the keys of an interval, and their order, limit and filters.
 
 import type { Place } from './key-index.ts'
 import type { Location } from './record-log.ts'
@@ -7,7 +7,7 @@ import { type Refusal, refuse } from './refusal.ts'
 import { type Interval, intervalKind, type RangeQuery, type SortTarget } from './requests.ts'
 import type { State } from './state.ts'
 
-/** What decides whether a revision can be read. */
+/** The fields that decide whether a revision can be read. */
 export type Readable = Pick<State, 'revision' | 'compactRevision' | 'trimmed'>
 
 export interface RangeResult {
@@ -17,11 +17,11 @@ export interface RangeResult {
   readonly kvs: Records
   /** Keys in the interval before limit and filters. */
   readonly count: number
-  /** Whether the limit cut rows off. */
+  /** True if the limit has cut rows off. */
   readonly more: boolean
 }
 
-/** Places of the keys in the interval, from inclusive, to exclusive; `to <= from` if there are none. */
+/** Returns the places [from, to) of the keys in the interval. If it is empty, `to <= from`. */
 export function placesOf(state: State, interval: Interval): { from: Place; to: Place } {
   const { index } = state
   const kind = intervalKind(interval)
@@ -30,7 +30,7 @@ export function placesOf(state: State, interval: Interval): { from: Place; to: P
   return { from, to: kind === 'from' ? index.end : index.seek(interval.rangeEnd!) }
 }
 
-/** Why the revision of a read is refused, if it is; the future is checked first. */
+/** Returns a refusal if the read's revision is in the future, or else if it is compacted. */
 export function refuseRevision(query: RangeQuery, at: Readable): Refusal | undefined {
   const { revision } = query
   if (revision === undefined || revision <= 0) return undefined
@@ -47,11 +47,11 @@ interface RangePlan {
   readonly target: SortTarget
   readonly isFiltered: boolean
   readonly needsSort: boolean
-  /** Rows in key order that the result is chosen from. */
+  /** The result is chosen from at most this many rows, collected in key order. */
   readonly collectMax: number
 }
 
-/** What has to be done for `query`, in one go or in slices. */
+/** Plans the work for `query`, whether it runs at once or in slices. */
 export function planOf(query: RangeQuery): RangePlan {
   const limit = query.limit !== undefined && query.limit > 0 ? query.limit : Infinity
   const target = query.sortTarget ?? 'key'
@@ -77,12 +77,12 @@ export function evaluateRange(state: State, query: RangeQuery, revision: number)
   const rows: number[] = []
   for (let row = 0; row < found.length; row++) rows.push(row)
   if (needsSort) sortRows(found, rows, { target, isDescending: query.sortOrder === 'descend' })
-  // Without filters in default order only the first rows have been looked at.
+  // Without filters and in the default order, only the first rows have been collected.
   const total = isFiltered ? rows.length : count
   return { ok: true, revision, kvs: found.picked(rows, limit), count, more: total > limit }
 }
 
-/** The rows that a result is chosen from, filtered and in key order, and the number of all keys. */
+/** The filtered candidate rows in key order, and the number of all keys in the interval. */
 export interface Collected {
   readonly kvs: Records
   readonly count: number
@@ -130,7 +130,7 @@ function isSet(bound: number | undefined): boolean {
   return bound !== undefined && bound !== 0
 }
 
-/** Whether the filters let the row through. */
+/** Returns true if the row passes the filters. */
 export function passes(records: Records, row: number, query: RangeQuery): boolean {
   const mod = records.modRevision(row)
   const create = records.createRevision(row)
@@ -154,7 +154,7 @@ function sortRows(
   else rows.sort(compare)
 }
 
-/** Undefined for the key, by which rows are in order already. */
+/** Returns undefined for the target `key`, by which rows are already sorted. */
 export function comparison(
   records: Records,
   target: SortTarget,

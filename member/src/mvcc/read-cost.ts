@@ -1,15 +1,16 @@
-// Tells reads that may be answered in one go from those that are worked out in slices (sliced-read.ts), without looking at a
-// record. The estimate errs on the high side, and may differ between members: it decides nothing about the result.
+// Estimates, without reading a record, whether a read can run at once or needs slices
+// (sliced-read.ts). The estimate errs on the high side. It may differ between members, because it
+// does not affect the result.
 
 import { placesOf, planOf } from './range.ts'
 import { type Interval, intervalKind, type RangeQuery, type TxnRequest } from './requests.ts'
 import { PLACES_PER_KEY } from './slices.ts'
 import type { State } from './state.ts'
 
-/** In keys that are looked at: about a millisecond. */
+/** Costs are counted in keys examined. This many take about a millisecond. */
 export const CHEAP_COST_MAX = 4096
 const SORT_COST = 8
-/** Values may be long, and alike up to their ends. */
+/** Values may be long, and may differ only at their ends. */
 const VALUE_COST = 64
 /** The index passes a deleted key without reading its record. */
 const PASSED_PER_KEY = 8
@@ -25,7 +26,7 @@ export function rangeCost(state: State, query: RangeQuery): number {
   return rows + sorting + deleted / PASSED_PER_KEY + span / PLACES_PER_KEY
 }
 
-/** Of the guards and the operations in both branches of a transaction. */
+/** Returns the cost of the guards and of the operations in both branches. */
 export function txnCost(state: State, { compares, success, failure }: TxnRequest): number {
   let cost = 0
   for (const compare of compares) {
@@ -47,7 +48,7 @@ function branchCost(state: State, ops: TxnRequest['success']): number {
   return cost
 }
 
-/** At least the number of entries that the index has in the interval. */
+/** Returns an upper bound on the number of index entries in the interval. */
 function spanOf(state: State, interval: Interval): number {
   if (intervalKind(interval) === 'point') return 1
   const { from, to } = placesOf(state, interval)

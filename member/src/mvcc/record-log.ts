@@ -1,9 +1,11 @@
-// The log of all changes: slabs in revision order. A record is known by its sequence number, which never changes, also
-// when compaction moves it; the place where it lies now is a location, valid until the next compaction step.
+// The log of all changes, as slabs in revision order. A record is identified by its sequence
+// number, which never changes, even when compaction moves the record. Its current address is a
+// location, which is valid until the next compaction step.
 //
-// The versions of one key form a chain, newest first. Besides the version before, each record names one further back (its
-// jump), chosen so that any older version is reached in a logarithmic number of steps: the jumps of a chain cover
-// distances 1, 1, 3, 1, 1, 3, 7, ... as in a skew binary number. A reference to a record that is gone ends the chain.
+// The versions of one key form a chain, newest first. Each record refers to the previous version
+// and to an older one (its jump), chosen so that any older version is reached in a logarithmic
+// number of steps. The jumps of a chain cover the distances 1, 1, 3, 1, 1, 3, 7, ... as in a skew
+// binary number. A reference to a removed record ends the chain.
 
 import { invariant } from '../../../lib/assert.ts'
 import {
@@ -21,11 +23,13 @@ const SHARED_RECORD_WORDS_MAX = SLAB_WORDS_MAX / 4
 const FIRST_SLAB_WORDS = 2 ** 14
 const NONE = -1
 
-/** Where a record lies: position of its slab times SLAB_WORDS_MAX, plus its word offset there. */
+/** A record's address: the position of its slab times SLAB_WORDS_MAX, plus its word offset. */
 export type Location = number
 
 export class RecordLog {
-  /** Invariant: ordered by sequence number, which is revision order; only the last one is appended to. */
+  /**
+   * Invariant: the slabs are in sequence order, which is revision order. Only the last one grows.
+   */
   #slabs: Slab[] = []
   #firstSequences: number[] = []
   #nextSequence = 0
@@ -33,7 +37,7 @@ export class RecordLog {
   #allocatedBytes = 0
   #usedBytes = 0
 
-  /** The slabs, oldest first. Not to be changed; valid until the next append or compaction step. */
+  /** The slabs, oldest first. The list is valid until the next append or compaction step. */
   get slabs(): readonly Slab[] {
     return this.#slabs
   }
@@ -93,14 +97,14 @@ export class RecordLog {
     }
   }
 
-  /** As {@link locate}, for a record that must be there. */
+  /** Acts as {@link locate}, for a record that must exist. */
   mustLocate(sequence: number): Location {
     const location = this.locate(sequence)
     invariant(location >= 0, 'record is missing', { sequence })
     return location
   }
 
-  /** The newest version with a main revision of at most `main` in the chain that starts at `location`, or -1. */
+  /** Returns the newest version up to revision `main` in the chain from `location`, or -1. */
   locateAt(location: Location, main: number): Location {
     let at = location
     while (at >= 0) {
@@ -114,7 +118,9 @@ export class RecordLog {
     return NONE
   }
 
-  /** The jump and depth of a record whose version before is at `previous` with the given sequence number. */
+  /**
+   * Returns the jump and depth of a new record. `previous` and `sequence` identify its predecessor.
+   */
   chainAfter(previous: Location, sequence: number): { jump: number; depth: number } {
     const slab = this.slabOf(previous)
     const word = this.wordOf(previous)
@@ -149,7 +155,7 @@ export class RecordLog {
     return this.#nextSequence++
   }
 
-  /** Lets compaction have the last slab; the next record opens a new one. */
+  /** Makes the last slab available to compaction. The next record opens a new slab. */
   sealLast(): void {
     if (!this.#open) return
     const slab = this.#slabs.at(-1)!
@@ -176,8 +182,8 @@ export class RecordLog {
   }
 
   /**
-   * Where a scan in slices goes on: the first record with at least this sequence number, by the
-   * position of its slab and its own position there, which may be the end of that slab.
+   * Finds where a scan in slices resumes: the first record with at least this sequence number.
+   * Returns the position of its slab and its position in that slab, which may be the slab's end.
    */
   seek(sequence: number): { position: number; record: number } {
     const after = firstWhere(this.#slabs.length, (i) => this.#firstSequences[i]! > sequence)
@@ -189,7 +195,9 @@ export class RecordLog {
     }
   }
 
-  /** Position of the first slab that holds a main revision of at least `main`; the number of slabs if none does. */
+  /**
+   * Returns the position of the first slab with a revision of at least `main`, or the slab count.
+   */
   slabPositionOfMain(main: number): number {
     let low = 0
     let high = this.#slabs.length
@@ -201,7 +209,10 @@ export class RecordLog {
     return low
   }
 
-  /** Negative, zero or positive as the key of the record sorts before, equal to or after `key`, both from byte `from` on. */
+  /**
+   * Compares the record's key with `key` from byte `from` on. A negative result means that the
+   * record's key sorts first.
+   */
   compareKey(location: Location, key: Uint8Array, from: number): number {
     const slab = this.slabOf(location)
     const word = this.wordOf(location)

@@ -1,5 +1,6 @@
-// Results: lists of records that copy nothing. A row is read on demand; its key and value are views into a slab, valid for
-// as long as somebody holds them (they keep that slab's memory, up to 1 MiB, alive).
+// Query results, as lists of records that copy nothing. A row is read on demand. Its key and value
+// are views into a slab. They stay valid while they are referenced, and keep that slab's memory (up
+// to 1 MiB) alive.
 
 import { compareBytes, EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { Slab } from './slab.ts'
@@ -15,11 +16,11 @@ export interface KeyValue {
   readonly lease: string
 }
 
-/** Most values differ within so many bytes, and a loop over them costs less than two views. */
+/** Most values differ within this many bytes, and a loop over them costs less than two views. */
 const LOOPED_BYTES = 16
 
 export class Records {
-  /** Rows whose value reads as empty. */
+  /** If true, every row's value reads as empty. */
   readonly keysOnly: boolean
   #slabs: Slab[] = []
   #words: number[] = []
@@ -42,13 +43,13 @@ export class Records {
     this.push(other.#slabs[row]!, other.#words[row]!)
   }
 
-  /** Takes the last row back. */
+  /** Removes the last row. */
   pop(): void {
     this.#slabs.pop()
     this.#words.pop()
   }
 
-  /** Of all keys, and of the values that are shown. */
+  /** The total size of the keys and, unless `keysOnly` is set, of the values. */
   get bytes(): number {
     let bytes = 0
     for (let row = 0; row < this.#words.length; row++) {
@@ -73,7 +74,7 @@ export class Records {
     return this.keysOnly ? EMPTY_BYTES : this.storedValue(row)
   }
 
-  /** The value also where rows are shown without one. */
+  /** Returns the value even if `keysOnly` is set. */
   storedValue(row: number): Uint8Array {
     return this.#slabs[row]!.value(this.#words[row]!)
   }
@@ -82,7 +83,7 @@ export class Records {
     return this.#slabs[row]!.valueLength(this.#words[row]!)
   }
 
-  /** The order of the stored values of two rows. */
+  /** Compares the stored values of two rows. */
   compareValues(a: number, b: number): number {
     const first = this.#slabs[a]!
     const other = this.#slabs[b]!
@@ -134,7 +135,7 @@ export class Records {
     }
   }
 
-  /** The rows in another order, and only the first `limit` of them. */
+  /** Returns the first `limit` of the given rows, in the given order. */
   picked(rows: readonly number[], limit: number): Records {
     const result = new Records({ keysOnly: this.keysOnly })
     const count = Math.min(rows.length, limit)

@@ -1,4 +1,5 @@
-// Refusals of the key space: answers, not exceptions. The front ends map the reasons to their own errors.
+// The key space returns refusals as results and does not throw them. The front ends map the reasons
+// to their own errors.
 
 export type RefusalReason =
   /** The revision is below the compact revision. */
@@ -17,7 +18,7 @@ export type RefusalReason =
 export interface Refusal {
   readonly ok: false
   readonly reason: RefusalReason
-  /** The store's revisions at the time; 0 where no store was asked. */
+  /** The store's revisions at the time, or 0 if the refusal did not involve a store. */
   readonly revision: number
   readonly compactRevision: number
 }

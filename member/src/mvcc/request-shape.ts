@@ -1,12 +1,12 @@
-// What is wrong with a request whatever the store holds: the checks of stand-alone requests, and of whole transactions
-// before they are proposed. Pure functions of the request.
+// Validates single requests, and whole transactions before they are proposed. The checks are pure
+// functions of the request and do not depend on the store.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { hasDuplicateKey } from './duplicate-keys.ts'
 import type { RefusalReason } from './refusal.ts'
 import type { DeleteRequest, PutRequest, RangeQuery, TxnOp, TxnRequest } from './requests.ts'
 
-/** Up to so many operations are compared in pairs, by the last bytes of their keys. */
+/** Up to this many operations are compared in pairs, by the last bytes of their keys. */
 const PLAIN_OPS_MAX = 32
 const END_BYTES = 16
 
@@ -27,7 +27,7 @@ export function checkRange(query: RangeQuery): RefusalReason | undefined {
   return isUnknown ? 'invalidSortOption' : undefined
 }
 
-/** The first reason to refuse this transaction whatever the store holds, or undefined. */
+/** Returns the first reason to refuse the transaction regardless of the store, or undefined. */
 export function validateTxn(
   request: TxnRequest,
   limits: { readonly opsMax: number },
@@ -38,7 +38,10 @@ export function validateTxn(
   return hasDuplicateKey(request) ? 'duplicateKey' : undefined
 }
 
-/** Whether a quick look shows that the branch writes no key twice. It does for most, and spares them the sets of keys. */
+/**
+ * Returns true if a quick check shows that the branch writes no key twice. Most branches pass,
+ * which saves building sets of keys.
+ */
 function isPlain(ops: readonly TxnOp[]): boolean {
   if (ops.length > PLAIN_OPS_MAX) return false
   for (let i = 0; i < ops.length; i++) {

@@ -1,7 +1,10 @@
-// The requests of the key space, as data. Keys, values and leases keep their meaning from etcd's v3 API; enumerations are
-// words, with 'unknown' for a number on the wire that this version does not know.
+// The requests to the key space, as data. Keys, values and leases mean the same as in etcd's v3
+// API. Enumerations are strings, with 'unknown' for a wire value that this version does not know.
 
-/** Keys by etcd's convention: no `rangeEnd` or an empty one is the key alone, a single 0x00 is "to the end". */
+/**
+ * A range by etcd's convention. Without `rangeEnd`, or with an empty one, it is the key alone. A
+ * single 0x00 means "to the end".
+ */
 export interface Interval {
   readonly key: Uint8Array
   readonly rangeEnd?: Uint8Array | undefined
@@ -18,17 +21,20 @@ export type SortOrder = 'none' | 'ascend' | 'descend' | 'unknown'
 export type SortTarget = 'key' | 'version' | 'create' | 'mod' | 'value' | 'unknown'
 
 export interface RangeQuery extends Interval {
-  /** At most this many rows; 0, negative or absent: all. */
+  /** The maximum number of rows. If it is 0, negative or absent, there is no limit. */
   readonly limit?: number
-  /** Read the state right after this main revision; 0, negative or absent: the latest. */
+  /** Reads the state at this main revision. If it is 0, negative or absent, the latest is read. */
   readonly revision?: number
   readonly sortOrder?: SortOrder
   readonly sortTarget?: SortTarget
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
-  /** Counting may stop here, above the limit. For the member's own lists in key order; no client can set it. */
+  /**
+   * Counting may stop at this number, which is above the limit. The member uses it for its own
+   * lists in key order. No client can set it.
+   */
   readonly countMax?: number
-  /** Inclusive bounds; 0 or absent: none. */
+  /** These bounds are inclusive. If one is 0 or absent, it does not apply. */
   readonly minModRevision?: number
   readonly maxModRevision?: number
   readonly minCreateRevision?: number
@@ -38,9 +44,9 @@ export interface RangeQuery extends Interval {
 export interface PutRequest {
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** 16 lower-case hex digits; '' or absent: none. */
+  /** The lease ID as 16 lower-case hex digits. If it is '' or absent, there is no lease. */
   readonly lease?: string
-  /** Whether the answer carries the version replaced. */
+  /** If true, the response includes the replaced version. */
   readonly prevKv?: boolean
   /** Keep the stored value; `value` must be empty and the key must exist. */
   readonly ignoreValue?: boolean
@@ -49,7 +55,7 @@ export interface PutRequest {
 }
 
 export interface DeleteRequest extends Interval {
-  /** Whether the answer carries the versions removed. */
+  /** If true, the response includes the deleted versions. */
   readonly prevKv?: boolean
 }
 
@@ -69,7 +75,7 @@ export type TxnOp =
   | { readonly type: 'put'; readonly put: PutRequest }
   | { readonly type: 'delete'; readonly delete: DeleteRequest }
   | { readonly type: 'txn'; readonly txn: TxnRequest }
-  /** No member of the oneof set: always refused. */
+  /** No field of the oneof is set. Such an operation is always refused. */
   | { readonly type: 'none' }
 
 /** The success branch runs if all guards hold, otherwise the failure branch. */

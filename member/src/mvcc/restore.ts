@@ -1,5 +1,6 @@
-// Builds a store from the stream of a snapshot (format: snapshot.ts). The bytes come from a disk or another member: every
-// length, order and hash is checked, and damage is an error, never a store.
+// Builds a store from the stream of a snapshot (format: snapshot.ts). The bytes come from a disk or
+// another member, so every length, order and hash is checked. Damage always causes an error and
+// never yields a store.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { REMEMBERED_MAX, type Remembered } from './compaction.ts'
@@ -20,7 +21,7 @@ const HIGH = 2 ** 32
 const HEADER_WORDS = 6
 /** These are the trimmed revision (long) and the count of prefixes. */
 const TRIMMED_WORDS_MIN = 3
-/** Of a record in the stream: flags and key length, value length, main (long), sub. */
+/** A record in the stream begins with flags and key length, value length, main (long) and sub. */
 const RECORD_WORDS_MIN = 5
 /** END, number of records, number of compactions. */
 const TRAILER_WORDS_MIN = 4
@@ -30,7 +31,7 @@ const KNOWN_FLAGS = TOMBSTONE | REWRITTEN | LEASED
 export class StoreRestorer {
   readonly #state = new State()
   readonly #hash = new WordHash()
-  /** Bytes not yet understood: from `#start` to `#end`. */
+  /** The bytes from `#start` to `#end` have not been parsed yet. */
   #buffer = new Uint8Array(0)
   /** Invariant: `#start` is a multiple of 4. */
   #words = new Uint32Array(this.#buffer.buffer)
@@ -45,13 +46,15 @@ export class StoreRestorer {
   #lastSub = -1
   #remembered: Remembered[] = []
 
-  /** Takes the next bytes of the stream, cut anywhere; keeps no reference. Throws SNAPSHOT_CORRUPT. */
+  /** Takes the next bytes, split anywhere, and keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {
     this.#keep(bytes)
     while (this.#maybeReadItem());
   }
 
-  /** The store, once all bytes have been added. Throws SNAPSHOT_CORRUPT if they are not a whole stream. */
+  /**
+   * Returns the store after the last chunk. Throws SNAPSHOT_CORRUPT if the stream is incomplete.
+   */
   finish(): Store {
     this.#check(this.#stage === 'done', 'snapshot ends early')
     const state = this.#state
@@ -197,7 +200,7 @@ export class StoreRestorer {
     return value
   }
 
-  /** Moves past words that have been understood, and hashes them. */
+  /** Moves past words that have been parsed, and hashes them. */
   #consume(words: number): void {
     const first = this.#start / 4
     this.#hash.addAll(this.#words, first, first + words)

@@ -1,18 +1,23 @@
-// One slab: a block of memory off the JS heap that holds records, one per change of a key, in revision order. A record
-// is written once; its key and value never change or move within the slab, so views into it stay valid for ever. Which
-// slabs exist and what they mean belongs to record-log.ts.
+// A slab is a block of memory outside the JS heap that holds records, one per change of a key, in
+// revision order. A record is written once. Its key and value never change or move within the slab,
+// so views into it stay valid forever. record-log.ts manages the slabs.
 //
-// A record is a run of 32-bit little-endian words. Example, the first put of key "abcde" with value "v" at revision 7:
+// A record is a run of 32-bit little-endian words. For example, the first put of the key "abcde"
+// with the value "v" at revision 7 has these words:
 //
-//   word 0     flags << 24 | key length (5)          5,6   main revision of the next version of the key, 0 while newest
-//   word 1     value length (1)                      then  [created at, version: 4 words]  unless created here, version 1
-//   word 2,3   main revision, low and high half            [lease: 2 words]                if attached to a lease
-//   word 4     sub revision                                [previous, jump, depth: 5 words] if the key had a version before
-//                                                    then  key and value bytes, zeros up to the next word
+//    0     flags << 24 | key length (5)
+//    1     value length (1)
+//    2,3   main revision, low and high half
+//    4     sub revision
+//    5,6   main revision of the next version of the key, or 0 while this is the newest
+//    then  [create revision, version: 4 words]  unless it was created here, with version 1
+//          [lease: 2 words]                     if it is attached to a lease
+//          [previous, jump, depth: 5 words]     if the key has an earlier version
+//    then  key and value bytes, padded with zeros to a whole word
 
 import { invariant } from '../../../lib/assert.ts'
 
-/** A deletion: no value, no lease, no creation. */
+/** The record is a deletion, which has no value, lease or create revision. */
 export const TOMBSTONE = 1 << 24
 /** Carries creation revision and version. */
 export const REWRITTEN = 1 << 25
@@ -21,14 +26,14 @@ export const LEASED = 1 << 26
 /** Carries references to older versions of its key. */
 export const CHAINED = 1 << 27
 export const KEY_BYTES_MASK = (1 << 24) - 1
-/** Bytes of a value: far above what a request may carry. */
+/** The maximum size of a value, which is far above what a request may carry. */
 export const VALUE_BYTES_MAX = 2 ** 26
 /** Words of the part of the header that every record has. */
 export const FIXED_WORDS = 7
 const SUPERSEDED_WORD = 5
 const HIGH = 2 ** 32
 
-/** Records a slab holds at most: bounds the work of rewriting one. */
+/** The maximum number of records in a slab, which bounds the work of rewriting one. */
 export const SLAB_RECORDS_MAX = 8192
 /** Words of a slab, except for one that holds a single larger record. */
 export const SLAB_WORDS_MAX = 2 ** 18
@@ -44,7 +49,10 @@ export interface NewRecord {
   readonly version: number
   readonly leaseHigh: number
   readonly leaseLow: number
-  /** Sequence numbers of older versions, -1 without one; and how many older versions there have been. */
+  /**
+   * `previous` and `jump` are sequence numbers of older versions, or -1. `depth` counts the older
+   * versions that there have been.
+   */
   readonly previous: number
   readonly jump: number
   readonly depth: number
@@ -79,11 +87,13 @@ export function wordsOf(record: NewRecord, flags: number): number {
 export class Slab {
   bytes: Uint8Array
   words: Uint32Array
-  /** Sequence number of the first record; the others follow without gap unless `sequences` says otherwise. */
+  /**
+   * The sequence number of the first record. The others are consecutive unless `#sequences` is set.
+   */
   readonly firstSequence: number
   count = 0
   usedWords = 0
-  /** Records that are deletions or have a newer version: nothing to compact while it is zero. */
+  /** The number of deletions and superseded records. While it is 0, there is nothing to compact. */
   obsoleteCount = 0
   firstMain = 0
   lastMain = 0
@@ -138,7 +148,7 @@ export class Slab {
     return this.#sequences === undefined ? this.firstSequence + index : this.#sequences[index]!
   }
 
-  /** Position of the first record whose main revision is at least `main`; `count` if there is none. */
+  /** Returns the position of the first record with a revision of at least `main`, or `count`. */
   positionOfMain(main: number): number {
     let low = 0
     let high = this.count
@@ -150,7 +160,7 @@ export class Slab {
     return low
   }
 
-  /** Writes `record` at the end; the caller has checked that there is room. */
+  /** Appends `record`. The caller has checked that there is space. */
   append(record: NewRecord, flags: number, words: number): void {
     const at = this.#claim(words)
     const target = this.words
@@ -183,7 +193,10 @@ export class Slab {
     this.#noteMain(record.main)
   }
 
-  /** Copies the record at word `from` of `source`, keeping its sequence number. Only into a slab made sparse. */
+  /**
+   * Copies the record at word `from` of `source` with its sequence number. This slab must be
+   * sparse.
+   */
   adopt(source: Slab, from: number, sequence: number): void {
     invariant(this.#sequences !== undefined, 'record adopted by a dense slab')
     const words = source.sizeWords(from)
@@ -195,7 +208,7 @@ export class Slab {
     this.#noteMain(source.main(from))
   }
 
-  /** No more records: gives back unused memory where that is worth a copy. */
+  /** Ends appending, and frees unused memory if that is worth a copy. */
   seal(): void {
     this.#offsets = this.#offsets.slice(0, this.count)
     if (this.usedWords * 4 >= this.words.length * 3) return
@@ -221,7 +234,9 @@ export class Slab {
     return main === 0 ? Infinity : main
   }
 
-  /** The one thing about a record that changes: it stops being the newest version of its key. */
+  /**
+   * Marks a record as no longer its key's newest version. Nothing else in a record ever changes.
+   */
   supersede(at: number, main: number): void {
     if (!this.isTombstone(at)) this.obsoleteCount++
     this.#writeLong(at + SUPERSEDED_WORD, main)
@@ -267,7 +282,7 @@ export class Slab {
     return word < 0 ? -1 : this.#readLong(word)
   }
 
-  /** Sequence number of some older version, further back the older; see record-log.ts. -1 without one. */
+  /** Returns the sequence number of the jump target (see record-log.ts), or -1 without one. */
   jump(at: number): number {
     const word = this.#chainWord(at)
     return word < 0 ? -1 : this.#readLong(word + 2)
@@ -348,8 +363,9 @@ export class Slab {
 }
 
 /**
- * Whether compaction at `compactRevision` keeps this record: everything of that revision and after, and of what is older
- * the version that still existed then. Kept records of a key are always its newest ones, without a gap.
+ * Returns true if a compaction at `compactRevision` keeps this record. It keeps all records from
+ * that revision on, and the older version that was still current then. The kept records of a key
+ * are always its newest ones, without a gap.
  */
 export function isRetained(slab: Slab, word: number, compactRevision: number): boolean {
   if (slab.main(word) >= compactRevision) return true

@@ -1,6 +1,6 @@
-// A range or a read-only transaction that is worked out in slices, while changes and compactions go on between them (X12). Its
-// result is what range.ts and txn.ts would have given in one go at the first slice. The caller keeps the versions that it needs
-// from being removed (`oldestNeeded`).
+// Evaluates a range or a read-only transaction in slices, while writes and compactions continue
+// between them (X12). The result equals what range.ts and txn.ts would have returned at the first
+// slice. The caller keeps the needed versions from being removed (`oldestNeeded`).
 
 import { invariant } from '../../../lib/assert.ts'
 import {
@@ -23,12 +23,12 @@ import { BYTES_PER_KEY, PLACES_PER_KEY, type SliceBudget, type Slices } from './
 import type { State } from './state.ts'
 import { holdsAt, type TxnOpResult, type TxnResult } from './txn.ts'
 
-/** Keys that a slice looks at, compares or copies. */
+/** A slice examines, compares or copies this many keys. */
 export const SLICE_KEYS = 512
 
 export class SlicedRead {
   readonly #state: State
-  /** Where the store stood at the beginning. */
+  /** The store's revisions when the read began. */
   readonly #at: Readable
   readonly #budget: SliceBudget
   readonly #isInTxn: boolean
@@ -130,7 +130,7 @@ export class SlicedRead {
     return { kvs: found, count: known ?? count }
   }
 
-  /** Visits the keys that exist at `main` in order, for as long as `visit` says so. */
+  /** Visits the keys that exist at `main` in order, until `visit` returns false. */
   *#walk(interval: Interval, main: number, visit: (at: Location) => boolean): Slices<void> {
     const state = this.#state
     const { index, log } = state
@@ -146,7 +146,7 @@ export class SlicedRead {
       if (at >= 0 && !visit(at)) return
       place = index.next(place)
       if (place >= to || !this.#budget.spend()) continue
-      // No place and no location outlives a pause; a key does.
+      // Places and locations become invalid during a pause, so the walk resumes by key.
       const next = log.mustLocate(index.sequenceAt(place))
       const key = log.slabOf(next).key(log.wordOf(next))
       yield
@@ -154,7 +154,10 @@ export class SlicedRead {
     }
   }
 
-  /** A merge sort, because that of arrays cannot pause. Ties stay in key order, also when descending. */
+  /**
+   * A merge sort, because the built-in sort cannot pause. Ties stay in key order, even when
+   * descending.
+   */
   *#sort(found: Records, query: RangeQuery): Slices<Uint32Array> {
     const { length } = found
     const compare = comparison(found, query.sortTarget ?? 'key')
@@ -178,7 +181,7 @@ export class SlicedRead {
     return rows
   }
 
-  /** Makes one sorted run in `merged` of every two of `width` in `rows`. */
+  /** Merges each pair of sorted runs of `width` in `rows` into one run in `merged`. */
   *#merge(
     { rows, merged, width }: { rows: Uint32Array; merged: Uint32Array; width: number },
     isInOrder: (a: number, b: number) => boolean,
@@ -194,7 +197,9 @@ export class SlicedRead {
     }
   }
 
-  /** Whether the index says which keys exist at `main`. It only knows the newest changes. */
+  /**
+   * Returns true if the index shows which keys exist at `main`. It knows only the newest changes.
+   */
   #isIndexed(main: number): boolean {
     if (this.#isInTxn) return main === this.#at.revision
     return main === this.#state.revision && !this.#state.isWriting

@@ -13,7 +13,7 @@ export class SlicedTxn {
   readonly budget: SliceBudget
   readonly #state: State
   readonly #skipsRanges: boolean
-  /** Of the transactions on the path taken, the outer before the inner. */
+  /** The guard results of the transactions on the path taken, outer before inner. */
   readonly #guardResults: boolean[] = []
   #guardResultsTaken = 0
 

@@ -1,15 +1,17 @@
-// The state as a stream of bytes: what a snapshot file and a snapshot transfer carry. A capture pins the slabs it was taken
-// of; writes and compaction go on beside it. The stream holds what compaction must keep and nothing else, so that the
-// state restored from it does not depend on what this member has removed from memory.
+// The key space as a stream of bytes, which snapshot files and snapshot transfers carry. A capture
+// pins its slabs, while writes and compaction continue. The stream holds exactly the records that
+// compaction must keep, so the restored state does not depend on how far this member has swept.
 //
-// Format, in 32-bit little-endian words; longs are two words, low half first:
+// The format consists of 32-bit little-endian words. A long is two words, low half first.
 //
-//   magic, format version, revision (long), compactRevision + 1 (long)
-//   only in format 2: trimmed revision (long), count of prefixes, per prefix: its length, then a word for each byte
-//   per record in revision order: as in slab.ts, without the words for newer and older versions of the key
-//   (a filler word may stand between records)
-//   END, number of records (long), count of compactions, per compaction: revision (long), the one before + 1 (long), hash
-//   hash of all words before it
+//    magic, format version, revision (long), compactRevision + 1 (long)
+//    only in format 2: trimmed revision (long), count of prefixes,
+//      per prefix: its length, then a word for each byte
+//    per record in revision order: as in slab.ts, without the words for newer and older versions
+//    (a filler word may stand between records)
+//    END, number of records (long), count of compactions,
+//      per compaction: revision (long), the one before + 1 (long), hash
+//    hash of all words before it
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Remembered } from './compaction.ts'
@@ -22,13 +24,13 @@ export const SNAPSHOT_MAGIC = 0x53_56_42_52
 export const SNAPSHOT_FORMAT = 1
 /** This format is written only for a store with trimmed prefixes, which needs feature level 2. */
 export const SNAPSHOT_FORMAT_TRIMMED = 2
-/** In place of a record's first word, which never has all bits set. */
+/** This stands in place of a record's first word, which never has all bits set. */
 export const SNAPSHOT_END = 0xffff_ffff
-/** A word without meaning between records, which keeps a step short where there is nothing to write. */
+/** A padding word between records, which lets a step end even if it has nothing to write. */
 export const SNAPSHOT_FILLER = 0xffff_fffe
 
 const HIGH = 2 ** 32
-/** Records looked at before a chunk is handed out even if it is not full. */
+/** After this many records have been examined, a chunk is yielded even if it is not full. */
 const STEP_RECORDS_MAX = 16_384
 const COPY_LOOP_WORDS_MAX = 16
 
@@ -39,7 +41,7 @@ export interface ChunkOptions {
 
 interface Pinned {
   readonly slabs: readonly Slab[]
-  /** Records of the last slab at the time; those after it are newer. */
+  /** The number of records in the last slab at the capture. Later records are newer. */
   readonly lastCount: number
   readonly remembered: readonly Remembered[]
 }
@@ -48,7 +50,7 @@ export class StoreSnapshot {
   readonly revision: number
   readonly compactRevision: number
   readonly trimmed: TrimmedPrefixes
-  /** Memory pinned, in bytes: an upper bound of what chunks() yields, headers aside. */
+  /** The pinned memory in bytes, which bounds what chunks() yields apart from headers. */
   readonly bytes: number
   #pinned: Pinned | undefined
 
@@ -99,7 +101,7 @@ export class StoreSnapshot {
     yield* out.take()
   }
 
-  /** Lets go of the pinned state; chunks() must not be read afterwards. Calling it again does nothing. */
+  /** Unpins the state, after which chunks() must not be read. This is idempotent. */
   release(): void {
     this.#pinned = undefined
   }
@@ -172,7 +174,7 @@ class WordStream {
     }
   }
 
-  /** Everything but the references to and from other records. */
+  /** Adds a record without its references to and from other records. */
   addRecord(slab: Slab, word: number): void {
     const { words } = slab
     const data = slab.dataWord(word)

@@ -1,6 +1,6 @@
-// The key space's data and its two elementary changes, shared by the modules behind store.ts. Everything that is visible
-// (ranges, hashes, changes) is a function of the changes made and of the compact revision; which obsolete records are
-// still in memory is not visible.
+// The key space's data and its two elementary changes, shared by the modules behind store.ts.
+// Everything visible (ranges, hashes, changes) is a function of the changes made and of the compact
+// revision. It never depends on which obsolete records are still in memory.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { KeyIndex, type Place } from './key-index.ts'
@@ -33,7 +33,7 @@ export class State {
   readonly log = new RecordLog()
   readonly index = new KeyIndex(this.log)
   revision = FIRST_REVISION
-  /** -1: never compacted. Invariant: compactRevision <= revision. */
+  /** This is -1 before the first compaction. Invariant: compactRevision <= revision. */
   compactRevision = -1
   trimmed = new TrimmedPrefixes()
   /** Keys that exist at the latest revision, and the bytes of these keys and their values. */
@@ -44,7 +44,7 @@ export class State {
   #beforeWrite: Totals | undefined
 
   /**
-   * Whether a write in slices is open. The index, the log and the counters then include changes
+   * True while a write in slices is open. The index, the log and the counters then include changes
    * above `revision`, which readers must not see.
    */
   get isWriting(): boolean {
@@ -93,7 +93,7 @@ export class State {
     return at >= 0 && !this.log.slabOf(at).isTombstone(this.log.wordOf(at)) ? at : -1
   }
 
-  /** One put: returns the location of the version it replaces, or -1 if it starts a life of the key. */
+  /** Puts a key. Returns the location of the replaced version, or -1 if the put creates the key. */
   put(change: Change): Location {
     const { key, value, main, sub, leaseHigh, leaseLow } = change
     const place = this.index.seek(key)
@@ -173,8 +173,9 @@ export class State {
   }
 
   /**
-   * Adds a record of a snapshot, in revision order. Returns false, having changed nothing, if it does not continue the
-   * life of its key; what came before a compaction is not there to be compared with.
+   * Adds a record of a snapshot, in revision order. Returns false and changes nothing if the record
+   * does not follow from its key's previous version. A key's first record is not checked, because
+   * its predecessors may have been compacted.
    */
   adopt(record: AdoptedRecord): boolean {
     const { key, value, version } = record
@@ -204,7 +205,7 @@ export class State {
     return true
   }
 
-  /** The key that was looked for last hangs on the lease of `change` from now on, and on no other. */
+  /** Attaches the key of the last seek to the lease of `change`, and detaches it from any other. */
   #moveLease(change: Change): void {
     const { key, leaseHigh, leaseLow } = change
     if (this.index.hit) {
@@ -238,7 +239,10 @@ interface AdoptedRecord extends Change {
 
 const NO_CHAIN = { jump: -1, depth: 0 } as const
 
-/** Spelled out, in the order that `put` has: a spread is slow, and gives the log objects of a second shape. */
+/**
+ * Lists the fields in the same order as `put`. A spread is slow, and would give the log objects of
+ * a second shape.
+ */
 function chained(
   { key, value, main, sub, createRevision, version, leaseHigh, leaseLow }: AdoptedRecord,
   previous: number,

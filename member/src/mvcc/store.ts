@@ -1,11 +1,13 @@
-// The versioned key space: façade of this module. Every change of a key is kept under its revision until it is compacted
-// away; any revision from the compact revision on can be read. State lives off the JS heap (slab.ts, key-index.ts).
+// The versioned key space, and the façade of this module. Every change of a key is kept under its
+// revision until it is compacted, and any revision from the compact revision on can be read. The
+// state is stored outside the JS heap (slab.ts, key-index.ts).
 //
-// Pure and synchronous: the state after a sequence of operations is a function of that sequence, whatever compaction
-// steps, captures and reads come between. Refusals are results. A change copies its key and value.
+// The store is synchronous and does no I/O. The state after a sequence of operations is a function
+// of that sequence, whatever compaction steps, captures and reads come between. Refusals are
+// returned as results. A change copies its key and value.
 //
-// A write in slices stays open between them. Until its last slice every reader here sees the
-// revision before it, and compaction waits (docs/decisions/storage.md#0076).
+// A write in slices stays open between slices. Until its last slice, every reader sees the revision
+// before it, and compaction waits (docs/decisions/storage.md#0076).
 
 import { invariant } from '../../../lib/assert.ts'
 import { prefixEnd } from '../../../lib/bytes.ts'
@@ -74,7 +76,7 @@ export class Store {
   readonly #state: State
   readonly #compactor: Compactor
   readonly #counts = new OperationCounts()
-  /** Whether a transaction from `begin` is open. */
+  /** True while a transaction from `begin` is open. */
   #isExclusive = false
 
   /** An empty store, or one around a restored state (restore.ts). */
@@ -88,22 +90,27 @@ export class Store {
     return this.#state.revision
   }
 
-  /** Reads below it are refused; -1 while never compacted. */
+  /** Reads below this revision are refused. It is -1 before the first compaction. */
   get compactRevision(): number {
     return this.#state.compactRevision
   }
 
-  /** How far {@link compactStep} has removed old versions. Differs between members. */
+  /**
+   * The revision up to which {@link compactStep} has removed old versions. Members differ in it.
+   */
   get sweptRevision(): number {
     return this.#compactor.sweptRevision
   }
 
-  /** Whether {@link compactStep} has nothing left to remove. It differs between members. */
+  /** True if {@link compactStep} has nothing left to remove. It differs between members. */
   get isSwept(): boolean {
     return this.#compactor.isSwept
   }
 
-  /** Whether a write in slices is open. Reading the present then costs as much as reading the past. */
+  /**
+   * True while a write in slices is open. Reading the latest revision then costs as much as reading
+   * an old one.
+   */
   get isWriting(): boolean {
     return this.#state.isWriting
   }
@@ -121,17 +128,17 @@ export class Store {
     return this.#state.totals.keyCount
   }
 
-  /** Memory behind the store, in bytes. Differs between members with the progress of their compaction. */
+  /** The allocated memory in bytes. It differs between members with their compaction progress. */
   get bytes(): number {
     return this.#state.log.allocatedBytes + this.#state.index.allocatedBytes
   }
 
-  /** Bytes of all records in memory, also of those not yet removed by compaction. Differs between members. */
+  /** The bytes of all records in memory, including unswept ones. It differs between members. */
   get usedBytes(): number {
     return this.#state.totals.usedBytes
   }
 
-  /** Bytes of the keys that exist at the latest revision and of their values. The same on all members. */
+  /** The bytes of the current keys and their values. It is the same on all members. */
   get liveBytes(): number {
     return this.#state.totals.liveBytes
   }
@@ -147,8 +154,8 @@ export class Store {
   }
 
   /**
-   * Reads an interval, in one go: many keys are better read in slices. Refuses an empty key, an unknown sort, and
-   * revisions in the future or compacted.
+   * Reads an interval at once. Many keys are better read in slices. Refuses an empty key, an
+   * unknown sort, and a future or compacted revision.
    */
   range(query: RangeQuery): RangeResult | Refusal {
     this.#checkIdle()
@@ -160,12 +167,12 @@ export class Store {
     return refusal ?? evaluateRange(this.#state, query, this.#state.revision)
   }
 
-  /** Whether `range` may hold up other work. */
+  /** Returns true if `range` may block other work. */
   isCostlyRange(query: RangeQuery): boolean {
     return rangeCost(this.#state, query) > CHEAP_COST_MAX
   }
 
-  /** What `range` gives at the first slice, whatever is changed or compacted before the last. */
+  /** Returns the result of `range` at the first slice, despite later writes and compactions. */
   *rangeInSlices(query: RangeQuery, sliceKeys = SLICE_KEYS): Slices<RangeResult | Refusal> {
     this.#checkIdle()
     const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
@@ -174,7 +181,10 @@ export class Store {
     return yield* this.#compactor.keeping(oldest, read.range(query))
   }
 
-  /** The key as it exists now, or at a revision that is not compacted; undefined if it does not. */
+  /**
+   * Returns the key at the latest or the given revision, or undefined if the key does not exist or
+   * the revision is compacted.
+   */
   get(key: Uint8Array, revision?: number): KeyValue | undefined {
     this.#checkIdle()
     if (revision !== undefined && revision < this.#state.compactRevision) return undefined
@@ -235,7 +245,10 @@ export class Store {
     return result
   }
 
-  /** Deletes every key that hangs on the lease, in key order and in one revision. Returns the revision afterwards. */
+  /**
+   * Deletes every key of the lease, in key order and in one revision. Returns the revision
+   * afterwards.
+   */
   deleteLeased(lease: string): number {
     return atOnce(this.deleteLeasedInSlices(lease))
   }
@@ -252,22 +265,24 @@ export class Store {
     return txn.commit()
   }
 
-  /** The keys that hang on the lease, in key order. */
+  /** Returns the keys that are attached to the lease, in key order. */
   leasedKeys(lease: string): Uint8Array[] {
     return [...atOnce(this.leasedKeysInSlices(lease))]
   }
 
-  /** What `leasedKeys` gives at the first slice. */
+  /** Returns the result of `leasedKeys` at the first slice. */
   leasedKeysInSlices(lease: string): Slices<Iterable<Uint8Array>> {
     return this.#state.leased.of(lease, new SliceBudget(SLICE_KEYS))
   }
 
-  /** Whether `leasedKeys` may hold up other work. */
+  /** Returns true if `leasedKeys` may block other work. */
   isCostlyLease(lease: string): boolean {
     return this.#state.leased.countMaxOf(lease) > CHEAP_COST_MAX
   }
 
-  /** Whether `covers` holds for every key of the lease. It is asked about a range around them first. */
+  /**
+   * Returns true if `covers` holds for every key of the lease. Enclosing ranges are tried first.
+   */
   areLeasedKeysCovered(
     lease: string,
     covers: (key: Uint8Array, rangeEnd?: Uint8Array) => boolean,
@@ -275,7 +290,9 @@ export class Store {
     return this.#state.leased.areCovered(lease, covers)
   }
 
-  /** Guards, then one of two branches, all or nothing. Its shape has been validated (validateTxn). */
+  /**
+   * Evaluates the guards and executes one branch atomically. The request has passed validateTxn.
+   */
   txn(request: TxnRequest, options: TxnOptions = {}): TxnResult | Refusal {
     const path = planTxn(this.#state, request, options)
     if ('ok' in path) return path
@@ -283,7 +300,7 @@ export class Store {
     return this.#commitTxn(txn, atOnce(executeTxn(txn, path)))
   }
 
-  /** With `skipsRanges` the ranges of the result are empty, for a member that has no client to answer. */
+  /** With `skipsRanges` the result's ranges are empty, for a member that has no client waiting. */
   *txnInSlices(
     request: TxnRequest,
     options: TxnOptions & { readonly skipsRanges?: boolean; readonly sliceKeys?: number },
@@ -297,23 +314,23 @@ export class Store {
     return this.#commitTxn(txn, yield* executeTxn(txn, path, sliced))
   }
 
-  /** As `txn`, for one that only reads (`isReadOnlyTxn`). */
+  /** Acts as `txn`, for a transaction that only reads (`isReadOnlyTxn`). */
   readTxn(request: TxnRequest): TxnResult | Refusal {
     invariant(isReadOnlyTxn(request), 'a transaction that writes is read')
     return this.isWriting ? atOnce(this.readTxnInSlices(request)) : this.txn(request)
   }
 
-  /** Whether `txn` or `readTxn` may hold up other work. */
+  /** Returns true if `txn` or `readTxn` may block other work. */
   isCostlyTxn(request: TxnRequest): boolean {
     return txnCost(this.#state, request) > CHEAP_COST_MAX
   }
 
-  /** Whether `txn` would examine at most `keysMax` keys now, as txn-work.ts counts them. */
+  /** Returns true if `txn` would examine at most `keysMax` keys now, as txn-work.ts counts them. */
   isTxnWithin(request: TxnRequest, keysMax: number): boolean {
     return new TxnWork(this.#state, request, keysMax).fits()
   }
 
-  /** What `readTxn` gives at the first slice, whatever is changed or compacted before the last. */
+  /** Returns the result of `readTxn` at the first slice, despite later writes and compactions. */
   *readTxnInSlices(request: TxnRequest, sliceKeys = SLICE_KEYS): Slices<TxnResult | Refusal> {
     this.#checkIdle()
     const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
@@ -323,7 +340,9 @@ export class Store {
     return result
   }
 
-  /** Makes everything before `revision` unreadable at once. Memory comes back by {@link compactStep}. */
+  /**
+   * Makes all history before `revision` unreadable at once. {@link compactStep} frees the memory.
+   */
   compact(revision: number): { readonly ok: true } | Refusal {
     this.#checkWritable()
     return this.#compactor.compact(revision)
@@ -331,7 +350,7 @@ export class Store {
 
   /**
    * Adds `prefix` to the trimmed prefixes, and compacts all of them to `revision`, so that an idle
-   * one gives its history back too. Returns false if there is no room for another prefix.
+   * prefix frees its history too. Returns false if there is no space for another prefix.
    */
   maybeTrim(prefix: Uint8Array, revision: number): boolean {
     this.#checkWritable()
@@ -362,8 +381,9 @@ export class Store {
   }
 
   /**
-   * Leaves out revisions, so that no revision of this store after now is one that another store, which had the same changes
-   * until now, has given to a change. Throws INVALID_ARGUMENT if that leaves the range of revisions.
+   * Skips revisions, so that this store never reuses a revision that another store with the same
+   * history has since given to a change. Throws INVALID_ARGUMENT if the revision would be out of
+   * range.
    */
   raiseRevision(by: number): void {
     this.#checkWritable()
@@ -376,19 +396,22 @@ export class Store {
     this.#state.revision = raised
   }
 
-  /** A part of the work compaction leaves behind, about `maxRecords` records. Returns whether more can be done now. */
+  /** Does about `maxRecords` records of compaction work. Returns true if more can be done now. */
   compactStep(maxRecords: number): boolean {
     this.#checkIdle()
     return !this.isWriting && this.#compactor.step(maxRecords)
   }
 
-  /** The state hash at `revision`, 0 for the latest. Reads the whole state in one go unless remembered. */
+  /**
+   * Returns the state hash at `revision`, or with 0 at the latest. Unless the hash is remembered,
+   * this reads the whole state at once.
+   */
   hash(revision: number): HashResult | Refusal {
     this.#checkIdle()
     return this.#compactor.hash(revision)
   }
 
-  /** The same a part at a time, at a revision that stays the same. */
+  /** Computes the state hash at a fixed revision in steps. */
   hashing(revision: number): Hashing {
     this.#checkIdle()
     return new Hashing(this.#state, this.#compactor, revision)
@@ -402,8 +425,9 @@ export class Store {
   }
 
   /**
-   * The changes from main revision `from` on, ending with the revision in which `maxCount` changes or `maxBytes` of keys and
-   * values are reached. Refused if `from` is below the compact revision; empty if it is in the future.
+   * Returns the changes from main revision `from` on, up to the end of the revision that reaches
+   * `maxCount` changes or `maxBytes` of keys and values. It refuses a `from` below the compact
+   * revision, and returns no changes for a future one.
    */
   changes(
     from: number,
@@ -416,13 +440,16 @@ export class Store {
     return readChanges(this.#state, { from, maxCount, maxBytes, revisionKeysMax })
   }
 
-  /** As `changes`, for a caller that asks after every change: what {@link compactStep} has not removed yet is there. */
+  /**
+   * Acts as `changes`, for a caller that reads after every write. It also returns compacted changes
+   * that {@link compactStep} has not removed yet.
+   */
   recentChanges(from: number, maxCount: number, revisionKeysMax: number): ChangesResult {
     this.#checkIdle()
     return readChanges(this.#state, { from, maxCount, maxBytes: Infinity, revisionKeysMax })
   }
 
-  /** The changes of one revision, as `news` would give them. */
+  /** Returns the changes of one revision, as `recentChanges` would. */
   changesInSlices(revision: number, budget: SliceBudget): Slices<Records> {
     return readRevision(this.#state, revision, budget)
   }
@@ -437,13 +464,16 @@ export class Store {
     return this.#compactor.suspended(work)
   }
 
-  /** The key as it was before revision `main`; undefined if it did not exist, or was removed after a compaction. */
+  /**
+   * Returns the key as it was before revision `main`, or undefined if it did not exist or was
+   * removed after a compaction.
+   */
   before(key: Uint8Array, main: number): KeyValue | undefined {
     this.#checkIdle()
     return this.#recordAt(this.#state.locateLive(key, main - 1))
   }
 
-  /** Pins the state as it is now, without copying it. To be released when it has been read. */
+  /** Pins the current state without copying it. The caller must release it after reading. */
   capture(): StoreSnapshot {
     this.#checkIdle()
     return new StoreSnapshot(this.#state, this.#compactor.remembered)

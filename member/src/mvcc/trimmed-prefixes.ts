@@ -6,7 +6,7 @@ import { compareBytes } from '../../../lib/bytes.ts'
 import { type Interval, intervalKind } from './requests.ts'
 import { isRetained, type Slab } from './slab.ts'
 
-/** All prefixes together take at most so many bytes. */
+/** All prefixes together take at most this many bytes. */
 export const PREFIXES_BYTES_MAX = 1024 * 1024
 
 export class TrimmedPrefixes {
@@ -33,7 +33,7 @@ export class TrimmedPrefixes {
     return new TrimmedPrefixes(prefixes, Math.max(revision, this.revision))
   }
 
-  /** Whether a read or watch of `interval` from `revision` would miss something. */
+  /** Returns true if a read or watch of `interval` from `revision` would miss trimmed history. */
   hides(interval: Interval, revision: number): boolean {
     if (revision >= this.revision) return false
     if (this.has(interval.key)) return true
@@ -43,17 +43,17 @@ export class TrimmedPrefixes {
     return kind === 'from' || compareBytes(next, interval.rangeEnd!) < 0
   }
 
-  /** Whether the key of the record is below one of the prefixes. */
+  /** Returns true if the key of the record is below one of the prefixes. */
   covers(slab: Slab, word: number): boolean {
     return this.prefixes.length > 0 && this.has(slab.key(word))
   }
 
-  /** Whether the record is history that nobody can read any more. */
+  /** Returns true if the record is trimmed history, which can no longer be read. */
   drops(slab: Slab, word: number): boolean {
     return !isRetained(slab, word, this.revision) && this.covers(slab, word)
   }
 
-  /** Whether the key is below one of the prefixes. */
+  /** Returns true if the key is below one of the prefixes. */
   has(key: Uint8Array): boolean {
     const count = this.#countUpTo(key)
     return count > 0 && startsWith(key, this.prefixes[count - 1]!)

@@ -1,6 +1,7 @@
-// Transactions: guards, then one of two branches, nested to any depth the operation limit allows. In this
-// order: every guard on the path taken is evaluated against the state before the transaction, then everything that may
-// be refused in the branches taken is checked, then they are executed in one main revision.
+// Transactions evaluate guards and then run one of two branches, nested to any depth that the
+// operation limit allows. First, every guard on the path taken is evaluated against the state
+// before the transaction. Next, the chosen branches are checked for anything that would be refused.
+// Finally, they are executed in one main revision.
 
 import { invariant, InvariantViolation, unreachable } from '../../../lib/assert.ts'
 import { compareBytes, EMPTY_BYTES } from '../../../lib/bytes.ts'
@@ -45,11 +46,13 @@ interface SlicedParts {
 }
 
 export interface TxnOptions {
-  /** Whether this lease exists now; without it every lease does. */
+  /**
+   * Returns true if the lease exists now. Without this function, every lease counts as existing.
+   */
   readonly leaseExists?: (lease: string) => boolean
 }
 
-/** Which branch of a transaction was chosen, and of those nested in it, in order. */
+/** The chosen branch of a transaction, and those of its nested transactions in order. */
 interface Path {
   readonly succeeded: boolean
   readonly ops: readonly TxnOp[]
@@ -57,8 +60,9 @@ interface Path {
 }
 
 /**
- * Chooses the branches of `request`, or refuses it. Nothing is changed. `sliced` has evaluated the guards.
- * The request's shape has been validated before (validateTxn); a bad one that gets here is refused where it is met.
+ * Chooses the branches of `request` or refuses it, and changes nothing. `sliced`, if given, has
+ * evaluated the guards. The request has passed validateTxn. If it is invalid nonetheless, it is
+ * refused where the problem is met.
  */
 export function planTxn(
   state: State,
@@ -70,7 +74,7 @@ export function planTxn(
   return precheck(state, path, options) ?? path
 }
 
-/** Whether it changes nothing and needs no log entry: only ranges at the top level. */
+/** Returns true if both branches hold only ranges, so that the request needs no log entry. */
 export function isReadOnlyTxn(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every((op) => op.type === 'range')
 }
@@ -84,7 +88,7 @@ function choose(state: State, request: TxnRequest, sliced: SlicedParts | undefin
   return { succeeded, ops, nested }
 }
 
-/** Why the branches taken cannot be executed, if so. */
+/** Returns the reason, if any, why the chosen branches cannot be executed. */
 function precheck(state: State, path: Path, options: TxnOptions): Refusal | undefined {
   let nestedCount = 0
   for (const op of path.ops) {
@@ -165,8 +169,8 @@ export function* executeTxn(txn: WriteTxn, path: Path, sliced?: SlicedParts): Sl
 }
 
 /**
- * A put that keeps the stored value or lease, of a key that existed before the transaction but that an earlier operation
- * of it deleted ("to the end"): there is nothing left to keep, so it writes an empty value and no lease.
+ * A put may keep the stored value or lease of a key that an earlier delete "to the end" in the same
+ * transaction has removed. Nothing is left to keep, so it writes an empty value and no lease.
  */
 function executePut(txn: WriteTxn, put: PutRequest): PutResult {
   const result = txn.put(put)
@@ -179,7 +183,10 @@ function mustSucceed<T extends { readonly ok: true }>(result: T | Refusal): T {
   return result
 }
 
-/** Whether the guard holds for every key of its interval, or for the missing key if there is none. */
+/**
+ * Returns true if the guard holds for every key of its interval, or for a missing key if the
+ * interval is empty.
+ */
 function holds(state: State, compare: Compare): boolean {
   const { index, log } = state
   const { from, to } = placesOf(state, compare)
@@ -192,14 +199,14 @@ function holds(state: State, compare: Compare): boolean {
   return !isEmpty || holdsAt(state, compare, -1)
 }
 
-/** Whether the guard holds for one record, or with -1 for a missing key. */
+/** Returns true if the guard holds for the record at `at`, or with -1 for a missing key. */
 export function holdsAt(state: State, compare: Compare, at: Location): boolean {
   // A missing key has zero numbers, and no value that could be compared.
   if (at < 0 && compare.target === 'value') return false
   return satisfies(compare.result, orderOf(state, compare, at))
 }
 
-/** Negative, zero or positive as the stored operand is less than, equal to or greater than the given one. */
+/** Compares the stored operand with the given one. The result is negative if the stored is less. */
 function orderOf(state: State, compare: Compare, at: Location): number {
   const slab = at < 0 ? undefined : state.log.slabOf(at)
   const word = at < 0 ? 0 : state.log.wordOf(at)
@@ -219,7 +226,7 @@ function orderOf(state: State, compare: Compare, at: Location): number {
   }
 }
 
-/** Lease identifiers are signed 64-bit numbers to the protocol. */
+/** The protocol compares lease IDs as signed 64-bit numbers. */
 function compareLease(slab: Slab | undefined, word: number, given: string | undefined): number {
   const high = ((slab?.leaseHigh(word) ?? 0) | 0) - (leaseHalf(given, 'high') | 0)
   return high === 0 ? (slab?.leaseLow(word) ?? 0) - leaseHalf(given, 'low') : high

@@ -1,5 +1,5 @@
-// Reads the versions of one key, newest first, including deletions and earlier lives. The result
-// does not depend on how far compaction has swept, so all members give the same one.
+// Reads the versions of one key, newest first, including deletions and the versions before them.
+// The result does not depend on how far compaction has swept, so all members give the same one.
 
 import { pushAt } from './range.ts'
 import { type KeyValue, Records } from './records.ts'

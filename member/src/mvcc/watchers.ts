@@ -1,9 +1,13 @@
-// Who is told of which changes. A watcher is in step, and hears of each revision as soon as it is there; or behind, and is
-// led through history in slices until it is in step; or paused, because its owner has more to send than is read: then only a
-// revision is kept for it. Every matching change is delivered once, in order, and no revision is split.
+// Delivers changes to watchers. Every matching change is delivered once and in order, and no
+// revision is split. A watcher is in one of three states:
 //
-// Pure and synchronous: the owner says when the store has changed and when there is time for those behind.
-// A large revision is delivered over several such calls, and later revisions wait for it.
+// - A synced watcher gets each revision as soon as it is applied.
+// - An unsynced watcher reads history in slices until it is synced.
+// - A paused watcher waits because its client reads too slowly. Only its next revision is kept.
+//
+// This module is synchronous and does no I/O. Its owner signals when the store has changed, and
+// when there is time for unsynced watchers. A large revision is delivered over several such calls,
+// and later revisions wait for it.
 
 import type { ChangesResult } from './history.ts'
 import { IntervalIndex } from './interval-index.ts'
@@ -14,52 +18,62 @@ import { SLICE_KEYS } from './sliced-read.ts'
 import { SliceBudget, type Slices } from './slices.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
-/** Changes that one watcher has asked for. */
+/** A batch of changes that match one watcher. */
 export interface WatchBatch {
-  /** Everything up to here that the watcher has asked for has been delivered once this has. */
+  /** With this batch, all matching changes up to this revision have been delivered. */
   readonly revision: number
   readonly records: Records
-  /** Of `records`, in revision order. */
+  /** The matching rows of `records`, in revision order. */
   readonly rows: readonly number[]
-  /** Only for a large revision: about what the rows take as events. `tell` must not visit them all. */
+  /**
+   * The estimated size of the events of a large revision. `deliver` must not visit all its rows.
+   */
   readonly largeBytes?: number
 }
 
-/** The owner of a watcher; none of these may throw. */
+/** The receiver of a watcher's changes. None of its methods may throw. */
 export interface WatchOwner {
-  /** Whether it can be told something now; if not it calls `resume` once it can. */
+  /** True if the owner can take a batch now. Otherwise it calls `resume` once it can. */
   readonly isReady: boolean
-  /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
+  /** Returns true if the owner has memory for about `bytes`. Otherwise it calls `resume` later. */
   admit?(bytes: number, batch: WatchBatch): boolean
-  /** Takes the place of `admit` for a large revision, and does the work that `tell` has no time for. */
+  /** Replaces `admit` for a large revision, and does the work that is too slow for `deliver`. */
   prepare?(bytes: number, batch: WatchBatch): Slices<boolean>
   deliver(batch: WatchBatch): void
-  /** What it should hear next has been compacted away. It is watched no more. */
+  /** The watcher's next revision has been compacted, and the watcher has been removed. */
   compacted(compactRevision: number): void
 }
 
 export interface WatchRequest extends WatchFilter {
-  /** The first revision of interest; 0 or absent: the next one. */
+  /**
+   * The first revision to deliver. If it is 0 or absent, the watch starts with the next revision.
+   */
   readonly startRevision?: number
 }
 
 export interface Watcher {
   readonly request: WatchRequest
   readonly owner: WatchOwner
-  /** Everything of interest below has been delivered; while in step, also what the store had when it was last asked. */
+  /**
+   * All matching changes below this revision have been delivered. A synced watcher has also
+   * received everything that the store had at the last `changed`.
+   */
   nextRevision: number
   state: 'inStep' | 'behind' | 'paused' | 'ended'
-  /** Rows of the changes being looked at that it is to be told of. Watchers share a list of one row, so that one never grows. */
+  /**
+   * The matching rows among the changes being examined. Watchers share a list of one row, so such a
+   * list is never appended to.
+   */
   rows: number[] | undefined
 }
 
-/** How much one look at history may take: it is repeated until everybody is in step. */
+/** The limits for one read of history. Reads are repeated until all watchers are synced. */
 export interface HistorySlice {
   readonly recordsMax: number
   readonly bytesMax: number
 }
 
-/** Of what those in step are told in one go. */
+/** Changes for synced watchers are read this many at a time. */
 const SYNCED_RECORDS_MAX = 1000
 /** A revision with more changes is large, and is delivered in slices. */
 const REVISION_KEYS_MAX = 4096
@@ -81,7 +95,7 @@ function advance(work: Slices<void> | undefined): Slices<void> | undefined {
   return work
 }
 
-/** Returns whether the owner takes a large revision now. It gives up once the watcher has ended. */
+/** Returns true if the owner accepts a large revision now. It gives up if the watcher has ended. */
 function* prepared(watcher: Watcher, bytes: number, batch: WatchBatch): Slices<boolean> {
   const { owner } = watcher
   const work = owner.isReady ? owner.prepare?.(bytes, batch) : undefined
@@ -94,7 +108,7 @@ function* prepared(watcher: Watcher, bytes: number, batch: WatchBatch): Slices<b
   return false
 }
 
-/** What is asked of the store (store.ts). */
+/** The part of the store (store.ts) that watchers use. */
 interface ReadStore {
   readonly revision: number
   readonly compactRevision: number
@@ -114,25 +128,27 @@ interface ReadStore {
 
 export class Watchers {
   #store: ReadStore
-  /** Those in step have been told of everything below. */
+  /** Synced watchers have received all revisions below this one. */
   #nextSyncedRevision: number
   readonly #synced = new IntervalIndex<Watcher>()
   readonly #unsynced = new IntervalIndex<Watcher>()
   readonly #allUnsynced = new Set<Watcher>()
-  /** The watchers that the changes being looked at concern. */
+  /** The watchers that match the changes being examined. */
   #touched: Watcher[] = []
-  /** The change being looked at. */
+  /** The change being examined. */
   #row: [number] = [0]
   #main = 0
   #isTombstone = false
   #pausedCount = 0
   #eventCount = 0
   readonly #revisionKeysMax: number
-  /** Delivers a large revision to those in step, and then the revisions that have followed it. */
+  /** Delivers a large revision to the synced watchers, and then the revisions that followed it. */
   #backlog: Slices<void> | undefined
-  /** The large revision that those in step are getting. It is too late to join them for it. */
+  /**
+   * The large revision that synced watchers are receiving. No other watcher can join them for it.
+   */
   #largeRevision: number | undefined
-  /** Delivers a large revision to those behind. */
+  /** Delivers a large revision to unsynced watchers. */
   #replay: Slices<void> | undefined
 
   constructor(store: ReadStore, revisionKeysMax = REVISION_KEYS_MAX) {
@@ -150,12 +166,12 @@ export class Watchers {
     return { slow: this.#allUnsynced.size + this.#pausedCount, events: this.#eventCount }
   }
 
-  /** Whether `catchUp` has work to do. */
+  /** True if `catchUp` has work to do. */
   get hasUnsynced(): boolean {
     return this.#allUnsynced.size > 0 || this.#backlog !== undefined || this.#replay !== undefined
   }
 
-  /** The interval is not empty. What is compacted already is found out by the next `catchUp`. */
+  /** The interval must not be empty. The next `catchUp` detects a compacted start revision. */
   add(request: WatchRequest, owner: WatchOwner): Watcher {
     const { startRevision = 0 } = request
     const nextRevision = startRevision === 0 ? this.#store.revision + 1 : startRevision
@@ -170,12 +186,15 @@ export class Watchers {
     watcher.state = 'ended'
   }
 
-  /** Its owner takes more again. */
+  /** Resumes a paused watcher, whose owner can take changes again. */
   resume(watcher: Watcher): void {
     if (watcher.state === 'paused') this.#place(watcher)
   }
 
-  /** Whether it has been told of everything that the store has, and of everything it asked for. */
+  /**
+   * Returns true if the watcher has received all of the store's revisions, and does not start in
+   * the future.
+   */
   isSynced(watcher: Watcher): boolean {
     const { revision } = this.#store
     return (
@@ -185,12 +204,18 @@ export class Watchers {
     )
   }
 
-  /** The key as it was before the change in revision `main`; undefined if it did not exist or is compacted. */
+  /**
+   * Returns the key as it was before revision `main`, or undefined if it did not exist or is
+   * compacted.
+   */
   before(key: Uint8Array, main: number): KeyValue | undefined {
     return this.#store.before(key, main)
   }
 
-  /** The store may have changed: those in step hear of it. To be called before a compaction removes anything. */
+  /**
+   * Delivers new revisions to the synced watchers. It must be called before a compaction removes
+   * anything.
+   */
   changed(): void {
     while (this.#backlog === undefined && this.#nextSyncedRevision <= this.#store.revision) {
       if (!this.#deliverNext()) this.#backlog = this.#store.keepingAll(this.#deliverBacklog())
@@ -198,7 +223,9 @@ export class Watchers {
     this.#backlog = advance(this.#backlog)
   }
 
-  /** Leads those behind through a part of history. Returns whether there is more to do. */
+  /**
+   * Delivers one slice of history to the unsynced watchers. Returns true if there is more to do.
+   */
   catchUp(slice: HistorySlice): boolean {
     this.#backlog = advance(this.#backlog)
     if (this.#replay === undefined) this.#readHistory(slice)
@@ -206,7 +233,7 @@ export class Watchers {
     return this.hasUnsynced
   }
 
-  /** Another store has taken the place of this one, with the same past and more. */
+  /** Switches to a store that has the same history and possibly later revisions. */
   install(store: ReadStore): void {
     this.#backlog?.return()
     this.#replay?.return()
@@ -231,7 +258,7 @@ export class Watchers {
     }
     this.#match(this.#unsynced, records, 0, records.length)
     this.#touched = []
-    // The revision of the answer: nothing of interest lies between the last change it has and this.
+    // The batch covers this revision, because no matching change lies between its last and this.
     const revision = nextRevision - 1
     for (const watcher of this.#allUnsynced) {
       if (watcher.nextRevision >= nextRevision) continue
@@ -248,7 +275,9 @@ export class Watchers {
     if (watcher.state === 'behind' && nextRevision >= this.#nextSyncedRevision) this.#place(watcher)
   }
 
-  /** Delivers the next revisions to those in step. Returns false if it has stopped at a large one. */
+  /**
+   * Delivers the next revisions to the synced watchers. Returns false if it stops at a large one.
+   */
   #deliverNext(): boolean {
     if (this.#synced.count === 0) {
       this.#nextSyncedRevision = this.#store.revision + 1
@@ -321,7 +350,7 @@ export class Watchers {
     }
   }
 
-  /** Notes with each watcher of `index` which rows it is to be told of. */
+  /** Records in each watcher of `index` the rows that match it. */
   #match(index: IntervalIndex<Watcher>, records: Records, from: number, to: number): void {
     for (let row = from; row < to; row++) {
       this.#row = [row]
@@ -343,7 +372,7 @@ export class Watchers {
     else rows.push(this.#row[0])
   }
 
-  /** Returns whether it has heard of its rows, if there are any. */
+  /** Returns true if the watcher's rows were delivered, or if it has none. */
   #deliver(watcher: Watcher, { revision, records }: Omit<WatchBatch, 'rows'>): boolean {
     const { rows, owner } = watcher
     if (rows === undefined) return true
@@ -379,7 +408,7 @@ export class Watchers {
     this.#allUnsynced.delete(watcher)
   }
 
-  /** Those in step go on from where they were told last, through history. */
+  /** Makes the synced watchers catch up through history from their last delivered revision. */
   #fallBehind(): void {
     const batch = this.#nextSyncedRevision
     this.#nextSyncedRevision = Math.max(batch, this.#store.revision + 1)

@@ -1,5 +1,6 @@
-// One open main revision: puts, deletes and reads that see them, made visible to others by commit. There is no way back:
-// a caller that may have to refuse does so before the first change (txn.ts).
+// One open main revision, with its puts, deletes and the reads that see them. A commit makes them
+// visible to others. There is no rollback, so a caller that may have to refuse a request does so
+// before the first change (txn.ts).
 
 import { invariant } from '../../../lib/assert.ts'
 import { checkDelete, checkPut, checkRange } from './request-shape.ts'
@@ -16,7 +17,7 @@ export interface PutResult {
   readonly revision: number
   readonly createRevision: number
   readonly version: number
-  /** Only if asked for and there was one. */
+  /** The replaced version, if it was requested and existed. */
   readonly prevKv: KeyValue | undefined
 }
 
@@ -25,7 +26,7 @@ export interface DeleteResult {
   /** The new revision, or the one before if nothing has been changed yet. */
   readonly revision: number
   readonly deleted: number
-  /** The versions removed, in key order; empty unless asked for. */
+  /** The deleted versions in key order. It is empty unless they were requested. */
   readonly prevKvs: Records
 }
 
@@ -47,7 +48,10 @@ export class WriteTxn {
     return this.#changeCount === 0 ? this.#state.revision : this.#main
   }
 
-  /** Refuses an empty key, and to keep a value or lease that is not there; then nothing has been changed. Copies key and value. */
+  /**
+   * Copies key and value. It refuses, and changes nothing, if the key is empty or if the put keeps
+   * the value or lease of a missing key.
+   */
   put(request: PutRequest): PutResult | Refusal {
     this.#checkOpen()
     const result = putInto(this.#state, request, { main: this.#main, sub: this.#changeCount })
@@ -90,7 +94,10 @@ export class WriteTxn {
     return { ok: true, revision: this.revision, deleted, prevKvs }
   }
 
-  /** Sees the changes made so far unless it names a revision, which must be one from before. */
+  /**
+   * The read sees the changes made so far, unless it names a revision, which must be an earlier
+   * one.
+   */
   range(query: RangeQuery): RangeResult | Refusal {
     this.#checkOpen()
     const reason = checkRange(query)

@@ -1,5 +1,5 @@
-// Changes of keys as they come: each once, in the order of their revisions, also when the connection moves on to another member.
-// A slow reader is sent nothing more until it has caught up.
+// Streams changes of keys, each once and in revision order, even when the connection fails over to
+// another member. A slow reader applies backpressure until it has caught up.
 
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -20,7 +20,7 @@ import type { Keys } from './keys.ts'
 import { RANGE, WATCH_PATH } from '../client/methods.ts'
 import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from '../client/options.ts'
 
-/** Changes that wait for their reader before no more are asked for, and after that. */
+/** The stream pauses when this many changes are buffered, and resumes below the low watermark. */
 const BUFFER_HIGH_WATERMARK = 1000
 const BUFFER_LOW_WATERMARK = 100
 const PAUSE_MS = 100
@@ -67,7 +67,7 @@ export async function* changesOf(
   let { since } = options
   if ((options.currentValuesFirst ?? options.isComplete) === true) {
     const { signal } = options
-    // One key is read alone: its user may have no right to the others that begin like it.
+    // A single key is read by itself, because the user may lack permission for its prefix.
     const pages =
       options.key === undefined
         ? keys.pages({ prefix: options.prefix, signal })
@@ -102,7 +102,10 @@ function rangeOf({ key, prefix }: WatchOptions): Range {
 class ChangeReader {
   readonly #caller: Caller
   readonly #range: Range
-  /** Everything up to this revision has been received; undefined until the first member has said where it begins. */
+  /**
+   * All changes up to this revision have been received. It is undefined until a member has reported
+   * where the watch starts.
+   */
   #since: number | undefined
   #waiting: Change[] = []
   #call: StreamingCall | undefined
@@ -118,7 +121,7 @@ class ChangeReader {
     this.#begin()
   }
 
-  /** Rejects once everything that came before the failure has been read. */
+  /** Returns the next changes. After a failure, it rejects once the buffered changes are read. */
   async next(): Promise<readonly Change[]> {
     while (this.#waiting.length === 0) {
       if (this.#failure !== undefined) throw this.#failure.error
@@ -162,7 +165,7 @@ class ChangeReader {
     }
     const revision = response.header?.revision ?? 0
     if (response.created) {
-      // Nothing was missed of what comes from here on.
+      // The watch delivers every change after this revision.
       this.#since ??= revision
       return
     }

@@ -1,4 +1,4 @@
-// What a program does with a cluster, whether a member runs inside of it or somewhere else.
+// The API that a program uses on a cluster, whether it embeds a member or connects to one.
 
 import type { Caller } from '../client/caller.ts'
 import { type Change, changesOf, WATCH_KINDS, type WatchOptions } from './changes.ts'

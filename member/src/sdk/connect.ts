@@ -1,4 +1,4 @@
-// A program outside of a cluster, with the same calls as one that has a member inside.
+// A client for a program outside the cluster. It has the same API as an embedded member.
 
 import { hostname } from 'node:os'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -51,7 +51,7 @@ export class ConnectedCluster extends Cluster {
   }
 }
 
-/** What the values are worth is judged where they are read. */
+/** These check only the types. The values are validated where they are parsed. */
 export const CONNECT_KINDS: Kinds<ConnectOptions> = {
   endpoints: { accepted: 'the client URLs of members', isValid: () => true },
   tls: {
@@ -74,7 +74,7 @@ export function connect(options: ConnectOptions): ConnectedCluster {
   return new ConnectedCluster(dial(urlsOf(endpoints, credentials), access), access)
 }
 
-/** Also several in one text, as a variable of the environment has them. */
+/** Parses the endpoints. One string may list several, as an environment variable does. */
 export function urlsOf(
   endpoints: ConnectOptions['endpoints'],
   credentials: Credentials,
@@ -95,14 +95,14 @@ export function urlsOf(
   return [...new Set(urls)]
 }
 
-/** Without a scheme, what is given for TLS is meant to be used. */
+/** An endpoint without a scheme uses https if TLS credentials were given. */
 function urlOf(text: string, isSecure: boolean): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `${isSecure ? 'https' : 'http'}://${text}`)
   if (url === null || !/^https?:$/.test(url.protocol)) return { ok: false, reason: 'is not a URL' }
   return { ok: true, value: url.origin }
 }
 
-/** The URL is not shown: it may have a password in it. */
+/** The error omits the URL, because the URL may contain a password. */
 function credentialsInUrl(): RaftbaseError {
   const message = 'endpoints: a URL has @ in it: pass credentials in the user and password options'
   return new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'endpoints' } })

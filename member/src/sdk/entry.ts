@@ -1,4 +1,5 @@
-// What a program stores and reads: text and bytes as they are, everything else as JSON.
+// The keys and values that a program stores and reads. Text and bytes are stored unchanged, and
+// everything else as JSON.
 
 import { Buffer } from 'node:buffer'
 import { inspect, types } from 'node:util'
@@ -19,7 +20,7 @@ export type Key = string | Uint8Array
 /** Strings and bytes are stored unchanged. Other values are stored as JSON. */
 export type Value = string | Uint8Array | number | boolean | null | object
 
-/** Throws INVALID_ARGUMENT for what is no key; `field` is what the program calls it. */
+/** Throws INVALID_ARGUMENT for an invalid key. `field` names the argument in the error. */
 export function keyBytes(key: Key, field = 'key'): Uint8Array {
   const bytes = typeof key === 'string' ? Buffer.from(key) : key
   if (types.isUint8Array(bytes) && bytes.length > 0) return bytes
@@ -29,7 +30,7 @@ export function keyBytes(key: Key, field = 'key'): Uint8Array {
   })
 }
 
-/** Throws INVALID_ARGUMENT for a value that would not be stored whole. */
+/** Throws INVALID_ARGUMENT for a value that cannot be stored without loss. */
 export function valueBytes(value: Value): Uint8Array {
   if (types.isUint8Array(value)) return value
   if (typeof value !== 'string') return Buffer.from(jsonText(value, 'value'))
@@ -91,7 +92,7 @@ export class Entry {
     return this.#kv.version
   }
 
-  /** @internal What `console.log` shows. */
+  /** @internal Returns the fields that `console.log` prints. */
   [inspect.custom](): object {
     const { key, value, revision } = this
     return { key, value, revision }

@@ -1,4 +1,4 @@
-// What `import … from 'raftbase'` gives.
+// The public API of the `raftbase` package.
 
 export { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 export type { Change, WatchOptions } from './changes.ts'

@@ -69,7 +69,7 @@ function lossOf(value: unknown): string | undefined {
   if (typeof value !== 'object') return Number.isFinite(value) ? undefined : describe(value)
   if (!isInstance(value)) return undefined
   if (types.isBoxedPrimitive(value)) return lossOf(value.valueOf())
-  // Built-in classes such as Map, Error and RegExp have a tag, and keep their data out of sight.
+  // Built-in classes such as Map, Error and RegExp have a tag, and keep their data internal.
   const hasTag = Object.prototype.toString.call(value) !== '[object Object]'
   if (hasTag) return describe(value)
   return hasHiddenFields(value) ? `${describe(value)} with private or inherited fields` : undefined

@@ -1,5 +1,5 @@
-// Reads and writes of keys. Writes may depend on what is there, and those of somebody who leads or holds a lock depend on that
-// too.
+// Reads and writes keys. A write may be conditional on the key's revision. The writes of a lock
+// holder or an elected leader are also conditional on its lock ownership.
 
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -41,9 +41,9 @@ import {
 } from '../client/options.ts'
 import { Transaction } from './transaction.ts'
 
-/** Keys of one answer to a list. */
+/** A list fetches this many keys per request. */
 const PAGE_KEYS = 1000
-/** Of a transaction that loses against others each time. */
+/** A transaction gives up after this many conflicts. */
 const ATTEMPTS_MAX = 100
 const FIRST_KEY = new Uint8Array(1)
 
@@ -103,7 +103,7 @@ export class Keys {
   readonly #caller: Caller
   readonly #ownership: LockOwnership | undefined
 
-  /** @internal With a tenure, every write fails with LOCK_LOST once that is over. */
+  /** @internal With `ownership`, every write fails with LOCK_LOST once the lock is lost. */
   constructor(caller: Caller, ownership?: LockOwnership) {
     this.#caller = caller
     this.#ownership = ownership
@@ -127,7 +127,7 @@ export class Keys {
     for await (const { kvs } of this.pages(options)) for (const kv of kvs) yield new Entry(kv)
   }
 
-  /** @internal As they come, with the revision that all of them are of. */
+  /** @internal Yields the raw responses, which are all read at the same revision. */
   async *pages({
     prefix = '',
     limit = Infinity,
@@ -136,7 +136,7 @@ export class Keys {
     const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
     const rangeEnd = prefixEnd(bytes)
     let key = bytes.length === 0 ? FIRST_KEY : bytes
-    // To a member 0 means now, which is another moment at each page.
+    // Revision 0 means the latest, which could differ from page to page.
     let revision = options.revision === 0 ? undefined : options.revision
     for (let left = limit; left > 0; ) {
       const fields = {

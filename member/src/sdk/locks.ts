@@ -1,5 +1,6 @@
-// Holding a lock or leading: a place in a queue of keys, which lasts as long as its lease is renewed. One that cannot be renewed
-// counts as lost before anybody else can have it.
+// Locks and leader election. Each contender has a key in a queue, which exists as long as its lease
+// is renewed. A holder that cannot renew its lease treats the lock as lost before another program
+// can acquire it.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { newCampaignRequest } from '../wire/election.gen.ts'
@@ -15,12 +16,12 @@ import { CALL_KINDS, type Kinds, seconds } from '../client/options.ts'
 import { CAMPAIGN, LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, RANGE } from '../client/methods.ts'
 
 const TTL_SECONDS = 10
-/** Renewals within the time to live of a lease. */
+/** A lease is renewed this many times per TTL. */
 const RENEWALS = 3
-/** For giving the place back; later it goes by itself. */
+/** The timeout for revoking a lease. If the revocation fails, the lease expires by itself. */
 const RELEASE_MS = 2000
 const RETRY_MS = 300
-/** For the members of a new cluster to come. */
+/** A contender waits this long for all initial members of a new cluster to start. */
 const BOOTSTRAP_WAIT_MS = 60_000
 /** Node.js fires a timer with a longer delay at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1
@@ -59,7 +60,7 @@ export interface Held {
 
 export type Work<T> = (held: Held) => Promise<T> | T
 
-/** How the work ended, and whether its place was lost by then: neither follows from the other. */
+/** The result of the work, and whether the lock was lost by then. The two are independent. */
 export interface Outcome<T> {
   readonly wasLost: boolean
   readonly result: { readonly value: T } | { readonly error: unknown }
@@ -111,7 +112,7 @@ export class LockManager {
     return this.suspend()
   }
 
-  /** It also waits while there is no majority, and while a new cluster is incomplete. */
+  /** Waits for the lock, also while there is no majority or a new cluster is incomplete. */
   async #acquire(name: string, options: LockOptions): Promise<Acquired> {
     const caller = this.#caller
     const { timeoutMs = Infinity } = options
@@ -169,7 +170,7 @@ export class LockManager {
       return { lease, ownership: { key: leader.key, token: Number(leader.rev) } }
     } catch (error) {
       const released = this.#release(lease)
-      // A timeout is reported on time, even if the cluster does not answer the revocation.
+      // A timeout is reported on time, even if the cluster does not respond to the revocation.
       if (!hasCode(options.signal.reason, 'TIMEOUT')) await released
       throw error
     }
@@ -228,7 +229,7 @@ class HeldLock implements Held {
     this.#ending.abort(lockLost())
   }
 
-  /** Somebody may take the place away by deleting its key. */
+  /** Watches the lock's key, because another client can break the lock by deleting it. */
   async #watch({ key, token }: LockOwnership): Promise<void> {
     const { signal } = this.#watched
     try {
@@ -241,7 +242,7 @@ class HeldLock implements Held {
       }
       this.#lose()
     } catch {
-      // Nobody can tell any more whether it is still there.
+      // Without the watch, the holder cannot know whether its key still exists.
       if (!signal.aborted) this.#lose()
     }
   }
@@ -290,7 +291,7 @@ class Lease {
     void this.#renew(sentMs + ttlMs)
   }
 
-  /** Tells the holder before anybody else can take over, and revokes the lease. */
+  /** Notifies the holder before another program can take over, and revokes the lease. */
   surrender(): Promise<void> {
     if (this.#revoked !== undefined) return this.#revoked
     this.onLost()
@@ -299,7 +300,7 @@ class Lease {
     return revoked
   }
 
-  /** Is idempotent and never rejects. */
+  /** This is idempotent and never rejects. */
   revoke(): Promise<void> {
     this.#revoked ??= this.#revoke()
     return this.#revoked
@@ -311,11 +312,14 @@ class Lease {
     try {
       await this.#caller.call(LEASE_REVOKE, { ID: this.id }, { timeoutMs: RELEASE_MS })
     } catch {
-      // It runs out by itself.
+      // The lease expires by itself.
     }
   }
 
-  /** Until `untilMs` nobody else can have what depends on it: counted from when the member was asked, not from its answer. */
+  /**
+   * Renews the lease until it is revoked or lost. No other program can hold the lock before
+   * `untilMs`, because that time counts from when the request was sent and not from its response.
+   */
   async #renew(untilMs: number): Promise<void> {
     const { clock } = this.#caller
     const { signal } = this.#stopRenewal
@@ -333,7 +337,10 @@ class Lease {
     }
   }
 
-  /** Returns for how long it was renewed; 0: not at all. Whatever the member does, it takes no longer than `timeoutMs`. */
+  /**
+   * Returns the renewed TTL in ms, or 0 on failure. It takes at most `timeoutMs`, even if the
+   * member hangs.
+   */
   async #keepAlive(timeoutMs: number, signal: AbortSignal): Promise<number> {
     if (timeoutMs <= 0) return 0
     const done = new AbortController()
@@ -350,7 +357,7 @@ class Lease {
   }
 }
 
-/** Whether somebody who waits for a place goes on waiting after this. */
+/** Returns true if a program that waits for a lock should retry after this error. */
 function shouldKeepWaiting(error: unknown, mayBeBootstrapping: boolean): boolean {
   if (!(error instanceof RaftbaseError)) return false
   // Leases need every member of a new cluster to have started once.
@@ -362,7 +369,7 @@ export function isLockLost(error: unknown): boolean {
   return error instanceof RaftbaseError && error.code === 'LOCK_LOST'
 }
 
-/** Whether work failed because its program leads no longer, or holds the lock no longer. */
+/** Returns true if the work failed because its program lost the lock or the leadership. */
 export function isCausedByLockLoss(error: unknown, wasLost: boolean): boolean {
   if (isLockLost(error)) return true
   const isAbort = error instanceof Error && error.name === 'AbortError'

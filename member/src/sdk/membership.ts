@@ -1,6 +1,6 @@
 // Lists and changes the members of a cluster through etcd's Cluster and Maintenance services. The
 // members decide what is safe. This file resolves names, and retries in such a way that a lost
-// answer never makes a change twice or to another member.
+// response never causes a change to be made twice or to another member.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, TIMEOUT_MS } from '../client/caller.ts'

@@ -1,8 +1,9 @@
 // Runs work at the times of a cron expression, on one of all programs that share the schedule.
 //
 // The programs elect a leader, whose clock decides when a tick is due. Before it starts a tick, the
-// leader records the tick's time in one key, with a fenced compare-and-swap. The recorded time never
-// decreases, so no clock, pause or crash can make a tick start twice unless a retry was asked for.
+// leader records the tick's time in one key, with a fenced compare-and-swap. The recorded time
+// never decreases, so no clock, pause or crash can make a tick start twice unless retries are
+// enabled.
 
 import { parseCron, type Timetable } from '../../../lib/cron.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -126,7 +127,9 @@ export class Schedule {
     }
   }
 
-  /** Returns an error of the work that nobody handles. Errors of its own requests are thrown. */
+  /**
+   * Returns an error of the work if there is no `onError`. Errors of its own requests are thrown.
+   */
   async #lead(held: Held): Promise<{ readonly error: unknown }> {
     const { kv, signal } = held
     for (;;) {
@@ -188,10 +191,10 @@ export class Schedule {
     return undefined
   }
 
-  /** Returns the revision of the write, or undefined if somebody has changed the key by hand. */
+  /** Returns the revision of the write, or undefined if another client has changed the key. */
   #write(held: Held, record: TickRecord, ifRevision: number): Promise<number | undefined> {
     const { kv, signal } = held
-    // The leader's token lets it recognize its own write after the answer was lost.
+    // The leader's token lets it recognize its own write after the response was lost.
     const text = JSON.stringify({ ...record, leader: held.token })
     return this.#retry(signal, async () => {
       try {

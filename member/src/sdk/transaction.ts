@@ -1,5 +1,6 @@
-// One attempt of a transaction: what it read, and what it would write. Every read is of the same moment.
-// Keys and values are copied, because the program may reuse a buffer before they are sent.
+// One attempt of a transaction, with its read set and its buffered writes. All reads see the same
+// revision. Keys and values are copied, because the program may reuse a buffer before they are
+// sent.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import {
@@ -52,7 +53,7 @@ export class Transaction {
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }
 
-  /** What comes after the function of the transaction has returned would be in no transaction. */
+  /** An operation after the transaction's function has returned could not be committed. */
   #mustBeOpen(): void {
     if (!this.#hasEnded) return
     const message =
@@ -60,14 +61,14 @@ export class Transaction {
     throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'transaction' } })
   }
 
-  /** The first read decides which moment all of them are of. */
+  /** The first read fixes the revision for all later reads. */
   #readAtFixedRevision(key: Uint8Array): ReturnType<Read> {
     if (this.#revision !== undefined) {
       return this.#revision.then((revision) => this.#read(key, revision))
     }
     const first = this.#read(key, undefined)
     this.#revision = first.then(({ revision }) => revision)
-    // Whoever made the first read hears of its failure.
+    // The caller of the first read receives its error.
     this.#revision.catch(() => undefined)
     return first
   }

@@ -1,6 +1,6 @@
-// What the log stores as bytes and back: entries, hard state, membership, the identity of a snapshot (messages in
-// member/proto/raft.proto). Malformed bytes are answered with WIRE_MALFORMED; byte fields of what is decoded are views
-// into the input. Other modules reach it through raft-codec.ts.
+// Encodes and decodes what the log stores: entries, hard state, membership and snapshot metadata
+// (messages in member/proto/raft.proto). Malformed bytes throw WIRE_MALFORMED. Decoded byte fields
+// are views into the input. Other modules import this one through raft-codec.ts.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type {
@@ -234,7 +234,7 @@ function readConfChangeSingle(r: Reader): ConfChangeSingle {
   return { type: name, memberId }
 }
 
-/** Bytes of a length and of what it announces. */
+/** Returns the size of a length prefix plus the bytes that it announces. */
 export function delimitedSize(length: number): number {
   return varintSize(length) + length
 }
@@ -268,7 +268,7 @@ function writeIds(w: Writer, tag: number, ids: readonly MemberId[]): void {
   for (const id of ids) w.hexId(id)
 }
 
-/** Packed or one by one: protobuf accepts both. */
+/** Protobuf accepts both packed and unpacked IDs. */
 function isIds(tag: number): boolean {
   return (tag & 7) === 2 || (tag & 7) === 1
 }

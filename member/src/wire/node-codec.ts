@@ -1,6 +1,7 @@
-// What the shells around the cores tell each other as bytes and back (NodeMessage in member/proto/raft.proto): requests
-// carried to the leader and their refusal, questions about leases, and changes of the membership. Malformed bytes are answered
-// with WIRE_MALFORMED; the data of a request is a view into the input. Other modules reach it through raft-codec.ts.
+// Encodes and decodes the messages between drivers (NodeMessage in member/proto/raft.proto), such
+// as forwarded requests and their refusals, lease requests and membership changes. Malformed bytes
+// throw WIRE_MALFORMED. The data of a request is a view into the input. Other modules import this
+// one through raft-codec.ts.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
@@ -81,7 +82,7 @@ export function decodeNodeMessage(bytes: Uint8Array): NodeMessage {
   return message
 }
 
-/** By the tag of its field. */
+/** The decoder of each body, by the tag of its field. */
 const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
   number,
   (r: Reader) => NodeMessage

@@ -1,7 +1,7 @@
-// The core's types as bytes and back: what members tell each other, and, re-exported, what the log stores
-// (member/proto/raft.proto). Decoding answers anything malformed with WIRE_MALFORMED, facts included that the core takes
-// for granted: entries of a message are consecutive and their terms never fall. Byte fields of what is decoded are views
-// into the input.
+// Encodes and decodes the Raft core's peer messages, and re-exports the codecs of the log
+// (member/proto/raft.proto). Malformed input throws WIRE_MALFORMED. That includes violations of the
+// core's assumptions that a message's entries are consecutive and that their terms never fall.
+// Decoded byte fields are views into the input.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { MsgApp, MsgAppResp, PeerMessage } from '../raft/message.ts'
@@ -59,12 +59,12 @@ const BODY_TYPES: ReadonlyMap<number, PeerMessage['type']> = new Map(
 /** Upper bound of a message without entries, contexts and snapshot. */
 const MESSAGE_BYTES = 64
 
-/** `from` and `to` are not part of the bytes: they are the connection's. */
+/** `from` and `to` are not encoded, because the connection determines them. */
 export function encodePeerMessage(message: PeerMessage): Uint8Array {
   let capacity = MESSAGE_BYTES
   if (message.type === 'MsgApp') {
     for (const entry of message.entries) capacity += 1 + delimitedSize(entrySize(entry))
-    // Room for the length of the body to grow into.
+    // This leaves space for the body's length prefix to grow.
     capacity += 8
   }
   const w = new Writer(capacity)
@@ -90,7 +90,7 @@ export function decodePeerMessage(
     } else if (type === undefined) {
       r.skip(tag)
     } else {
-      // The term comes first, as every field with a lower number does; one that follows the body is not ours.
+      // Our encoder writes fields in numeric order, so the term always precedes the body.
       if (message !== undefined) malformed('message has two bodies')
       const outerEnd = r.enter()
       message = readBody(r, type, { from: addresses.from, to: addresses.to, term })
@@ -263,7 +263,7 @@ function readHeartbeat(r: Reader, { from, to, term }: Header): PeerMessage {
   return { type: 'MsgHeartbeat', from, to, term, commit, held, heldByAll, context }
 }
 
-/** ReadIndexResp; HeartbeatResp and ReadIndex are its first field alone. */
+/** Reads a ReadIndexResp, or a HeartbeatResp or ReadIndex, which have only its first field. */
 function readContext(r: Reader): { context: string; index: number; reject: boolean } {
   let context = ''
   let index = 0
@@ -285,7 +285,10 @@ interface VoteFields {
   readonly commitTerm: number
 }
 
-/** Vote; of VoteResp the first field is a boolean, and there is no second nor flag. */
+/**
+ * Reads a Vote or a VoteResp. In a VoteResp, `first` is a boolean, and `second` and `flag` are
+ * absent.
+ */
 function readVote(r: Reader): VoteFields {
   let first = 0
   let second = 0

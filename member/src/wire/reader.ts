@@ -1,6 +1,7 @@
-// Reads protobuf's wire format out of bytes that may come from anyone. Promises: nothing outside the given bytes is read,
-// nothing is allocated before its length is checked, nesting is bounded, and whatever is wrong throws WIRE_MALFORMED.
-// Byte fields are views into the input: a caller that keeps one keeps the input alive, and nobody may write to it.
+// Reads protobuf's wire format from untrusted bytes. It never reads outside the given bytes, checks
+// each length before allocating, bounds nesting, and throws WIRE_MALFORMED for any invalid input.
+// Byte fields are views into the input: a caller that keeps one keeps the input alive, and must not
+// write to it.
 
 import { Buffer } from 'node:buffer'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
@@ -17,7 +18,7 @@ export const ZERO_ID = '0000000000000000'
 const TWO_32 = 0x1_0000_0000
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Whether `error` says that decoded bytes were malformed; anything else is not about the bytes. */
+/** Returns true if `error` reports malformed bytes. Any other error is not caused by the input. */
 export function isMalformed(error: unknown): error is RaftbaseError {
   return hasCode(error, 'WIRE_MALFORMED')
 }
@@ -39,7 +40,7 @@ export class Reader {
   /** Halves of the 64-bit varint read last. */
   #low = 0
   #high = 0
-  /** Of `#bytes`, once a view was asked for: reading it is a call into the runtime. */
+  /** Caches `#bytes.buffer`, because reading that property is a call into the runtime. */
   #memory: ArrayBufferLike | undefined
 
   /** Reads `[start, end)` of `bytes`. */
@@ -119,13 +120,13 @@ export class Reader {
     return (BigInt(this.#high | 0) << 32n) | BigInt(this.#low)
   }
 
-  /** An unsigned 32-bit varint; of a wider one the low half counts, as protobuf says. */
+  /** Reads an unsigned 32-bit varint. As protobuf specifies, a wider one is truncated. */
   uint32(): number {
     this.#varint()
     return this.#low
   }
 
-  /** A signed 32-bit varint, or an enum's number; of a wider one the low half counts, as protobuf says. */
+  /** Reads a signed 32-bit varint or an enum. As protobuf specifies, a wider one is truncated. */
   int32(): number {
     this.#varint()
     return this.#low | 0
@@ -147,7 +148,7 @@ export class Reader {
     return this.#high * TWO_32 + this.#low
   }
 
-  /** A fixed64 as 16 lower-case hex digits: how identifiers look inside. */
+  /** Reads a fixed64 as 16 lower-case hex digits, which is the internal form of IDs. */
   hexId(): string {
     this.#fixed64()
     if (this.#high !== lastId.high || this.#low !== lastId.low) {
@@ -183,14 +184,14 @@ export class Reader {
     }
   }
 
-  /** The length of a length-delimited field, checked against what is left; its bytes come next. */
+  /** Reads the length of a length-delimited field, and checks it against the remaining bytes. */
   length(): number {
     const length = this.safeUint()
     if (length > this.#end - this.#position) malformed('length runs past the end', { length })
     return length
   }
 
-  /** Begins a nested message (or a packed field); returns what `leave` wants back. */
+  /** Begins a nested message or a packed field. Returns the argument for `leave`. */
   enter(): number {
     const length = this.length()
     if (++this.#depth > NESTING_MAX) malformed('messages are nested too deep')
@@ -206,7 +207,7 @@ export class Reader {
     this.#depth--
   }
 
-  /** Passes over the value of a field this version does not know. */
+  /** Skips the value of a field that this version does not know. */
   skip(tag: number): void {
     switch (tag & 7) {
       case 0:
@@ -229,7 +230,7 @@ export class Reader {
     }
   }
 
-  /** Everything of the current message that has not been read, as a view; it counts as read. */
+  /** Consumes the rest of the current message, and returns it as a view. */
   rest(): Uint8Array {
     const view = this.#bytes.subarray(this.#position, this.#end)
     this.#position = this.#end
@@ -263,11 +264,11 @@ export class Reader {
     this.#high = (b[at + 4]! | (b[at + 5]! << 8) | (b[at + 6]! << 16) | (b[at + 7]! << 24)) >>> 0
   }
 
-  /** Ten bytes at most; the tenth carries one bit. */
+  /** A varint has at most ten bytes, of which the tenth carries one bit. */
   #varint(): void {
     const position = this.#position
     if (this.#end - position < 4) return this.#longVarint()
-    // Four bytes at most, without a loop: nearly every index, revision and length.
+    // Up to four bytes are read without a loop, which covers nearly every index and length.
     const bytes = this.#bytes
     let byte = bytes[position]!
     let low = byte & 0x7f
@@ -321,7 +322,7 @@ export class Reader {
   }
 }
 
-/** Short texts character by character, which beats a call into the runtime. */
+/** Short texts are built character by character, which is faster than a call into the runtime. */
 function asciiText(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > 24) {
     return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
@@ -331,7 +332,9 @@ function asciiText(bytes: Uint8Array, start: number, end: number): string {
   return text
 }
 
-/** The identifier that any reader has read last: entries in a row mostly have the same origin. */
+/**
+ * Caches the last ID that any reader has read, because consecutive entries mostly share an origin.
+ */
 const lastId = { high: 0, low: 0, text: hexText(0, 0) }
 
 /** Two 32-bit patterns as 16 lower-case hex digits, in one string of its own. */

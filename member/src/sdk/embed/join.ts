@@ -1,8 +1,10 @@
-// Joins a running cluster: registers the member's peer URLs, starts it, and waits for its vote.
+// Joins a running cluster: registers the member's peer URLs, starts the member, and waits until it
+// is a voter.
 //
 // The program keeps no record of its progress, so it may crash at any step. The member list shows
-// whether it is registered, the data directory shows whether it has an identity, and the leader
-// promotes it unasked. The member's own start checks keep a blank disk from taking a used id.
+// whether the member is registered, the data directory shows whether it has an identity, and the
+// leader promotes it automatically. The member's startup checks keep a blank disk from taking a
+// used ID.
 
 import { readFileSync } from 'node:fs'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -81,7 +83,7 @@ export class Join<Member extends StartedMember> {
   readonly #request: JoinRequest<Member>
   readonly #caller: Caller
   readonly #deadline: Deadline
-  /** It is set if this call has registered the member, and not an earlier process. */
+  /** The member's ID, if this call and not an earlier process has registered the member. */
   #addedId: string | undefined
 
   constructor(request: JoinRequest<Member>) {
@@ -111,7 +113,7 @@ export class Join<Member extends StartedMember> {
   async #start(): Promise<Member> {
     const { config, start, signal } = this.#request
     for (let count = 1; ; count++) {
-      // A member with data asks nobody: the others may need its vote to answer at all.
+      // A member with data skips registration, because the others may need its vote to respond.
       if (hasIdentity(config)) return start({ initialClusterState: 'existing' })
       const others = await this.#deadline.retry(() => this.#register())
       const initialCluster = {

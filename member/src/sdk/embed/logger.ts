@@ -10,7 +10,7 @@ export interface MemberLogger {
   error(fields: object, message: string): void
 }
 
-/** What is worse than an error has no method of its own. */
+/** More severe levels are logged with `error`. */
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 export function mustLog(logger: MemberLogger): void {
@@ -21,7 +21,7 @@ export function mustLog(logger: MemberLogger): void {
   })
 }
 
-/** Passes a JSON line of the member's thread on. */
+/** Forwards a JSON log line from the member's thread to the logger. */
 export function logLine(logger: MemberLogger, line: string): void {
   const { level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>
   logger[LOG_METHODS.find((name) => name === level) ?? 'error'](fields, String(msg))

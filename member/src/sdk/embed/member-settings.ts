@@ -1,4 +1,5 @@
-// Settings as a program gives them: those of the command line, their names in camel case, each with a type of its own.
+// Turns the options of `startMember` into a member's configuration. The options are the
+// command-line settings, with camel-case names and typed values.
 
 import { readFileSync } from 'node:fs'
 import type { ConfigProblem } from '../../../../lib/config/config.ts'
@@ -17,10 +18,10 @@ const SETTINGS: ReadonlyMap<string, EmbeddedSetting> = new Map(
   (Object.keys(SETTING_TYPES) as EmbeddedSetting[]).map((name) => [camelCase(name), name]),
 )
 
-/** Throws CONFIG_INVALID, with everything that is wrong. */
+/** Throws CONFIG_INVALID, which lists every problem. */
 export function configOf(settings: MemberSettings): MemberConfig {
   const problems: ConfigProblem[] = []
-  // What listens on every address has been asked to.
+  // The REST API listens on all addresses only if the program explicitly configures that.
   const { apiAddr = LOCAL_API } = settings
   const local = {
     ...settings,
@@ -95,7 +96,7 @@ function textOf(value: unknown): string {
     .join()
 }
 
-/** A problem of the command line, in the words of a program. */
+/** Rewrites a problem with a command-line flag in terms of the program's options. */
 function toOptionProblem({ field: flag, reason, ...rest }: ConfigProblem): ConfigProblem {
   const field = fieldOf(flag)
   const name = SETTINGS.get(field)
@@ -104,7 +105,7 @@ function toOptionProblem({ field: flag, reason, ...rest }: ConfigProblem): Confi
 }
 
 function describe({ field, reason, accepted }: ConfigProblem): string {
-  // What etcd says begins with the setting.
+  // etcd's messages already begin with the name of the setting.
   const whole = reason.startsWith(field) ? reason : `${field} ${reason}`
   return `${whole}${accepted === undefined ? '' : ` (accepted: ${accepted})`}`
 }

@@ -1,5 +1,5 @@
-// The program's side of a member's thread: it starts the thread, passes its messages on, and turns
-// every unexpected end of it into an error with a cause.
+// The program's side of a member's thread. It starts the thread, forwards its messages, and turns
+// every unexpected exit into an error with a cause.
 
 import cluster from 'node:cluster'
 import type { Worker } from 'node:worker_threads'

@@ -1,5 +1,5 @@
-// A member inside a program. It lives in a thread of its own. Unless it is managed (managed/), it
-// handles no signals, ends no process and is silent without a logger.
+// A member embedded in a program. It runs in its own thread. Unless it is managed (managed/), it
+// handles no signals, never exits the process, and logs nothing without a logger.
 
 import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
@@ -32,7 +32,7 @@ export interface MemberEvents {
   machineMissing: [string]
 }
 
-/** @internal What a member needs of its program besides the settings. */
+/** @internal The dependencies that a program gives its member besides the settings. */
 export interface Host {
   readonly logger: MemberLogger | undefined
   readonly account: Account | undefined
@@ -42,7 +42,7 @@ export interface Host {
   readonly managed?: { readonly machines: MachineRegistry; readonly hasOperator: boolean }
 }
 
-/** A leaving member waits this long for a new leader, and again for its own end. */
+/** A leaving member waits this long for a new leader, and as long again for its own shutdown. */
 const LEAVE_STEP_MS = 2000
 
 const MACHINE_MISSING =
@@ -65,7 +65,7 @@ export class EmbeddedMember extends Cluster {
   #leaving: Promise<void> | undefined
   #hasLeft = false
   #state: MemberState | undefined
-  /** What of it `change` has told. */
+  /** A summary of the state that the last `change` event reported. */
   #lastSummary = ''
   #failure: Error | undefined
 
@@ -94,7 +94,8 @@ export class EmbeddedMember extends Cluster {
     })
     this.started = this.#starting.promise
     this.closed = this.#closing.promise
-    // A program that does not ask is not ended by it; `failed` and every request tell as well.
+    // These rejections must not crash a program that ignores them. The `failed` event and every
+    // request report the error too.
     for (const promise of [this.started, this.closed]) promise.catch(() => undefined)
     followThread(worker, {
       message: (message) => this.#receive(message),
@@ -201,7 +202,7 @@ export class EmbeddedMember extends Cluster {
     try {
       const members = await listMembers(caller, deadline.call)
       const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
-      // Once it is removed, the member cannot pass the revocations on.
+      // Locks are released first, because a removed member cannot forward lease revocations.
       await this.locks.suspend()
       if (this.#state?.status.role === 'leader') {
         const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }

@@ -1,5 +1,6 @@
-// Finds the state machines that the cluster has commands for and this program has not opened. The member keeps their commands
-// like any keys and applies none, so nothing diverges: but a program that was meant to have the machine must hear of it.
+// Finds the state machines that exist in the cluster but that this program has not opened. The
+// member stores their commands like any other keys and applies none, so nothing diverges. However,
+// a program that was meant to run such a machine must be notified.
 
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../../lib/bytes.ts'
@@ -8,18 +9,18 @@ import { MACHINES_PREFIX } from '../machine/layout.ts'
 import { RANGE } from '../../client/methods.ts'
 import { newRangeRequest } from '../../wire/kv.gen.ts'
 
-/** Also the time that a program has to open its machines after the start. */
+/** The first scan also waits this long, which gives the program time to open its machines. */
 const SCAN_INTERVAL_MS = 5000
-/** A look asks once for each name below the prefix. */
+/** A scan sends one request for each name below the prefix, up to this limit. */
 const NAMES_MAX = 100
 const MACHINE_KEY = new RegExp(`^${MACHINES_PREFIX}([^/]+)/(log/|snapshot)?`)
 
 export interface MissingMachineListener {
-  /** While nobody would hear of it, nothing is read. */
+  /** Scans are skipped while this returns false. */
   isInterested(): boolean
-  /** Once for each name. */
+  /** This is called once for each missing machine. */
   missing(name: string): void
-  /** The next look follows all the same. */
+  /** A failed scan does not stop later scans. */
   scanFailed(error: unknown): void
 }
 
@@ -27,7 +28,7 @@ export class MissingMachines {
   readonly #caller: Caller
   readonly #listener: MissingMachineListener
   readonly #stopping = new AbortController()
-  /** Opened by the program, or told as missing. */
+  /** The machines that the program has opened, or that were already reported as missing. */
   readonly #settled = new Set<string>()
 
   constructor(caller: Caller, listener: MissingMachineListener) {
@@ -39,7 +40,7 @@ export class MissingMachines {
     this.#settled.add(name)
   }
 
-  /** Resolves after `stop`. Rejects only with what the listener throws. */
+  /** Resolves after `stop`. Rejects only if the listener throws. */
   async run(): Promise<void> {
     const { signal } = this.#stopping
     for (;;) {

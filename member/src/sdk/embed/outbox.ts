@@ -1,4 +1,5 @@
-// Messages to another thread, those of one turn together: sending costs more than what is sent.
+// Batches the messages that one turn sends to another thread, because a `postMessage` call costs
+// more than the data in it.
 
 import type { MessagePort } from 'node:worker_threads'
 
@@ -19,7 +20,7 @@ export class Outbox<Message> {
     const messages = this.#waiting
     if (messages.length === 0) return
     this.#waiting = []
-    // Nothing is handed over: everything is copied.
+    // The transfer list is empty, so all data is copied.
     this.#port.postMessage(messages, [])
   }
 }

@@ -1,5 +1,6 @@
-// Calls of the program that a member runs in: the services see what they see of the network. What the program has not read yet
-// is bounded, however long its event loop stands still.
+// Serves the calls that a program makes to its embedded member. To the services they look like
+// calls over the network. The number of unread messages is bounded, however long the program's
+// event loop is blocked.
 
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Accept, Call, CallHandler } from '../../grpc/connection.ts'
@@ -8,7 +9,7 @@ import { FAILURE, type Status, status } from '../../grpc/status.ts'
 import type { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 
-/** Messages of a call that the program has been sent and has not read. */
+/** A call gets backpressure once the program has this many unread messages of it. */
 const UNREAD_MAX = 16
 
 /**
@@ -22,14 +23,14 @@ const AUTH_JUST_ENABLED: Status = {
 const NO_USER = 'user name is empty'
 
 interface PortOptions {
-  /** Whether the calls need no credentials. */
+  /** True if the calls need no credentials. */
   readonly isTrusted?: boolean | undefined
   readonly accept: Accept
   readonly outbox: Pick<Outbox<FromMember>, 'send'>
   readonly log: Pick<Logger, 'error'>
 }
 
-/** Whatever goes wrong in a call ends it alone: the member lives on. */
+/** An error in a call ends only that call. The member keeps running. */
 export class PortCalls {
   readonly #options: PortOptions
   readonly #calls = new Map<number, PortCall>()
@@ -135,14 +136,14 @@ class PortCall implements Call {
     this.#handler?.closed()
   }
 
-  /** Without another word to what has failed. */
+  /** Ends the call without notifying the handler, which has failed. */
   fail(): void {
     this.#handler = undefined
     this.end(FAILURE)
   }
 }
 
-/** Alone in its memory: a view would take everything beside it along. */
+/** Copies the message, because posting a view would copy its whole underlying buffer. */
 function copied(message: Uint8Array): Uint8Array {
   return Uint8Array.from(message.subarray(PREFIX_BYTES))
 }

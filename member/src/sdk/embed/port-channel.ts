@@ -1,5 +1,5 @@
-// Calls of a program to the member in its other thread: no network, and nothing that the event loop of the program could delay
-// for anybody else.
+// Carries a program's calls to the member's thread. It uses no network, and a blocked event loop in
+// the program cannot delay other clients.
 
 import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
@@ -13,7 +13,7 @@ const CANCELLED = status('canceled', 'context canceled')
 interface Waiting {
   readonly listener: Listener
   readonly ended: (ending: Status, message: Uint8Array | undefined) => void
-  /** Read while no more is wanted: the member hears of it later. */
+  /** The number of messages read while the call was paused. They are acknowledged on resuming. */
   unreported: number
   isFlowing: boolean
 }
@@ -84,7 +84,7 @@ export class PortChannel implements Channel {
     if (waiting.isFlowing) this.#report(message.id, waiting)
   }
 
-  /** The member has gone, or is about to. `failure` becomes the cause of every call's error. */
+  /** Ends all calls because the member is stopping. `failure` becomes the cause of their errors. */
   close(failure?: Error): void {
     this.failure ??= failure
     this.isClosed = true
@@ -109,7 +109,7 @@ export class PortChannel implements Channel {
   ): number {
     const id = ++this.#lastId
     this.#calls.set(id, { listener, ended, unreported: 0, isFlowing: true })
-    // Alone in its memory: a view would take everything beside it along.
+    // The request is copied, because posting a view would copy its whole underlying buffer.
     this.#outbox.send({ type: 'call', id, ...call, request: Uint8Array.from(call.request) })
     return id
   }

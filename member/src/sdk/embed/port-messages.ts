@@ -1,10 +1,10 @@
-// What a program and the thread of its member tell each other. Everything is copied on the way.
+// The messages between a program and its member's thread. All data in them is copied.
 
 import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
 import type { NodeInfo, NodeStatus } from '../../node/types.ts'
 import type { Status } from '../../grpc/status.ts'
 
-/** What the other side makes the error anew from: its class does not travel. */
+/** The data from which the other thread rebuilds an error, because cloning loses the class. */
 export interface SerializedError {
   /** The code of a RaftbaseError, or that of the system, such as EIO. */
   readonly code: string | undefined
@@ -14,7 +14,7 @@ export interface SerializedError {
   readonly cause?: SerializedError | undefined
 }
 
-/** A managed member asks its program to put these rules in force. */
+/** A managed member requests that its program activate this version of a machine's rules. */
 export interface Activation {
   readonly type: 'activate'
   readonly activation: number
@@ -29,7 +29,7 @@ export type ProgramMessage =
   | {
       readonly type: 'activated'
       readonly activation: number
-      /** A number is the version in force. */
+      /** A number is the active version. */
       readonly outcome: number | SerializedError
     }
 
@@ -41,10 +41,10 @@ export type ToMember =
       readonly path: string
       readonly request: Uint8Array
       readonly timeoutMs: number | undefined
-      /** Of a login. */
+      /** The auth token from a login. */
       readonly token?: string | undefined
     }
-  /** So many messages of a call have been read. */
+  /** Acknowledges that the program has read `count` messages of a call. */
   | { readonly type: 'read'; readonly id: number; readonly count: number }
   | { readonly type: 'cancel'; readonly id: number }
   | { readonly type: 'stop' }

@@ -15,7 +15,10 @@ interface WaitOptions {
   readonly log: Pick<Logger, 'warn'>
 }
 
-/** Repeats `start` while another process is in its way. Rejects with the last attempt's error. */
+/**
+ * Retries `start` while another process holds a port or the data directory. Rejects with the last
+ * attempt's error.
+ */
 export async function startAfterPredecessor<T>(
   start: () => Promise<T>,
   { waitMs, signal, clock, timers, log }: WaitOptions,

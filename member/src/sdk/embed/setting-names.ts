@@ -1,4 +1,4 @@
-// Settings as a program writes them, where a member speaks of the flags of its command line.
+// Translates the command-line flags in a member's messages into the option names of a program.
 
 import { MEMBER_SETTINGS, type Setting } from '../../config/settings.ts'
 
@@ -7,7 +7,7 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     [name, ...aliases].map((spelled) => [spelled, camelCase(name)] as const),
   ),
 )
-/** `raftbase member update n1 --peer-urls …` is to be typed as it stands. */
+/** Commands such as `raftbase member update n1 --peer-urls …` are matched to leave them intact. */
 const COMMAND_OR_FLAG = /raftbase [a-z][^:;)]*|(?<![\w-])--?([a-z][a-z0-9-]*[a-z0-9])/g
 
 /** `-client-url` and `--listen-client-urls` become `clientUrl`. */
@@ -17,7 +17,7 @@ export function withoutFlags(text: string): string {
   })
 }
 
-/** A setting as an error names it, with a dash or without, as the program names it. */
+/** Returns the option name for a setting that an error names, with or without leading dashes. */
 export function fieldOf(setting: string): string {
   return NAMES.get(setting.replace(/^-+/, '')) ?? setting
 }

@@ -1,12 +1,12 @@
-// What a program gives for each setting: the settings of the command line, under names in camel case. `make generate` writes
-// settings.gen.ts from this table.
+// The type that a program passes for each command-line setting, under its camel-case name. `make
+// generate` writes settings.gen.ts from this table.
 
 import { LOG_LEVELS } from '../../../../lib/telemetry/log-level.ts'
 import { MEMBER_SETTINGS, type MemberSettingName } from '../../config/settings.ts'
 import { TLS_VERSIONS } from '../../config/tls-settings.ts'
 import { withoutFlags } from './setting-names.ts'
 
-/** For a process of its own, or for an operator. */
+/** These settings apply only to a standalone process or to the operator. */
 export type NotEmbedded = 'config' | 'log-format' | 'termination-log' | 'membership-file'
 export type EmbeddedSetting = Exclude<MemberSettingName, NotEmbedded>
 
@@ -16,7 +16,7 @@ export type SettingType =
   | 'flag'
   /** A number, or text with a unit. */
   | 'amount'
-  /** A port, or text with the address before it. */
+  /** A port, or text of the form HOST:PORT. */
   | 'address'
   | 'members'
   /** One of these words. */
@@ -96,7 +96,7 @@ export const SETTING_TYPES: Readonly<Record<EmbeddedSetting, SettingType>> = {
 const SEVERAL = /[,;] several separated by commas/
 const MEMBERS = "the peer URLs of each member under its name: { n1: 'http://HOST:PORT' }"
 
-/** In the words of a program: a list is a list. */
+/** Describes the values that an option accepts, with arrays in place of comma-separated lists. */
 export function acceptedOf(name: EmbeddedSetting): string {
   const type = SETTING_TYPES[name]
   const { accepted } = MEMBER_SETTINGS.find((setting) => setting.name === name)!

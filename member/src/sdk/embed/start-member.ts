@@ -1,4 +1,4 @@
-// Starts a member inside a program: from its options, by joining a cluster, or from the environment.
+// Starts an embedded member from its options, by joining a cluster, or from the environment.
 
 import type { JoinOptions } from '../connect.ts'
 import { accountOf, type LoginOptions } from '../../client/login.ts'

@@ -1,4 +1,5 @@
-// The thread of a member that runs inside a program: its timers, disk and connections go on whatever the program does.
+// The entry point of an embedded member's thread. The member's timers, disk I/O and connections
+// keep running even while the program blocks its own event loop.
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
@@ -14,7 +15,7 @@ import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { tellError } from './told-error.ts'
 
-/** What the program gives the thread to begin with. */
+/** The data with which the program starts the thread. */
 export interface ThreadData {
   readonly config: MemberConfig
   readonly logLevel: LogLevel | 'silent'
@@ -83,7 +84,7 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
   }
 }
 
-/** Changes of one turn are told once. */
+/** Sends the member's state to the program, once for all changes of one turn. */
 function publishState({ node }: RunningMember): void {
   let isScheduled = false
   const schedule = (): void => {
@@ -99,7 +100,7 @@ function publishState({ node }: RunningMember): void {
   schedule()
 }
 
-/** Resolves when the member has ended, and the program has been told. */
+/** Resolves when the member has stopped and the program has been notified. */
 async function runThread(): Promise<void> {
   try {
     await run()

@@ -10,7 +10,7 @@ const CAUSES_MAX = 8
 export function tellError(error: unknown, causesLeft = CAUSES_MAX): SerializedError {
   const known: NodeJS.ErrnoException = error instanceof Error ? error : new Error(String(error))
   const code = typeof known.code === 'string' ? known.code : undefined
-  // Details may hold what cannot be copied: a function, for one.
+  // Details may hold values that cannot be cloned, such as functions.
   const details = known instanceof RaftbaseError ? plain(known.details) : {}
   const hasCause = known.cause !== undefined && causesLeft > 0
   const cause = hasCause ? tellError(known.cause, causesLeft - 1) : undefined

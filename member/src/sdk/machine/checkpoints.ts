@@ -1,7 +1,7 @@
-// Keeps a machine in bounded space and its replicas equal. An entry may ask for a checkpoint: every
-// program then digests its state, the proposer stores it as the snapshot, and the others compare.
-// A checkpoint is due when the log has grown in proportion to the state, so its cost per command is
-// constant.
+// Bounds the space that a machine takes, and checks that its replicas are equal. An entry may
+// request a checkpoint: every program then digests its state, the proposer stores it as the
+// snapshot, and the others compare. A checkpoint is due when the log has grown in proportion to the
+// state, so its cost per command is constant.
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
@@ -15,12 +15,12 @@ import type { Replica } from './replica.ts'
 const LOG_BYTES_MIN = 1024 * 1024
 const LOG_PER_STATE = 2
 const OLD_SNAPSHOT_ENTRIES = 1000
-/** The writer of a snapshot counts as gone when no piece has come for so long. */
+/** The writer of a snapshot is presumed dead when no piece has arrived for this long. */
 const WRITER_TIMEOUT_MS = 2000
-/** A quiet machine has a checkpoint after so long, or after a millisecond per byte of its state. */
+/** An idle machine gets a checkpoint after this time, or after 1 ms per byte of its state. */
 const QUIET_MS_MIN = 5000
 const PENDING_MAX = 2
-/** A program asks for a trim of the history whenever it has appended so much. */
+/** A program requests a trim of the history whenever it has appended this many bytes. */
 const TRIM_EVERY_BYTES = 512 * 1024
 /** A member needs a moment to free the memory of trimmed history. */
 const SWEEP_MS = 50
@@ -33,7 +33,7 @@ interface CheckpointsOptions extends MachineParts {
     Replica<never, never, never>,
     'encode' | 'encodeOld' | 'index' | 'commandCount' | 'version'
   >
-  /** Tests and simulations ask for a checkpoint after so many entries. */
+  /** Tests and simulations request a checkpoint after this many entries. */
   readonly entriesMax: number | undefined
   readonly onFailure: ((error: unknown) => void) | undefined
 }
@@ -62,9 +62,9 @@ export class Checkpoints {
   lastIndex = 0
   /** The last snapshot that this program has begun to store. */
   saving: Promise<void> = Promise.resolve()
-  /** Why this program's last snapshot has failed, until any program stores one. */
+  /** The error of this program's last snapshot. It is cleared when any program stores one. */
   failure: unknown
-  /** Whether the state has been compared with a snapshot, and was equal. */
+  /** True once the state has been compared with a snapshot and was equal. */
   hasMatched = false
 
   constructor(options: CheckpointsOptions) {
@@ -79,13 +79,13 @@ export class Checkpoints {
     return hasGrown && this.awaitedMs === 0
   }
 
-  /** Whether commands must wait for a snapshot. This backpressure is what bounds the log. */
+  /** True if commands must wait for a snapshot. This backpressure bounds the log. */
   get isOverdue(): boolean {
     const { uncoveredBytes, format } = this.#options.follower.ledger
     return format === 2 && uncoveredBytes >= 1.5 * this.#logBytesMax + LOG_BYTES_MIN
   }
 
-  /** How much longer the snapshot of the last checkpoint is waited for, or 0. */
+  /** The remaining time to wait for the snapshot of the last checkpoint, or 0. */
   get awaitedMs(): number {
     if (this.lastIndex <= this.storedIndex) return 0
     return Math.max(0, this.#awaitedUntilMs - this.#options.caller.clock.monotonicMs())
@@ -107,7 +107,9 @@ export class Checkpoints {
     return Math.max(LOG_BYTES_MIN, LOG_PER_STATE * this.#stateBytes)
   }
 
-  /** The machine goes on, because the next snapshot makes up for this one. */
+  /**
+   * Records a failed snapshot. The machine keeps running, because the next snapshot replaces it.
+   */
   failed(error: unknown): void {
     const { signal, caller, onFailure } = this.#options
     // A failed condition only means that another program's snapshot has come first.
@@ -193,7 +195,7 @@ export class Checkpoints {
     throw new RaftbaseError('MACHINE_DIVERGED', message, { details })
   }
 
-  /** Runs `write`, and again after freeing what the machine no longer needs if the store is full. */
+  /** Runs `write`. If the store is full, it frees the machine's obsolete data and retries. */
   async withFreeSpace<T>(write: () => Promise<T>): Promise<T> {
     const { caller, signal } = this.#options
     for (let attempt = 0; ; attempt++) {

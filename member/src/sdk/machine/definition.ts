@@ -1,4 +1,5 @@
-// What an application says about its state machine, judged before anything is applied.
+// An application's definition of its state machine, which is validated before any command is
+// applied.
 
 import { types } from 'node:util'
 import type { Json } from '../entry.ts'

@@ -1,6 +1,6 @@
-// PURE: reads and compares encoded states in slices. Digests also differ when only the sharing of
-// objects does, for example if `apply` stores a constant of its module and one replica has a copy of
-// that from a snapshot. So a differing digest counts only if the values differ too.
+// Reads and compares encoded states in slices, without I/O. Digests also differ when only the
+// sharing of objects does, for example if `apply` stores a constant of its module and one replica
+// has a copy of that from a snapshot. So a differing digest counts only if the values differ too.
 
 import { isDeepStrictEqual, types } from 'node:util'
 import { StateDecoder } from './state-codec/state-codec.ts'

@@ -1,5 +1,5 @@
-// Brings the entries of a machine to its program, each once and in order: it reads all keys, watches
-// them from there, and reads again if the history that it needs is gone.
+// Delivers the entries of a machine to its program, each once and in order. It reads all keys,
+// watches them from that revision, and reads again if the history that it needs is compacted.
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
@@ -20,12 +20,12 @@ import { Ledger } from './ledger.ts'
 import { Waiters } from './pacing.ts'
 import type { Storage } from './storage.ts'
 
-/** What has been committed gets at least so long to arrive here. */
+/** A committed entry gets at least this long to reach this program. */
 const ARRIVAL_MS = 10_000
-/** A read of all keys begins again so often if a compaction overtakes it. */
+/** A read of all keys is attempted this many times if compactions overtake it. */
 const LOADS_MAX = 10
 
-/** What all parts of one machine share. */
+/** The dependencies that all parts of one machine share. */
 export interface MachineParts {
   readonly caller: Caller
   readonly keys: Keys
@@ -52,7 +52,7 @@ export class Follower {
   #appliedRevision = 0
   readonly waiters: Waiters
   ledger: Ledger
-  /** How often a snapshot has taken the place of entries. */
+  /** The number of times that a snapshot was restored in place of entries. */
   restoreCount = 0
 
   constructor(parts: MachineParts, listener: FollowerListener) {
@@ -68,7 +68,7 @@ export class Follower {
     this.#follow().catch(this.#parts.fail)
   }
 
-  /** Resolves once the state has every command whose result anybody was told. */
+  /** Resolves once the state includes every command that was acknowledged to any program. */
   async catchUp(options: CallOptions): Promise<void> {
     const { storage, signal, fail } = this.#parts
     signal.throwIfAborted()
@@ -174,7 +174,7 @@ export class Follower {
   }
 }
 
-/** Whether an idempotent request may succeed if it is sent again. */
+/** Returns true if an idempotent request may succeed when it is retried. */
 export function isTransient(error: unknown): boolean {
   return error instanceof RaftbaseError && isRetryable(error, true)
 }

@@ -1,6 +1,6 @@
-// PURE: keeps a program from changing its replica outside of `apply`. Results and errors are copied,
-// and `read` looks through a read-only view, so neither costs more than what it touches. Instances of
-// the program's own classes pass as they are, because their private fields cannot be copied.
+// Keeps a program from changing its replica outside of `apply`. Results and errors are copied, and
+// `read` gets a read-only view, so the cost depends only on the data that is touched. Instances of
+// the program's own classes pass unchanged, because their private fields cannot be copied.
 
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
@@ -52,7 +52,7 @@ export function lookAt<State, T>(state: State, look: (state: State) => T): T {
 /** One object has one view, so that identity means in `look` what it means in the state. */
 class Views {
   readonly #views = new Map<object, object>()
-  /** Dates and bytes are shown as copies, and may be keys of a Map. */
+  /** Dates and bytes are exposed as copies, and may be keys of a Map. */
   readonly #leaves = new Map<unknown, object>()
 
   readonly of = (value: unknown): unknown => {
@@ -192,7 +192,7 @@ function fill(copy: object, value: object, copyOf: (value: unknown) => unknown):
   }
 }
 
-/** An error keeps its identity and class. Its fields are what may lead into the state. */
+/** An error keeps its identity and class. Only its fields may refer to the state. */
 function detachFields(error: object, copyOf: (value: unknown) => unknown): void {
   for (const name of Reflect.ownKeys(error)) {
     const value: unknown = Reflect.getOwnPropertyDescriptor(error, name)?.value

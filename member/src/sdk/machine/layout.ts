@@ -27,14 +27,14 @@ const PATHS = {
 
 export type KeyKind = keyof typeof PATHS
 
-/** raftbase 0.2.0 takes this for rules that it does not know, stops, and quotes `version`. */
+/** raftbase 0.2.0 reads this as an unknown version of the rules, stops, and quotes `version`. */
 export const MARKER = '{"format":2,"version":"[storage format 2, which needs a newer raftbase]"}'
 
 const CHECKSUM_DIGITS = 8
 const INDEX_DIGITS = 16
 const PIECE_DIGITS = 6
 
-/** An item is a command, or else the version of the rules that are in force from here on. */
+/** An item is a command, or else the version of the rules that is active from here on. */
 export interface Item {
   readonly command?: unknown
   readonly version?: number
@@ -43,7 +43,7 @@ export interface Item {
 /** This is the first line of an entry in format 2. Each further line is an item, or is empty. */
 export interface EntryHeader {
   readonly now: number
-  /** Asks for a checkpoint after this entry, if the last one still has this index. */
+  /** Requests a checkpoint after this entry, if the last checkpoint still has this index. */
   readonly checkpointAfter?: number | undefined
 }
 
@@ -63,7 +63,7 @@ export interface Head {
   readonly lastKey: string
   readonly pieces: number
   readonly bytes: number
-  /** So many of the bytes are the state. The version, time and timers follow. */
+  /** This many of the bytes are the state. The version, time and timers follow. */
   readonly stateBytes: number
   /** The SHA-256 of the pieces. */
   readonly digest: string

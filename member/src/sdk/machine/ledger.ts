@@ -1,6 +1,6 @@
-// PURE: what a program knows about the stored keys of its machine. It turns them into entries in
-// their order, first from one read of all keys and then from a watch. Whatever a machine would not
-// have written or deleted throws MACHINE_DAMAGED before it can reach the state.
+// Tracks the stored keys of a machine, without I/O. It turns them into ordered entries, first from
+// one read of all keys and then from a watch. Any write or deletion that a machine would not have
+// made throws MACHINE_DAMAGED before it can reach the state.
 
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import {
@@ -17,7 +17,7 @@ import {
   unseal,
 } from './layout.ts'
 
-/** The quota counts so much for a key beside its bytes. */
+/** The quota counts this many bytes for a key in addition to its key and value. */
 const KEY_OVERHEAD_BYTES = 256
 
 export interface Loaded {
@@ -32,7 +32,7 @@ export class Ledger {
   readonly #uncovered = new Map<string, { readonly revision: number; readonly bytes: number }>()
   /** An entry counts only once the counter has followed it in the same revision. */
   #uncounted: KeyValue | undefined
-  /** It is undefined while the machine has no keys. */
+  /** The format is undefined while the machine has no keys. */
   format: 1 | 2 | undefined
   counter: KeyValue | undefined
   head: Head | undefined
@@ -42,7 +42,7 @@ export class Ledger {
   /** The revision of the last entry in the snapshot. */
   coveredRevision = 0
   uncoveredBytes = 0
-  /** Whether the state still depends on keys of format 1. */
+  /** True while the state still depends on keys of format 1. */
   needsOldKeys = false
 
   constructor(layout: Layout) {
@@ -104,7 +104,7 @@ export class Ledger {
     if (kind === 'marker') this.#takeMarker(kv)
     if (kind === 'head') this.#takeHead(kv, (key) => this.#uncovered.get(key)?.revision)
     if (kind === 'oldHead' && this.head === undefined) this.#takeOldHead(kv)
-    // A 0.2.0 program may append after the marker. It stops there, and nobody applies its entry.
+    // A 0.2.0 program may append after the marker. It stops there, and its entry is ignored.
     if (kind !== 'oldEntry' || this.format === 2) return undefined
     this.#takeOldEntry(kv)
     return kv

@@ -1,6 +1,7 @@
-// A state machine of the application's own: commands that every program applies in one order, each
-// once. This class is what the program sees. It connects the parts in machine/: the proposer writes
-// entries, the follower reads them, the replica applies them, and checkpoints bound the log.
+// A replicated state machine that the application defines. Every program applies its commands once
+// and in the same order. This class is the public API, and connects the parts in machine/: the
+// proposer writes entries, the follower reads them, the replica applies them, and checkpoints bound
+// the log.
 
 import { setMaxListeners } from 'node:events'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -20,13 +21,13 @@ import { type AppliedCommand, type SubscribeOptions, Subscription } from './subs
 import { checkDefinition, type MachineDefinition } from './definition.ts'
 import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from '../../client/options.ts'
 
-/** A program that could not fire a timer tries again after so long. */
+/** A program that could not fire a timer retries after this time. */
 const TICK_RETRY_MS = 1000
 const UPGRADE_MS = 60_000
 
-/** @internal What a machine is told by the member or the test that opens it. */
+/** @internal The options that the member or test that opens a machine passes to it. */
 export interface MachineHost {
-  /** Tests and simulations ask for a checkpoint after so many entries. */
+  /** Tests and simulations request a checkpoint after this many entries. */
   readonly snapshotEvery?: number | undefined
   readonly onSnapshotFailure?: (error: unknown) => void
   /** If it is given, the program that has had the machine open longest writes the snapshots. */
@@ -83,7 +84,7 @@ export class Machine<State, Command, Result> {
     const { snapshotEvery: entriesMax, onSnapshotFailure: onFailure, roster } = host
     const changed = (): void => host.onChange?.()
     const { signal } = this.#aborter
-    // Every request under way listens to it, and the proposer bounds their number.
+    // Every request in flight listens to this signal, and the proposer bounds their number.
     setMaxListeners(0, signal)
     const storage = new Storage(caller, new Layout(definition.name), signal)
     const parts = { caller, keys, storage, signal, fail: (error: unknown) => this.#end({ error }) }
@@ -125,7 +126,7 @@ export class Machine<State, Command, Result> {
       caller,
       () => void this.#proposer.checkpoint().catch((error: unknown) => checkpoints.failed(error)),
     )
-    // `propose` and `read` tell as well.
+    // The rejection may go unhandled, because `propose` and `read` report the error too.
     this.closed.catch(() => undefined)
   }
 

@@ -17,7 +17,7 @@ export class OldSnapshots {
   readonly #keys: Keys
   readonly #storage: Storage
   readonly #clock: Clock
-  /** The snapshot that this program met when the store was full, and since when it knows it. */
+  /** The latest snapshot when this program found the store full, and when it first saw it. */
   #stalled: { readonly revision: number; readonly sinceMs: number } | undefined
 
   constructor(keys: Keys, storage: Storage, clock: Clock) {

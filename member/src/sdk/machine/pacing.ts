@@ -1,11 +1,11 @@
-// How a state machine waits, and how it shares the event loop with its program. All time comes from
-// the caller, so that a simulation owns it.
+// Timers and waits for a state machine, and the pacing with which it shares the event loop with its
+// program. All time comes from the caller, so that a simulation can control it.
 
 import type { Caller } from '../../client/caller.ts'
 
-/** The machine lets its program run after so much work. */
+/** The machine yields to its program after this much work. */
 const SLICE_MS = 8
-/** `setTimeout` takes no longer delay. */
+/** This is the longest delay that `setTimeout` accepts. */
 const DELAY_MS_MAX = 2 ** 31 - 1
 
 /** A timer that can be moved. For a very distant time it rings early. */
@@ -70,7 +70,7 @@ export class Pacer {
   }
 }
 
-/** Lets callers wait until something holds, at most until the machine ends. */
+/** Lets callers wait until a condition holds, at most until the machine ends. */
 export class Waiters {
   readonly #caller: Caller
   readonly #signal: AbortSignal
@@ -82,7 +82,7 @@ export class Waiters {
     signal.addEventListener('abort', () => this.changed())
   }
 
-  /** Resolves with whether it has come to hold in time. */
+  /** Resolves with true if the condition holds before the timeout. */
   async until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
     this.#signal.throwIfAborted()
     if (holds()) return true

@@ -1,6 +1,7 @@
 // Writes the commands of one program to its machine's log, each at most once, and settles their
-// promises. In format 2 one entry is under way at a time, and what is proposed meanwhile forms the
-// next. A command that may have been written rejects with OUTCOME_UNKNOWN, or see OPEN_ENDINGS.
+// promises. In format 2 one entry is in flight at a time, and the commands proposed meanwhile form
+// the next. A command that may have been written rejects with OUTCOME_UNKNOWN, or with one of
+// PASS_THROUGH_CODES.
 
 import { Buffer } from 'node:buffer'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -11,11 +12,11 @@ import { type EntryHeader, seal } from './layout.ts'
 import { Alarm } from './pacing.ts'
 import type { Append } from './storage.ts'
 
-/** So many proposals of one program may wait for their results. */
+/** At most this many proposals of one program may wait for their results. */
 const PROPOSALS_MAX = 10_000
 const BATCH_LINES_MAX = 1000
 const BATCH_LENGTH_MAX = 256 * 1024
-/** An entry of format 1 holds one command, so many are under way at a time. */
+/** An entry of format 1 holds one command, so up to this many are in flight at a time. */
 const OLD_SENDERS_MAX = 256
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 20
@@ -37,7 +38,7 @@ export interface Proposal {
 interface ProposerOptions extends MachineParts {
   readonly follower: Follower
   readonly checkpoints: Checkpoints
-  /** Without it, this program asks for a checkpoint whenever one is due. */
+  /** Without this, the program requests a checkpoint whenever one is due. */
   readonly seniority: { readonly isWriter: boolean; waitForTurn(): Promise<boolean> } | undefined
   /** Returns the time for a new entry. */
   readonly now: () => number
@@ -53,7 +54,7 @@ export class Proposer {
   readonly #expiry: Alarm
   #senderCount = 0
   #batchLengthMax = BATCH_LENGTH_MAX
-  /** Why the last attempt failed. It explains the timeout of a command that was never sent. */
+  /** The error of the last attempt. It explains the timeout of a command that was never sent. */
   #lastError: unknown
 
   constructor(options: ProposerOptions) {
@@ -217,8 +218,8 @@ export class Proposer {
   }
 
   /**
-   * Returns the revision of the entry. Without one, the entry has arrived here already, or it will
-   * never be written, or nobody waits for it.
+   * Returns the revision of the entry. Returns undefined if the entry has already arrived here,
+   * will never be written, or has no caller waiting for it.
    */
   async #write(append: Append, batch: readonly Proposal[]): Promise<number | undefined> {
     const { storage, follower, checkpoints, caller, signal } = this.#options
@@ -240,7 +241,7 @@ export class Proposer {
           headRevision = appended.revision
           continue
         }
-        // No earlier attempt can succeed any more, and the watch tells whether one has.
+        // No earlier attempt can succeed any more, and the watch shows whether one has.
         await follower.catchUp({})
         if (!isInDoubt || follower.restoreCount === restoreCount) return undefined
         for (const { reject } of batch) reject(skipped('may have been'))
@@ -302,7 +303,7 @@ function inDoubt(cause: unknown): unknown {
   return new RaftbaseError('OUTCOME_UNKNOWN', cause.message, { cause })
 }
 
-/** This program was so far behind that it went on from another program's snapshot. */
+/** The error for a program that fell so far behind that it resumed from another's snapshot. */
 function skipped(certainty: 'has been' | 'may have been'): RaftbaseError {
   const message = `the command ${certainty} applied, and its result is known to other programs only`
   return new RaftbaseError('OUTCOME_UNKNOWN', message)

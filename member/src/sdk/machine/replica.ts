@@ -1,6 +1,7 @@
-// PURE: one program's copy of a state machine, with its time, random source and timers. It is a
-// function of the entries alone, so how they are applied is part of the storage format. Long work is
-// a generator that pauses at each `yield`. Whatever a method throws ends the machine.
+// One program's copy of a state machine, with its time, random source and timers. It does no I/O
+// and is a function of the entries alone, so how they are applied is part of the storage format.
+// Long work is a generator that pauses at each `yield`. Any error that a method throws ends the
+// machine.
 
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
@@ -20,7 +21,7 @@ import { type Timer, TimerQueue } from './timer-queue.ts'
 const FIRED_PER_ENTRY_MAX = 1000
 const DELAY: Kind = { accepted: 'a finite number of milliseconds', isValid: Number.isFinite }
 
-/** What one line of an entry, or one timer, has done. `value` may still be part of the state. */
+/** The result of one line of an entry, or of one timer. `value` may still be part of the state. */
 export interface Outcome {
   /** It is undefined for a line that holds no command. */
   readonly line: string | undefined
@@ -75,7 +76,7 @@ export class Replica<State, Command, Result> {
     return this.#timers.first?.dueMs ?? Infinity
   }
 
-  /** Tells of the timers that are due, and then of every line. */
+  /** Reports the outcome of each timer that is due, and then of every line. */
   *apply(entry: LogEntry, report: (outcome: Outcome) => void): Generator<void, void> {
     this.#prng = undefined
     if (entry.header !== undefined) {
@@ -243,7 +244,7 @@ export class Replica<State, Command, Result> {
     throw new RaftbaseError('LEVEL_UNSUPPORTED', message, { details })
   }
 
-  /** A program that does not know the rules in force would come to another state. */
+  /** A program that does not know the active rules would reach a different state. */
   #mustKnow(version: number): void {
     const { name, version: known } = this.#definition
     if (version <= known) return

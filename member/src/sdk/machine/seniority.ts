@@ -1,16 +1,17 @@
 // Decides which program writes a machine's snapshots when every member runs one. A program that
 // differs from a snapshot stops, so during a rolling upgrade an old program has to write them.
 //
-// Each program announces itself in the log when it opens the machine. Its rank is the number of other
-// voters that have not done so since. Rank 0 asks for checkpoints, and the others step in one after
-// another if it does not. Ranks only order the attempts: any program may safely write a snapshot.
+// Each program announces itself in the log when it opens the machine. Its rank is the number of
+// other voters that have not done so since. Rank 0 requests checkpoints, and the others step in one
+// after another if it does not. Ranks only order the attempts: any program may safely write a
+// snapshot.
 
 import type { Checkpoints } from './checkpoints.ts'
 import { type Follower, isTransient, type MachineParts } from './follower.ts'
 import type { LogEntry } from './layout.ts'
 import type { Proposer } from './proposer.ts'
 
-/** A program gives each senior this long to ask for a checkpoint. */
+/** A program gives each more senior program this long to request a checkpoint. */
 const TURN_MS = 2000
 const RETRY_MS = 500
 const RETRY_MS_MAX = 60_000
@@ -33,7 +34,10 @@ interface SeniorityOptions extends MachineParts {
 
 export class Seniority {
   readonly #options: SeniorityOptions
-  /** These members have announced themselves after this program, once that has done so. */
+  /**
+   * The members that announced themselves after this program. It is undefined until this program
+   * has announced itself.
+   */
   #juniors: Set<string> | undefined
   /** The indexes of the last entries with an announcement, and with a command. */
   #announcementIndex = 0
@@ -49,7 +53,9 @@ export class Seniority {
     return this.#options.checkpoints.hasMatched || this.#cannotCompare
   }
 
-  /** A program that has stepped in goes on, so that an absent senior delays commands only once. */
+  /**
+   * A program that has stepped in stays the writer, so an absent senior delays commands only once.
+   */
   get isWriter(): boolean {
     return this.#requestedLastCheckpoint || this.#rank === 0
   }
@@ -75,7 +81,7 @@ export class Seniority {
     }
   }
 
-  /** Resolves with false if another program has asked for a checkpoint meanwhile. */
+  /** Resolves with false if another program has requested a checkpoint meanwhile. */
   async waitForTurn(): Promise<boolean> {
     const { checkpoints, follower, caller } = this.#options
     const { lastIndex, storedIndex } = checkpoints
@@ -96,7 +102,7 @@ export class Seniority {
     return !isTaken()
   }
 
-  /** Asks for the checkpoints that any program needs, until the machine ends. It never rejects. */
+  /** Requests the checkpoints that any program needs, until the machine ends. It never rejects. */
   async run(proposer: Pick<Proposer, 'chooseFormat' | 'propose' | 'checkpoint'>): Promise<void> {
     const { caller, signal, checkpoints, follower, roster } = this.#options
     let backoffMs = RETRY_MS
@@ -118,7 +124,7 @@ export class Seniority {
         const isPermanent = !isTransient(error)
         checkpoints.failed(error)
         if (isPermanent) {
-          // A full store or a read-only user must not block the rollout that may be the cure.
+          // A full store or a read-only user must not block the rollout that may fix it.
           if (!signal.aborted) this.#waiveComparison()
           backoffMs = Math.min(2 * backoffMs, RETRY_MS_MAX)
         }

@@ -66,7 +66,7 @@ export type Appended =
 
 interface SaveOptions {
   readonly headRevision: number
-  /** Makes room and repeats a write that finds the store full. */
+  /** Runs a write. If the store is full, it frees space and retries. */
   readonly withFreeSpace: (write: () => Promise<TxnResponse>) => Promise<TxnResponse>
 }
 
@@ -150,7 +150,7 @@ export class Storage {
     const revision = header?.revision ?? 0
     for (const kv of kvs) take(kv)
     if (!more) return revision
-    // The size of values differs by kind, so the size of a page is found anew for each.
+    // The size of values differs by kind, so the page size is adapted separately for each.
     const kinds: KeyKind[] = ['oldPiece', 'entry', 'piece']
     let key = keyAfter(kvs.at(-1)!)
     for (const rangeEnd of [

@@ -1,5 +1,5 @@
-// Hands the applied commands of a machine to a reader in its program: each once and in order, or the
-// subscription ends with an error. A slow reader never holds up the machine.
+// Delivers the applied commands of a machine to a reader in its program, each once and in order, or
+// ends the subscription with an error. A slow reader never blocks the machine.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 
@@ -76,7 +76,7 @@ export class Subscription<T> implements AsyncIterableIterator<T, undefined> {
     this.#wake()
   }
 
-  /** The reader still gets what is waiting. */
+  /** Ends the subscription. The reader still gets the buffered commands. */
   end(failure: { readonly error: unknown } | undefined): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -85,7 +85,7 @@ export class Subscription<T> implements AsyncIterableIterator<T, undefined> {
     this.#wake()
   }
 
-  /** The reader gets nothing more. */
+  /** Ends the subscription and discards the buffered commands. */
   cancel(failure: { readonly error: unknown } | undefined): void {
     this.#incoming = []
     this.#outgoing = []

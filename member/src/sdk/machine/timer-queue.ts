@@ -1,10 +1,10 @@
-// PURE: the timers of a state machine, as a binary heap. The heap itself goes into snapshots and
-// digests, so a change of its layout would be a new storage format.
+// The timers of a state machine, as a binary heap. The heap itself goes into snapshots and digests,
+// so a change of its layout would be a new storage format.
 
 export interface Timer {
   readonly name: string
   readonly dueMs: number
-  /** Of timers that are due at the same time, the one that was set first fires first. */
+  /** If timers are due at the same time, the one that was set first fires first. */
   readonly order: number
   /** The command, as an item of the log. */
   readonly line: string

@@ -30,7 +30,7 @@ interface Tracked {
   /** This is undefined while the machine loads. */
   machine?: OpenMachine
   hasStopped?: true
-  /** It is shown without a login, and copied into Kubernetes objects. */
+  /** The failure is visible without a login, and is copied into Kubernetes objects. */
   failure?: RaftbaseError | undefined
 }
 
@@ -45,7 +45,7 @@ export class MachineRegistry {
     this.#log = log
   }
 
-  /** Why a machine has stopped, if one has. It quotes nothing of the machine's state. */
+  /** The error that stopped a machine, if any. It quotes nothing of the machine's state. */
   get failure(): RaftbaseError | undefined {
     return [...this.#tracked].find(({ failure }) => failure !== undefined)?.failure
   }

@@ -1,5 +1,5 @@
-// What the thread of a managed member knows about its program. The status and the probe are answered
-// from the last report, so they never wait for the program's event loop.
+// Connects the thread of a managed member to its program. The status and the probe are served from
+// the program's last report, so they never wait for the program's event loop.
 
 import type { ApplicationReport } from '../../../../../lib/contracts/application.ts'
 import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'

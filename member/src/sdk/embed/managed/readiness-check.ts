@@ -1,4 +1,4 @@
-// The program's readiness check. A container has only one readiness probe, which the member answers,
+// The program's readiness check. A container has only one readiness probe, which the member serves,
 // so the member checks the program's port in place of the kubelet.
 
 import { get } from 'node:http'

@@ -1,5 +1,6 @@
 // Reads the settings of a managed member, which is one that the operator or `raftbase dev`
-// configures through the environment. The program's own options can only tune what those leave open.
+// configures through the environment. The program's own options can only tune settings that the
+// environment leaves unset.
 
 import {
   MEMBER_ARGS_VARIABLE,

@@ -28,7 +28,7 @@ interface SupervisorOptions {
   readonly log: MemberLogger
 }
 
-/** Throws CONFIG_INVALID. A second member would either collide or found a cluster of its own. */
+/** Throws CONFIG_INVALID. A second member would either collide or bootstrap its own cluster. */
 export function mustBeOnlyMember(): void {
   const owner = process.env[OWNER_VARIABLE]
   if (owner === undefined && isMainThread) return
@@ -92,7 +92,7 @@ export class Supervisor {
 
   #onFailure(err: Error): void {
     const { log, terminationLog } = this.#options
-    // A start that was given up ends with this code.
+    // A cancelled startup ends with this code.
     if (hasCode(err, 'SHUTTING_DOWN')) return
     this.#hasFailed = true
     log.error({ err }, 'failed')

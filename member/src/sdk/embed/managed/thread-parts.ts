@@ -1,5 +1,5 @@
-// Builds what the thread of a managed member has beyond that of any embedded member: the live
-// configuration, the garbage collection of a member's process, and the link to its program.
+// Builds the parts that only the thread of a managed member has: the live configuration, the
+// garbage collection of a standalone member, and the link to the program.
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -17,7 +17,7 @@ import type { ManagedSettings } from './settings.ts'
 
 export interface ManagedThreadData extends ManagedSettings {
   readonly hasLogger: boolean
-  /** Whether the program's calls need no credentials. */
+  /** True if the program's calls need no credentials. */
   readonly isTrusted: boolean
   /** The thread sets this shared cell to 1 when its member has ended. */
   readonly ended: Int32Array

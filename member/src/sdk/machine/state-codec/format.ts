@@ -1,12 +1,13 @@
 // The stored form of a state. Programs compare hashes of these bytes, so every constant here is
-// part of the format. `v8.serialize` cannot serve: its bytes depend on V8's version and on how a
-// value happens to be represented, it turns class instances into plain objects, and it cannot pause.
+// part of the format. `v8.serialize` is unsuitable: its bytes depend on V8's version and on how a
+// value happens to be represented, it turns class instances into plain objects, and it cannot
+// pause.
 //
 // A state is a sequence of blocks. A block is the format's version (one byte), the length of the
 // rest (four bytes) and whole items. An item is a tag and its operands. Counts are LEB128 varints,
 // and other numbers are little-endian. For example, `{ a: [1] }` has these items:
 //
-//   container Object 2, newName utf8 1 "a", container Array 1, integer 1
+//    container Object 2, newName utf8 1 "a", container Array 1, integer 1
 
 export const FORMAT_VERSION = 1
 export const HEADER_BYTES = 5
@@ -16,10 +17,10 @@ export const BLOCK_BYTES = 64 * 1024
 export const BLOCK_ITEMS = 16 * 1024
 /** Longer text and binary data are cut into parts of this many code units or bytes. */
 export const PART_LENGTH = 4096
-/** A code unit takes three bytes of UTF-8 at most, which leaves room for tags and counts. */
+/** A code unit takes three bytes of UTF-8 at most, which leaves space for tags and counts. */
 export const BLOCK_BYTES_MAX = BLOCK_BYTES + 4 * PART_LENGTH
 
-/** So many short property names are numbered at a time. A full table starts again empty. */
+/** Up to this many short property names are numbered at a time. A full table is cleared. */
 export const NAMES_MAX = 4096
 export const NAME_LENGTH_MAX = 64
 

@@ -1,5 +1,5 @@
-// Which objects a state may hold, and how each kind is recognized. Built-in objects of another
-// realm count too, because test runners such as Jest create them. Subclasses do not.
+// Defines which objects a state may hold, and how each kind is recognized. Built-in objects of
+// another realm count too, because test runners such as Jest create them. Subclasses do not.
 
 import { Buffer } from 'node:buffer'
 import { inspect, types } from 'node:util'
@@ -30,7 +30,7 @@ export type Kind = ContainerKind | BinaryKind | 'Date'
 export type Restriction = (typeof RESTRICTIONS)[number]
 export type Primitive = string | number | bigint | boolean | null | undefined
 
-/** Listing the keys of an array makes a string of every index, which only short arrays can afford. */
+/** Listing an array's keys makes a string of every index, which is cheap only for short arrays. */
 const LISTED_LENGTH_MAX = 24
 const WITHOUT_ITEMS = {
   maxArrayLength: 0,

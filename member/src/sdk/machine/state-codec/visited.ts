@@ -1,5 +1,5 @@
-// What a walk has already visited: objects, so that a second occurrence becomes a reference, and
-// ranges of memory, so that two views of the same bytes are noticed.
+// Tracks the objects that a walk has visited, so that a second occurrence becomes a reference, and
+// the ranges of memory, so that two views of the same bytes are detected.
 
 /** A Map that grows rehashes all its entries at once, which must not block the event loop. */
 const PART_SIZE_MAX = 2 ** 19
