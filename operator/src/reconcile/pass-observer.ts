@@ -1,16 +1,16 @@
-// Who is told what happens to clusters, pass by pass: it counts them. Types only.
+// The interface through which reconciles report what happens to clusters, for the metrics.
 
 import type { Gate } from '../api/gates.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
 import type { RaftClusterStatus } from '../api/raft-cluster.ts'
 
 export interface PassObserver {
-  /** Somebody leads; `isChange`: another one than before, or in another term. */
+  /** The cluster has a leader. `isChange` is true if the leader or its term has changed. */
   led(key: ObjectKey, options: { readonly isChange: boolean }): void
-  /** `after` is on record in the place of `before`. */
+  /** The status `after` has been written over `before`. */
   written(key: ObjectKey, before: RaftClusterStatus, after: RaftClusterStatus): void
-  /** The pass kept something waiting because of it. */
+  /** This safety check blocked work in a reconcile. */
   denied(gate: Gate): void
-  /** It does not exist any more, or another one has its name. */
+  /** The cluster no longer exists, or another one has its name. */
   forget(key: ObjectKey): void
 }

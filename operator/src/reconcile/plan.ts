@@ -1,5 +1,6 @@
-// From what was observed to what is done about it: a pure function, so that every decision of the operator can be replayed
-// from a file. The order of the steps is the order of concerns; a step that stops the pass hides those after it.
+// Computes the plan from the observations. This is a pure function, so every decision of the
+// operator can be replayed from a file. Steps run in order of priority, and a step that stops the
+// reconcile skips all later ones.
 
 import { conditionOf } from '../api/conditions.ts'
 import type { RaftClusterStatus } from '../api/raft-cluster.ts'
@@ -28,7 +29,7 @@ import { planFormerRequest, planTls } from './tls/tls.ts'
 
 type Step = (model: Model) => StepResult
 
-/** Whether the cluster may be touched at all. */
+/** These steps decide whether the cluster may be touched at all. */
 const ADMISSION: readonly Step[] = [
   planDeletion,
   planFinalizer,
@@ -53,13 +54,16 @@ const WORK: readonly Step[] = [
   planBootstrap,
   planGrowth,
   planBackupBefore,
-  // Before operations, because they need the operator's user.
+  // Auth comes before operations, because they need the operator's user.
   planAuth,
   planOperation,
   planFinalize,
 ]
 
-/** How often a cluster is looked at while nothing happens. Its members' status streams tell what does. */
+/**
+ * The reconcile interval of a settled cluster. The members' status streams report changes in
+ * between.
+ */
 const STEADY_SECONDS = 10
 const UNSETTLED_SECONDS = 2
 
@@ -83,7 +87,8 @@ function runSteps(
   const admitted = runThrough(ADMISSION, model)
   if (admitted.stop !== undefined) return { actions: admitted.actions, next: admitted.stop }
   const worked = runThrough(WORK, model)
-  // A cluster that waits for something is watched as well, and is not kept waiting for what watches it: hence last.
+  // These come last, so that a waiting cluster is still monitored, but never waits for its
+  // monitoring.
   const last = [...planMemory(model, status), ...planMonitoring(model), ...planArchive(model)]
   const actions = [...admitted.actions, ...worked.actions, ...last]
   if (worked.stop !== undefined) return { actions, next: worked.stop }

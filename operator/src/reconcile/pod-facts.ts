@@ -1,5 +1,5 @@
-// Pods and volume claims, raw from the API server, as the facts that matter here. What is absent or malformed is taken for
-// the harmless case: not scheduled, not running, not ours. Pure.
+// Extracts the relevant facts from raw pods and volume claims. A missing or malformed field is read
+// as the harmless case: not scheduled, not running, or not this cluster's.
 
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -69,7 +69,7 @@ interface RawPodSpec {
 
 type Trouble = Pick<PodFacts, 'reason' | 'message'>
 
-/** Undefined for a pod that is no member of this cluster by its name. */
+/** Returns undefined if the pod's name is not that of a member of this cluster. */
 export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined {
   const { name, uid, labels, annotations, deletionTimestamp } = pod.metadata
   const ordinal = ordinalOf(cluster, name)
@@ -142,7 +142,7 @@ function stateOf(
   return container?.state?.waiting === undefined ? 'none' : 'waiting'
 }
 
-/** Why its container does not run, nearest cause first. */
+/** Returns why the container is not running, preferring the most direct cause. */
 function troubleOf(status: RawPodStatus, container: RawContainerStatus | undefined): Trouble {
   const { waiting, running, terminated } = container?.state ?? {}
   if (running !== undefined && status.phase === 'Running') return {}
@@ -157,7 +157,7 @@ function troubleOf(status: RawPodStatus, container: RawContainerStatus | undefin
     )
   }
   if (waiting !== undefined) {
-    // Kubernetes waits between two starts: what it waits for is how the last one ended.
+    // During the backoff between restarts, the real cause is how the container last exited.
     if (waiting.reason === 'CrashLoopBackOff' && killedForMemoryAt(container) !== undefined) {
       return trouble(OOM_KILLED, exitText(container?.lastState?.terminated))
     }
@@ -190,7 +190,7 @@ function notReadyText({ name, state, lastState }: RawContainerStatus): string {
 
 const OOM_KILLED = 'OOMKilled'
 
-/** Of its last end, whatever it has done since. */
+/** Looks at the container's last exit, even if it has restarted since. */
 function killedForMemoryAt(container: RawContainerStatus | undefined): string | undefined {
   const last = container?.state?.terminated ?? container?.lastState?.terminated
   return last?.reason === OOM_KILLED ? last.finishedAt : undefined
@@ -208,7 +208,10 @@ function exitText(state: RawState | undefined): string | undefined {
   return `it exited with code ${state.exitCode ?? '?'}${how}${why}`
 }
 
-/** A member says in JSON why it ends (lib/process/termination-message.ts); anything else is the last line of a log. */
+/**
+ * A member reports why it exits as JSON (lib/process/termination-message.ts). Any other text is the
+ * last line of a log.
+ */
 function lastWords(line: string): string {
   try {
     const { code, detail, details } = JSON.parse(line) as Partial<TerminationMessage>
@@ -218,12 +221,12 @@ function lastWords(line: string): string {
     )
     return `${[detail ?? 'no details are available', ...more].join(', ')} (${code})`
   } catch {
-    // No JSON, or cut off.
+    // The line is not JSON, or it was truncated.
     return line
   }
 }
 
-/** As much of a pod as is read here: a cache has no use for the rest, which is most of it. */
+/** Keeps only the fields that this module reads, so that the cache can drop most of each pod. */
 export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): KubeObject {
   const { nodeName, containers = [] } = (rest['spec'] ?? {}) as RawPodSpec
   const status = (rest['status'] ?? {}) as RawPodStatus
@@ -257,7 +260,9 @@ function leanStatus({ name, ready, restartCount, state, lastState }: RawContaine
   return { name, ready, restartCount, state, lastState }
 }
 
-/** What the container of a Job's pod has said at its end, and what keeps it from running or how it failed. */
+/**
+ * Returns the termination message of a Job's container, and why it is not running or how it failed.
+ */
 export function readJobPod(
   pod: KubeObject,
   container: string,
@@ -286,7 +291,7 @@ interface RawClaimStatus {
   }[]
 }
 
-/** As much of a claim as is read here. */
+/** Keeps only the fields that this module reads. */
 export function leanClaim({ apiVersion, kind, metadata, ...rest }: KubeObject): KubeObject {
   const { phase, capacity, conditions } = (rest['status'] ?? {}) as RawClaimStatus
   const { volumeName, storageClassName, resources } = (rest['spec'] ?? {}) as RawClaimSpec
@@ -294,7 +299,7 @@ export function leanClaim({ apiVersion, kind, metadata, ...rest }: KubeObject): 
   return { apiVersion, kind, metadata, spec, status: { phase, capacity, conditions } }
 }
 
-/** Undefined for a claim that is of no member of this cluster by its name. */
+/** Returns undefined if the claim's name is not that of a member of this cluster. */
 export function readClaim(cluster: string, claim: KubeObject): ClaimFacts | undefined {
   const { name, uid, annotations, creationTimestamp, deletionTimestamp } = claim.metadata
   const ordinal = name.startsWith('data-') ? ordinalOf(cluster, name) : undefined

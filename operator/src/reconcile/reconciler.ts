@@ -1,5 +1,6 @@
-// One pass over one RaftCluster: observe, plan, write the status, carry out the plan. The status goes first, because what
-// it latches has to be on record before anything follows from it, and it is written on every way out that can write.
+// Reconciles one RaftCluster: observe, plan, write the status, and execute the plan. The status is
+// written first, because latched decisions must be stored before they take effect. It is also
+// written on every exit path that can write.
 
 import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -50,11 +51,11 @@ import { MemberStatusCache } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type Told } from './status-renewal.ts'
 
-/** After somebody else was faster: the watch brings the news within this time. */
+/** The delay after a write conflict. The watch delivers the newer object within this time. */
 const CONFLICT_WAIT_MS = 250
-/** Before a member that refused a change is asked again. */
+/** The delay before retrying a change that a member rejected. */
 const REFUSED_WAIT_MS = 2000
-/** Before an object is written again that the API server has refused; twice as long after each try. */
+/** The delay before retrying a write that the API server rejected. It doubles with each attempt. */
 const HELD_MIN_MS = 5000
 const HELD_MAX_MS = 5 * 60_000
 
@@ -67,35 +68,41 @@ interface ClusterReconcilerOptions {
   readonly archivers: ArchiverClient
   readonly streams: MemberStreams
   readonly recorder: EventRecorder
-  /** Of the clients above. */
+  /** Holds the credentials that the clients above use. */
   readonly trust: Pick<MemberTrust, 'use'>
   readonly clock: Clock
   readonly timers: Timers
   readonly log: Logger
   readonly render: RenderOptions
-  /** What happens is counted here. */
+  /** Receives what happens, for the metrics. */
   readonly counts: PassObserver
-  /** Whether it may read nodes and volumes. */
+  /** True if the operator may read nodes and PersistentVolumes. */
   readonly readsNodes: boolean
 }
 
-/** What is kept of a cluster between two passes. None of it is needed: a restart only asks again. */
+/**
+ * The state kept for a cluster between reconciles. None of it is essential: after a restart, the
+ * operator observes again.
+ */
 interface Memory {
   readonly uid: string
-  /** What this process wrote last, and over which version: the cache may still show the one before. */
+  /**
+   * The RaftCluster that this process last wrote, and the version that it replaced, which the cache
+   * may still show.
+   */
   written?: { readonly over: string | undefined; readonly cluster: RaftCluster }
   told?: Told
   rejection?: Rejection & {
     readonly generation: number
-    /** How often it has been tried, and until when it is left. */
+    /** The number of attempts so far, and the time until which the write is held back. */
     readonly tries: number
     readonly heldUntilMs: number
   }
-  /** What a member said to the change that was asked of it last. */
+  /** A member's rejection of the last membership change. */
   refusal?: Refusal
-  /** When a pass first reported the present election. */
+  /** When a reconcile first reported the current election. */
   electingSinceMs?: number
-  /** Who led last, and in which term. */
+  /** The last leader and its term. */
   leader?: string
 }
 
@@ -207,7 +214,7 @@ export class ClusterReconciler implements Reconciler {
     return { kind: 'wait', afterMs: next.seconds * 1000, reason: next.reason }
   }
 
-  /** What is worth telling. Throws a KubeError when it did not happen. */
+  /** Returns the events to emit. Throws a KubeError if the write fails. */
   async #write(
     action: Exclude<Action, MemberAction>,
     cluster: RaftCluster,
@@ -237,11 +244,14 @@ export class ClusterReconciler implements Reconciler {
     if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
   }
 
-  /** The cluster does not wait for what watches it: whatever is wrong with that is said, and the pass goes on. */
+  /**
+   * Handles a failed write of a monitoring object, and returns whether it was one. The cluster
+   * never waits for its monitoring, so the error is reported and the reconcile continues.
+   */
   #isOfMonitor(action: Action, err: KubeError, cluster: RaftCluster, log: Logger): boolean {
     if (action.type !== 'apply' && action.type !== 'deleteChild') return false
     if (!MONITORS.has(action.resource) || isKubeError(err, 'aborted', 'notLeading')) return false
-    // Somebody was faster: it is read anew.
+    // Another writer changed the object first, so it is read again.
     if (isKubeError(err, 'conflict')) this.#monitors.written(cluster, action.resource)
     else {
       this.#monitors.refused(cluster, action.resource, saidBy(err))
@@ -253,7 +263,7 @@ export class ClusterReconciler implements Reconciler {
     return true
   }
 
-  /** Why it did not happen; undefined when it did. */
+  /** Returns undefined on success, and otherwise why the request failed. */
   async #ask(
     action: MemberAction,
     { observed, cluster, memory, signal }: Pass,
@@ -272,7 +282,10 @@ export class ClusterReconciler implements Reconciler {
     return refusal
   }
 
-  /** Whether the RaftCluster is still the one this pass is about: caches may not know yet that it is gone or another one. */
+  /**
+   * True if the RaftCluster is still the one being reconciled. The cache may not show yet that it
+   * was deleted or recreated.
+   */
   async #isCurrent({ metadata }: RaftCluster, signal: AbortSignal): Promise<boolean> {
     const { name, namespace, uid, resourceVersion } = metadata
     const now = await this.#options.api.get(RAFT_CLUSTERS, { namespace, name }, { signal })
@@ -280,8 +293,9 @@ export class ClusterReconciler implements Reconciler {
   }
 
   /**
-   * The API server will not have it as it is: that is for the user to read, and to be tried again with growing delays. What a
-   * formed cluster can do without it goes on meanwhile.
+   * Handles a write that the API server rejected. The error is reported in the status, and the
+   * write is retried with backoff. Meanwhile a cluster that has formed continues with all work that
+   * does not need it.
    */
   async #rejected(
     action: Action,
@@ -289,7 +303,7 @@ export class ClusterReconciler implements Reconciler {
     pass: Omit<Pass, 'signal'> & { readonly context: ReconcileContext },
   ): Promise<ReconcileResult> {
     const { observed, cluster, memory, context } = pass
-    // A namespace that is being deleted takes nothing new; its RaftCluster is deleted with it.
+    // A terminating namespace accepts no new objects, and the RaftCluster is deleted with it.
     if (isNamespaceTerminating(error)) {
       return { kind: 'wait', afterMs: 5000, reason: 'NamespaceTerminating' }
     }
@@ -297,7 +311,7 @@ export class ClusterReconciler implements Reconciler {
     const canGoOn = cluster.status.clusterId !== undefined && !isDeleting
     const before = observed.rejection?.held ?? []
     const held = canGoOn ? heldBy(action) : undefined
-    // A plan that has it all the same would come here again and again.
+    // A plan that contains the action although it is held would otherwise recurse forever.
     const title = held !== undefined && before.includes(held) ? undefined : held
     const { generation } = cluster.metadata
     const tries = memory.rejection?.generation === generation ? memory.rejection.tries + 1 : 1
@@ -318,7 +332,7 @@ export class ClusterReconciler implements Reconciler {
     return { kind: 'retry', reason: 'Rejected', cause: error }
   }
 
-  /** Everything went through: what was refused before is not any more. */
+  /** Clears an earlier rejection after all actions have succeeded. */
   async #accepted(pass: Pass & { readonly isOver: boolean }): Promise<void> {
     const { observed, cluster, memory, signal, isOver } = pass
     if (memory.rejection === undefined || observed.rejection?.held !== undefined) return
@@ -330,7 +344,10 @@ export class ClusterReconciler implements Reconciler {
     this.#tell(observed, second.events)
   }
 
-  /** Written only when it says something new or has to be renewed, and only over the version it was derived from. */
+  /**
+   * Writes the status only if it has changed or needs renewal, and only over the version from which
+   * it was derived.
+   */
   async #writeStatus(
     cluster: RaftCluster,
     status: RaftClusterStatus,
@@ -388,10 +405,10 @@ export class ClusterReconciler implements Reconciler {
     throw error
   }
 
-  /** On the RaftCluster, and what is about a member on its pod as well. */
+  /** Emits each event on the RaftCluster, and also on the pod if it concerns a member. */
   #tell(observed: Observed, events: readonly PlannedEvent[]): void {
     const { recorder } = this.#options
-    // The recorder wants the object as it travels; a RaftCluster read from it has the same head.
+    // The recorder expects the raw object, whose identifying fields a parsed RaftCluster shares.
     const { apiVersion, kind, metadata } = observed.cluster
     const { namespace } = metadata
     const { docsUrl } = this.#options.render
@@ -454,12 +471,12 @@ export class ClusterReconciler implements Reconciler {
   }
 }
 
-/** What is asked of a member. */
+/** The actions that are requests to a member. */
 type MemberAction = Extract<Action, { type: 'changeMembership' | 'changeAuth' }>
 
 interface Pass {
   readonly observed: Observed
-  /** As it is after the status was written. */
+  /** The RaftCluster after the status was written. */
   readonly cluster: RaftCluster
   readonly memory: Memory
   readonly signal: AbortSignal
@@ -467,17 +484,25 @@ interface Pass {
 
 const MONITORS: ReadonlySet<ResourceType> = new Set([POD_MONITORS, PROMETHEUS_RULES])
 
-/** Labels and notes can be wrong for a moment; what makes, changes or deletes an object is decided on what is true now. */
+/**
+ * Labels and annotations may be briefly wrong, but creating, changing or deleting an object
+ * requires a current RaftCluster.
+ */
 function isWeighty({ type }: Action): boolean {
   return type !== 'labelPod' && type !== 'annotatePod' && type !== 'remember'
 }
 
-/** An object of a wrong shape makes apply fail with 500, as if the server were at fault; waiting does not help there. */
+/**
+ * Applying a malformed object fails with status 500, as if the server were at fault, and waiting
+ * does not help.
+ */
 function isRefusal({ code, status }: KubeError): boolean {
   return code === 'invalid' || code === 'forbidden' || status === 400 || status === 500
 }
 
-/** What was written last, while the cache still shows what it was written over. */
+/**
+ * Returns the last written RaftCluster while the cache still shows the version that it replaced.
+ */
 function newest(found: RaftCluster, { written }: Memory): RaftCluster {
   const isBehind = written !== undefined && found.metadata.resourceVersion === written.over
   return isBehind ? written.cluster : found
@@ -487,7 +512,7 @@ function secondsSince(atMs: number | undefined, clock: Clock): number | undefine
   return atMs === undefined ? undefined : (clock.monotonicMs() - atMs) / 1000
 }
 
-/** A new generation is a new try. */
+/** A new generation clears the rejection, so that the write is retried. */
 function rejectionFor(
   { rejection }: Memory,
   cluster: RaftCluster,

@@ -1,13 +1,16 @@
-// What the API server refuses, in words that somebody can act on: its own, and the field of the RaftCluster or the setting that
-// they come from. Pure.
+// Turns a rejection by the API server into an actionable message: the server's own text, plus the
+// RaftCluster field or setting that caused it.
 
 import { isKubeError, type KubeError, saidBy } from '../kube/errors.ts'
 import type { Action } from './actions.ts'
 
-/** An invalid object is printed whole by some checks. */
+/** Some validation errors include the whole invalid object. */
 const SAID_LENGTH_MAX = 700
 
-/** Fields of our objects, as messages of the API server name them, and where their content comes from. */
+/**
+ * Maps fields of the child objects, as API server messages name them, to the spec fields that they
+ * come from.
+ */
 const ORIGINS: readonly (readonly [RegExp, string])[] = [
   [/spec\.template\.spec\.tolerations/, 'spec.scheduling.tolerations'],
   [/spec\.template\.spec\.affinity/, 'spec.scheduling.affinity'],
@@ -32,7 +35,7 @@ const ORIGINS: readonly (readonly [RegExp, string])[] = [
   [/spec\.volumeClaimTemplates/, 'spec.storage'],
 ]
 
-/** `subject`: the kind of the object that was refused, as in {@link describeAction}. */
+/** Returns the API server's message, truncated, with a hint at the remedy if one is known. */
 export function describeRefusal(action: Action, error: KubeError): string {
   const words = saidBy(error)
   const said = words.length > SAID_LENGTH_MAX ? `${words.slice(0, SAID_LENGTH_MAX)}…` : words
@@ -65,7 +68,10 @@ function hintFor(action: Action, error: KubeError, said: string): string | undef
   return origin === undefined ? undefined : `correct ${origin} of the RaftCluster`
 }
 
-/** Nobody can take the mark away again. With its authority a cluster would lose whom its members trust. */
+/**
+ * A Secret cannot be made mutable again. Deleting the CA's Secret would lose the CA that the
+ * members trust.
+ */
 function immutableHint(action: Action): string {
   const isAuthority = action.type === 'writeCertificate' && action.secret.endsWith('-ca')
   return isAuthority

@@ -1,29 +1,33 @@
-// When a status is written: when it says something new, and otherwise once a minute with nothing new but `checkedAt`, so that
-// a status that nobody renews any more can be told from one that is true. What decides by the status never sees that time.
+// Decides when to write the status: when it has changed, and otherwise once a minute with only a
+// new `checkedAt`, so that a stale status can be distinguished from a current one. No decision of
+// the operator depends on that timestamp.
 
 import type { Clock } from '../../../lib/clock.ts'
 import { isSameJson } from '../api/canonical.ts'
 import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
 
-/** Each renewal is a request for each RaftCluster. */
+/** Each renewal costs one request per RaftCluster. */
 const RENEWAL_MS = 60_000
 
-/** What this process wrote last for a cluster. */
+/** The status that this process last wrote for a cluster. */
 export interface Told {
   readonly status: RaftClusterStatus
-  /** What the API server made of it. */
+  /** The resource version that the write produced. */
   readonly resourceVersion: string | undefined
   readonly atMs: number
 }
 
-/** What is to be written of `status`; undefined: it is there already, and was confirmed lately. */
+/**
+ * Returns the status to write, or undefined if the stored one is the same and was confirmed
+ * recently.
+ */
 export function statusToWrite(
   { status: stored, metadata }: RaftCluster,
   status: RaftClusterStatus,
   { told, clock }: { readonly told: Told | undefined; readonly clock: Clock },
 ): RaftClusterStatus | undefined {
   const { checkedAt, ...before } = stored
-  // An API server with an older definition drops the fields that it does not know: they would be missing for ever.
+  // An API server with an older CRD drops unknown fields, so the stored status would never match.
   const isTold =
     told !== undefined &&
     told.resourceVersion === metadata.resourceVersion &&
@@ -34,7 +38,7 @@ export function statusToWrite(
   return { ...status, checkedAt: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z` }
 }
 
-/** One that lies ahead comes from a clock that was wrong, and would look fresh for too long. */
+/** A timestamp in the future comes from a wrong clock, and would look fresh for too long. */
 function isYoung(checkedAt: string | undefined, nowMs: number): boolean {
   if (checkedAt === undefined) return false
   return Math.abs(nowMs - Date.parse(checkedAt)) < RENEWAL_MS

@@ -1,5 +1,6 @@
-// How one name becomes a member: a blank volume, an identity that was never used, a pod, the log of the others, and the
-// word to everybody that its disk holds promises from now on. Then it may get its vote. Pure.
+// The steps by which a new member joins: it gets an empty volume, an unused ID and a pod, catches
+// up with the log, and is listed as a voter in the membership file, which records that its disk
+// must not be lost from now on. Only then can it be promoted.
 
 import { claimName, memberName, memberUrl, PORTS } from '../../api/names.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
@@ -12,17 +13,19 @@ import { corruptAlarmOf } from '../facts/freeze.ts'
 import type { RosterEntry } from '../facts/roster.ts'
 import { replicasOf } from './wanted.ts'
 
-/** What a process says of a disk that a new member cannot begin on. */
+/** The data directory states on which a new member cannot start. */
 const SPOILED: ReadonlySet<string> = new Set(['Corrupt', 'Tombstoned', 'AwaitingReplacement'])
 
-/** In the order in which they come. */
+/** The steps of a join, in order. */
 const STEPS = ['DropLearner', 'PrepareVolume', 'AddLearner', 'StartPod', 'CatchUp', 'Announce']
 
 export type Joining =
   | { readonly kind: 'underWay'; readonly advance: Advance }
   | { readonly kind: 'ready'; readonly learner: RosterEntry }
 
-/** `learner` may be there already, from an earlier pass. */
+/**
+ * Returns the next step for this ordinal. An earlier reconcile may already have added the learner.
+ */
 export function joinOf(facts: Facts, ordinal: number, operation: OperationStatus): Joining {
   const name = memberName(facts.cluster.metadata.name, ordinal)
   const learner = facts.roster.entries.findLast(
@@ -36,7 +39,7 @@ export function joinOf(facts: Facts, ordinal: number, operation: OperationStatus
   return { kind: 'ready', learner: learner! }
 }
 
-/** The one that is least far, which is what the others wait for. */
+/** Returns the join that has made the least progress, because the others wait for it. */
 export function leastFar(advances: readonly Advance[]): Advance | undefined {
   return advances.toSorted((left, right) => STEPS.indexOf(left.step) - STEPS.indexOf(right.step))[0]
 }
@@ -47,7 +50,7 @@ interface Newcomer {
   readonly operation: OperationStatus
 }
 
-/** Nothing of it is in the membership: whatever lies under its name belongs to nobody. */
+/** The name is not in the membership, so any pod or volume under it belongs to no member. */
 function begin(facts: Facts, newcomer: Newcomer): Advance {
   const { name, ordinal } = newcomer
   const pod = facts.observed.pods.find((one) => one.name === name)
@@ -60,7 +63,10 @@ interface Found {
   readonly claim: ClaimFacts | undefined
 }
 
-/** Undefined once a new member can begin: nothing is there, or a process that says it is blank. */
+/**
+ * Returns undefined once a new member can start: either nothing exists under its name, or its
+ * process reports an empty volume.
+ */
 function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advance | undefined {
   const { name, ordinal, operation } = newcomer
   const step = 'PrepareVolume'
@@ -86,7 +92,7 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
     claim.uid === operation.volume || isUnusable || isOfLostCluster || SPOILED.has(state ?? '')
   if (!isLeft && !isOld)
     return waiting(step, 'waiting for its pod to report the state of its volume', name)
-  // What the leader has not confirmed in this pass is no reason to delete anything.
+  // Delete nothing unless the leader has confirmed the membership in this reconcile.
   if (!facts.isRosterCurrent) return waiting(step, 'waiting for a confirmed leader', name)
   const alarm = corruptAlarmOf(facts.electorate.leader?.member)
   if (alarm !== undefined) return waiting(step, alarm, name)
@@ -95,7 +101,7 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
   return acting(step, message, name, action)
 }
 
-/** A claim is gone when no pod uses it. */
+/** A deleted claim disappears only when no pod uses it. */
 function removePod(pod: PodFacts | undefined, name: string): Advance {
   const step = 'PrepareVolume'
   if (pod === undefined || pod.isTerminating) {
@@ -128,7 +134,7 @@ export function addLearner(facts: Facts, name: string): Advance {
   })
 }
 
-/** Undefined once it may get its vote. */
+/** Returns undefined once the learner can be promoted. */
 function follow(
   facts: Facts,
   { learner, operation }: { readonly learner: RosterEntry; readonly operation: OperationStatus },
@@ -156,7 +162,10 @@ function follow(
   return waiting('Announce', message, name)
 }
 
-/** Blank, it waits only as long as it has not read that it may join; or for ever, once it was told to be a voter. */
+/**
+ * True if the learner can never start on its volume. With an empty volume it waits only until it
+ * reads that it may join, but forever once the membership file lists it as a voter.
+ */
 function isSpoiled(facts: Facts, learner: RosterEntry, report: MemberReport): boolean {
   const { state } = report.dataDirectory
   if (state !== 'AwaitingReplacement') return SPOILED.has(state)
@@ -172,7 +181,7 @@ function silence(view: MemberView | undefined, ordinal: number, facts: Facts): s
   return `waiting for its pod and for ${claim}`
 }
 
-/** As its leader has it; undefined when it has caught up. */
+/** Describes the learner's lag as the leader sees it. Returns undefined once it has caught up. */
 function lagOf({ electorate }: Facts, { raftId }: RosterEntry): string | undefined {
   const leader = electorate.leader?.member.report
   const peer = leader?.peers.find(({ id }) => id === raftId)
@@ -186,12 +195,12 @@ function lagOf({ electorate }: Facts, { raftId }: RosterEntry): string | undefin
     : undefined
 }
 
-/** To its power of ten, so that the status does not tick. */
+/** Rounds down to a power of ten, so that the status does not keep changing. */
 function rounded(lag: number): string {
   return lag < CAUGHT_UP_ENTRIES ? 'a few' : `about ${10 ** Math.floor(Math.log10(lag))}`
 }
 
-/** Without a vote, nobody counts on it: it starts anew on another disk. */
+/** Removes the learner so that it starts again on a new volume. No quorum depends on it. */
 function drop(facts: Facts, { name, raftId }: RosterEntry, why: string): Advance {
   return asking(facts, {
     step: 'DropLearner',

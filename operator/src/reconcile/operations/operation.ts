@@ -1,6 +1,7 @@
-// Which operation is under way, and how it goes on: one at a time. What was begun is on record in the status before anything
-// is done for it, and it goes on until it has ended, whatever the spec says meanwhile; only a change of size can be turned
-// round, and only a recovery ends another one. Pure.
+// Decides which operation is running and how it continues. Operations run one at a time. Each is
+// recorded in the status before its first action, and runs to its end even if the spec changes.
+// Only scaling can be reversed, and only a recovery aborts another operation. Nothing in this
+// directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
@@ -32,22 +33,22 @@ import { type Versions, versionIn, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
 
 export interface Work {
-  /** As the status shall say it; undefined: nothing is under way. */
+  /** The operation for the status. Undefined if none is running. */
   readonly operation: OperationStatus | undefined
-  /** What this pass does for it. None in the pass that begins it. */
+  /** The operation's actions in this reconcile. The reconcile that starts it has none. */
   readonly actions: readonly Action[]
-  /** The operation that has ended with this pass. */
+  /** The operation that ended in this reconcile. */
   readonly ended?: OperationStatus
-  /** The operation that this one has turned round. */
+  /** The operation that was reversed in this reconcile. */
   readonly turned?: OperationStatus
-  /** A lost member that is not replaced yet, and what keeps it from being. */
+  /** A lost member whose replacement is deferred, and why. */
   readonly deferred?: { readonly member: string; readonly why: string }
-  /** The gate that kept this pass from going on. */
+  /** The safety check that blocked this reconcile. */
   readonly denied?: Gate
   readonly replacements: readonly ReplacementStatus[]
 }
 
-/** Which version the template shall name, given how the rollout goes. */
+/** Decides which version the pod template should use, given the progress of the rollout. */
 export function versionsFor(facts: Facts, { operation }: Work): Versions {
   const { onFailure } = facts.cluster.spec.update
   const { rollbackVersion } = facts.cluster.status
@@ -60,14 +61,15 @@ export function versionsFor(facts: Facts, { operation }: Work): Versions {
   if (facts.cluster.spec.application !== undefined) {
     return applicationVersions(facts, isStalled ? operation : undefined)
   }
-  // The rollout is one of a version: somebody still runs the one before, if only for want of a majority.
+  // The rollout is an upgrade if a member still runs the previous version, even one that lacks a
+  // quorum.
   const isUpgrade = facts.members.some(({ report }) => report?.version === rollbackVersion)
   return versionsOf(facts, isStalled && isUpgrade)
 }
 
 const MESSAGE_LENGTH_MAX = 1000
 const MAKE_WAY = 'MakeWay'
-/** Between two looks while something is waited for. */
+/** The delay between reconciles while an operation is waiting. */
 const OPERATION_SECONDS = 1
 const ACTED_SECONDS = 0.25
 
@@ -88,7 +90,7 @@ export function workOf(facts: Facts): Work {
   return facts.cluster.spec.replicas === 0 ? idle(replacements) : begin(facts)
 }
 
-/** What begins whether or not a majority answers. */
+/** Returns the operation that must start even without a quorum, if any. */
 function urgentOf(
   facts: Facts,
   latched: OperationStatus | undefined,
@@ -102,7 +104,10 @@ function idle(replacements: readonly ReplacementStatus[]): Work {
   return { operation: undefined, actions: [], replacements }
 }
 
-/** People come first. */
+/**
+ * True if the operator must change nothing: the cluster is paused, frozen or has a name conflict,
+ * or still lacks its finalizer.
+ */
 export function waitsForPeople({ cluster, conflicts, freeze, hasFinalizer }: Facts): boolean {
   return cluster.spec.paused || conflicts.length > 0 || freeze !== undefined || !hasFinalizer
 }
@@ -115,8 +120,9 @@ function latchedOf({ cluster }: Facts): OperationStatus | undefined {
 }
 
 /**
- * A lost member would be waited for in vain. Everything but a replacement can be taken up again from what there is, once
- * nobody is in the middle of joining.
+ * Continues the recorded operation, unless a lost member must be replaced first, since the
+ * operation would wait for it forever. Any operation except a replacement can be resumed from the
+ * observed state, provided that no member is in the middle of joining.
  */
 function goOn(facts: Facts, latched: OperationStatus): Work {
   const replacements = recentReplacements(facts)
@@ -136,7 +142,7 @@ function goOn(facts: Facts, latched: OperationStatus): Work {
   }
   return {
     operation: inStep(facts, operation, advance),
-    // What was decided only now is done in the next pass, when it is on record.
+    // A decision made in this reconcile is executed in the next one, once it is recorded.
     actions: operation === latched ? advance.actions : [],
     ...(isTurned ? { turned: latched } : {}),
     ...(advance.gate === undefined ? {} : { denied: advance.gate }),
@@ -145,11 +151,11 @@ function goOn(facts: Facts, latched: OperationStatus): Work {
   }
 }
 
-/** The same object when nothing of what is on record has to change. */
+/** Returns the same object if the recorded operation needs no change. */
 function updated(facts: Facts, latched: OperationStatus): OperationStatus {
   const isScale = latched.type === 'ScaleUp' || latched.type === 'ScaleDown'
   const operation = isScale ? retargeted(facts, latched) : latched
-  // A member that joins may be waiting for a volume that only another claim template gives it.
+  // A joining member may be waiting for a volume that only a new claim template can provide.
   const isJoin = operation.type === 'ScaleUp' || operation.type === 'Replace'
   const mayRecreate = operation.version !== undefined || (isJoin && isRecreationNeeded(facts))
   const version = mayRecreate ? versionIn(facts.statefulSet) : undefined
@@ -166,7 +172,10 @@ function deferredOf(
   return { deferred: { member: loss.member.name, why: blocker.message }, denied: blocker.gate }
 }
 
-/** New members that do not get any further, because no node takes their pods for instance, are let go for now. */
+/**
+ * Removes learners that make no progress, for example because their pods cannot be scheduled, so
+ * that the lost member can be replaced.
+ */
 function yieldToLoss(facts: Facts, latched: OperationStatus, loss: Loss): Work | undefined {
   const isBegun = latched.step === MAKE_WAY
   if (latched.type !== 'ScaleUp' || !wantsWay(facts, loss)) return undefined
@@ -186,11 +195,11 @@ function yieldToLoss(facts: Facts, latched: OperationStatus, loss: Loss): Work |
   }
 }
 
-/** Healing comes before anything that somebody has asked for. */
+/** Replacing a lost member takes priority over anything that the spec requests. */
 function begin(facts: Facts): Work {
   const replacements = recentReplacements(facts)
   const { now } = facts.observed
-  // As long as nobody says who belongs to the cluster, nothing is begun but what brings its pods back.
+  // Without a confirmed membership, only operations that bring the pods back can start.
   const loss = facts.isRosterCurrent ? lossOf(facts) : undefined
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
@@ -201,7 +210,10 @@ function begin(facts: Facts): Work {
   return { ...started(facts, operation, replacements), ...deferred }
 }
 
-/** New members get their volumes from the new claim template, and no member moves that is about to go. */
+/**
+ * The order ensures that new members get their volumes from the new claim template, and that a
+ * member about to be removed is not moved first.
+ */
 function askedOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
   if (isRolloutNeeded(facts)) return { type: 'Rollout' }
   const resize = {
@@ -272,11 +284,11 @@ function advanceOf(facts: Facts, operation: OperationStatus): Advance {
   }
 }
 
-/** The time of a step is that of its beginning. */
+/** Returns the operation at the given step. `stepStartedAt` changes only when a new step begins. */
 function inStep(facts: Facts, operation: OperationStatus, advance: Advance): OperationStatus {
   const { observed } = facts
   const { step, member } = advance
-  // The member that a replacement is about does not change with its steps.
+  // A replacement concerns the same member in all its steps.
   const about = operation.type === 'Replace' ? operation.member : member
   const isSame = operation.step === step && operation.member === about
   const { member: _, ...rest } = operation
@@ -293,7 +305,7 @@ function inStep(facts: Facts, operation: OperationStatus, advance: Advance): Ope
   }
 }
 
-/** What the spec asks for that is not what is under way, in words; undefined: nothing. */
+/** Describes the spec change that is waiting for the current operation, if there is one. */
 export function laterThan(facts: Facts & { readonly work: Work }): string | undefined {
   const { cluster, roster, isRosterCurrent, work } = facts
   const { operation } = work
@@ -304,13 +316,13 @@ export function laterThan(facts: Facts & { readonly work: Work }): string | unde
   if (operation.type === 'ResizeStorage' || operation.type === 'Recover') return undefined
   if (operation.type !== 'Rollout' && isRolloutNeeded(facts)) return 'the rollout of the template'
   if (isScale || !isRosterCurrent) return undefined
-  // The member that is being replaced has no vote in between.
+  // The member that is being replaced temporarily has no vote.
   const replaced = operation.type === 'Replace' ? [operation.member] : []
   const size = new Set([...votersOf(roster).map(({ name }) => name), ...replaced]).size
   return size === replicas ? undefined : `the change from ${size} to ${replicas} members`
 }
 
-/** The pass ends with it: what it did changes everything else. */
+/** An operation ends the reconcile, because its actions invalidate all other observations. */
 export function planOperation({ work }: { readonly work: Work }): StepResult {
   const { operation, actions, ended } = work
   if (operation === undefined)

@@ -1,6 +1,7 @@
-// A lost majority: who is left, and what becomes of `spec.recovery`. A request is judged once, when it is first seen, so that none
-// lies in wait for a later outage. Then every member is fenced, the survivor makes a new cluster of itself, and the others join it
-// as new members do. Each phase is on record in the status before the members are told of it (facts/fence.ts). Pure.
+// Recovery from a lost majority: ranks the survivors and processes `spec.recovery`. A request is
+// evaluated once, when it is first seen, so that it cannot trigger during a later outage. Every
+// member is then fenced, the survivor forms a new cluster alone, and the others join it as new
+// members. Each phase is recorded in the status before the members learn of it (facts/fence.ts).
 
 import { defined } from '../../../../lib/defined.ts'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
@@ -13,22 +14,25 @@ import { type Advancing, DONE, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
 import { scaleNeeded } from './scale.ts'
 
-/** The status has room for as many. */
+/** The status schema allows at most this many entries. */
 const EARLIER_REQUESTS_MAX = 32
 const SURVIVORS_MAX = 16
-/** From which on a member knows how to make a cluster of itself. */
+/** The first feature level at which a member can form a new cluster from its own log. */
 const RECOVERY_LEVEL = 1
 
 export interface Recovery {
-  /** As the status shall say it. */
+  /** The recovery record for the status. */
   readonly record: RecoveryStatus | undefined
-  /** What `status.clusterId` becomes with this record. */
+  /** The value of `status.clusterId` that goes with this record. */
   readonly clusterId?: string
-  /** The request that this pass has refused, and why. */
+  /** Says which request this reconcile refused, and why. */
   readonly refusal?: string
 }
 
-/** Members with data of this cluster, by last term, last index and applied: who has most of what was acknowledged comes first. */
+/**
+ * Sorts the members that have this cluster's data by last term, last index and applied index. The
+ * member with the most acknowledged writes comes first.
+ */
 export function rankSurvivors({ views, clusterId }: Facts): readonly MemberView[] {
   return views
     .filter(
@@ -50,7 +54,10 @@ function lacksMajority({ electorate, history }: Facts): boolean {
   return hasHistory && electorate.leader === undefined && electorate.heard < electorate.quorum
 }
 
-/** Undefined while a majority answers. The time of a log that has not changed is kept, so that it does not tick. */
+/**
+ * Returns undefined while a majority responds. `lastServedAt` is kept while the log is unchanged,
+ * so that the status does not keep changing.
+ */
 export function survivorsOf(facts: Facts): readonly SurvivorStatus[] | undefined {
   const { cluster, observed } = facts
   if (!lacksMajority(facts)) return undefined
@@ -73,7 +80,7 @@ function timeBefore(now: string, seconds: number): string {
   return `${new Date(Math.max(0, Date.parse(now) - seconds * 1000)).toISOString().slice(0, 19)}Z`
 }
 
-/** `isHeld`: the operator changes nothing of this cluster now. */
+/** `isHeld` is true if the operator must not change this cluster now. */
 export function recoveryOf(facts: Facts, isHeld: boolean): Recovery {
   const { recovery: request } = facts.cluster.spec
   const { recovery: record } = facts.cluster.status
@@ -125,7 +132,7 @@ function judge(
   if (before?.phase !== 'Rewriting' && before?.phase !== 'Growing') {
     return { record: { ...base, phase: 'Refused', message: refusal }, refusal }
   }
-  // What cannot be taken back goes on.
+  // A recovery that can no longer be undone continues.
   const earlierRequestIds = [...older, requestId].slice(-EARLIER_REQUESTS_MAX)
   return { record: { ...before, earlierRequestIds }, refusal }
 }
@@ -165,7 +172,10 @@ function whyRefused(facts: Facts, request: RecoverySpec): string | undefined {
   return `${survivor.name} runs ${version}, which cannot recover: set spec.version to 0.2.0 or later and delete its pod`
 }
 
-/** A request that comes with its RaftCluster, or outlives the status, meets no such word: it is an old one. */
+/**
+ * True if the status already reports a lost majority. It does not for a request that arrives with
+ * its RaftCluster or outlives the status, and such a request is stale.
+ */
 function wasSaidLost({ cluster }: Facts): boolean {
   const { conditions } = cluster.status
   const reason = conditionOf(conditions, 'QuorumAvailable')?.reason
@@ -190,7 +200,10 @@ function positionOf({ name, report, entry }: MemberView) {
   return { survivor: name, incarnation, term, index }
 }
 
-/** Logs move until their members stay out: only then the survivor is certain. It is never one with less than was accepted. */
+/**
+ * Logs keep changing until their members are fenced, so the survivor is final only then. It never
+ * has a shorter log than the one for which the request was accepted.
+ */
 function fence(facts: Facts, record: RecoveryStatus, request: RecoverySpec): RecoveryStatus {
   const waitsFor = (what: string): RecoveryStatus => ({ ...record, message: `waiting ${what}` })
   const moving = facts.views.find(({ report }) => report !== undefined && isUnsettled(report))
@@ -223,7 +236,7 @@ function cancel({ observed }: Facts, record: RecoveryStatus): RecoveryStatus {
   return { ...record, phase: 'Cancelled', message, completedAt: observed.now }
 }
 
-/** The survivor's new cluster id is on its disk when it tells it. */
+/** The survivor reports the new cluster ID only once it is on its disk. */
 function rewrite(facts: Facts, record: RecoveryStatus): Recovery {
   const { requestId, survivor = '', previousClusterId = '' } = record
   const clusterId = recoveredClusterIdOf(previousClusterId, { requestId, survivor })
@@ -250,7 +263,7 @@ function grow(facts: Facts, record: RecoveryStatus): RecoveryStatus {
   return { ...record, phase: 'Completed', message: made, completedAt: observed.now }
 }
 
-/** Until the survivor serves. From then on the cluster grows like any other. */
+/** The operation lasts until the survivor is serving. The cluster then scales up like any other. */
 export const advanceRecover: Advancing = (facts, operation) => {
   const { cluster, electorate, isRosterCurrent } = facts
   const { phase, message = '', survivor } = cluster.status.recovery ?? {}

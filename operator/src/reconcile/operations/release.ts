@@ -1,4 +1,4 @@
-// Decides which release of the user's program the pod template names. Pure.
+// Decides which release of the user's program the pod template uses.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { FailedRollout, Release } from '../../api/application.ts'

@@ -1,6 +1,7 @@
-// By which revision of the renderer this cluster's pods are made. A newer operator could make the same spec into other pods,
-// and every member would restart for it: so pods keep the revision that they were made by until the spec changes something
-// that makes them anew anyway, or somebody approves. A revision that is newer than this operator is left as it is. Pure.
+// Decides which renderer revision builds this cluster's pod template. A newer operator could render
+// the same spec differently, which would restart every member. Pods therefore keep their revision
+// until a spec change recreates them anyway, or the user approves a newer one. A revision that is
+// newer than this operator is left alone.
 
 import { includes } from '../../api/differences.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
@@ -23,35 +24,38 @@ import type { Versions } from './revision.ts'
 const SOON_SECONDS = 0.25
 
 export interface Renderer {
-  /** By which this pass renders. */
+  /** The revision with which this reconcile renders. */
   readonly revision: number
-  /** It is newer than this operator, which leaves what was made by it as it is. */
+  /** True if the revision is newer than this operator, which then leaves its objects unchanged. */
   readonly isForeign: boolean
-  /** What the status shall say. */
+  /** The revision to record in the status. */
   readonly intended: number
-  /** By which the pods were made that a version can be taken back to, where that is another one. */
+  /** The revision that the rollback version ran with, if it differs. */
   readonly rollback: number | undefined
-  /** A newer one begins as soon as that is on record, and the names that it needs have been looked at. */
+  /**
+   * True if a newer revision takes effect as soon as it is recorded and the names that it needs
+   * have been checked.
+   */
   readonly isBeginning: boolean
-  /** What keeps a newer one from being used. */
+  /** The object that prevents the use of a newer revision. */
   readonly blockedBy?: string
 }
 
-/** The pods were made by a revision that this operator does not know. */
+/** True if the pods were rendered by a revision that this operator does not know. */
 export function isForeign({ renderedBy = 0, observed, statefulSet }: Facts): boolean {
   return statefulSet !== undefined && renderedBy > observed.options.newestRenderer
 }
 
-/** `facts`: with the version that is wanted in the place of the spec's. */
+/** In `facts`, the wanted version must already have replaced the spec's. */
 export function rendererOf(facts: Facts, versions: Versions): Renderer {
   const { renderedBy: stored, cluster, observed } = facts
   const { newestRenderer: newest } = observed.options
   if (stored === undefined) return settledOn(newest, undefined)
   const rollback = rollbackOf(facts, versions)
   if (isForeign(facts)) return { ...settledOn(stored, rollback), isForeign: true }
-  // Nothing runs that could be left as it is.
+  // There is no StatefulSet whose template could be preserved.
   if (stored > newest) return settledOn(newest, undefined)
-  // What is taken back is taken back whole.
+  // A rollback also restores the renderer revision.
   if (versions.failed !== undefined)
     return settledOn(Math.min(stored, rollback ?? stored), rollback)
   const intended = targetOf(facts, stored)
@@ -71,14 +75,17 @@ function settledOn(revision: number, rollback: number | undefined): Renderer {
   return { revision, isForeign: false, intended: revision, rollback, isBeginning: false }
 }
 
-/** As it was latched, as long as the way back leads to the same version. */
+/** Returns the recorded revision as long as the rollback version is unchanged. */
 function rollbackOf({ cluster }: Facts, versions: Versions): number | undefined {
   const { rollbackVersion, rollbackRendererRevision } = cluster.status
   if (versions.rollback === undefined || versions.rollback !== rollbackVersion) return undefined
   return rollbackRendererRevision
 }
 
-/** The newest when the pods are made anew anyway; the one that somebody has approved; else the one there is. */
+/**
+ * Returns the newest revision if the pods are recreated anyway, otherwise the approved one, and
+ * otherwise the current one.
+ */
 function targetOf(facts: Facts, stored: number): number {
   const { newestRenderer: newest } = facts.observed.options
   if (stored >= newest) return stored
@@ -91,7 +98,7 @@ function approvedRevision({ metadata }: RaftCluster): number | undefined {
   return wholeNumber(metadata.annotations?.[RESTAMP_ANNOTATION])
 }
 
-/** The template is the one that this revision makes of the spec as it is now. */
+/** True if the live template is what this revision renders from the current spec. */
 function isMadeBy(live: KubeObject, facts: Facts, renderer: number): boolean {
   const { cluster, observed, token } = facts
   const { annotations } = live.metadata
@@ -99,15 +106,16 @@ function isMadeBy(live: KubeObject, facts: Facts, renderer: number): boolean {
   const made = buildStatefulSet({ ...context, replicas: 0 })
   const mark = annotations?.[TEMPLATE_ANNOTATION]
   if (mark !== undefined) return mark === made.metadata.annotations?.[TEMPLATE_ANNOTATION]
-  // Revision 1 has a mark of the whole object only, in which the number of pods is the one thing that is no part of it.
+  // Revision 1 has only a fingerprint of the whole object, and the replica count is the one part of
+  // it that does not concern the template.
   const applied = annotations?.[APPLIED_ANNOTATION]
-  // It names the owner too: one that has lost it is compared by its template.
+  // That fingerprint covers the owner too, so an orphaned StatefulSet is compared by its template.
   if (applied === undefined || isOwnerless(live))
     return includes(templateIn(live), templateIn(made))
   return COUNTS.some((replicas) => applied === appliedMark({ ...context, replicas }))
 }
 
-/** More pods than a cluster ever has. */
+/** The replica counts to try, up to more than a cluster ever has. */
 const COUNTS = Array.from({ length: 12 }, (_, count) => count)
 
 function appliedMark(context: StatefulSetContext): string | undefined {
@@ -118,7 +126,7 @@ function templateIn(object: KubeObject): unknown {
   return (object['spec'] as { readonly template?: unknown } | undefined)?.template
 }
 
-/** What this cluster asks for and its pods cannot be told, made as they are. */
+/** True if the spec uses a field that the pods' revision does not support. */
 export function waitsForRestamp({ cluster, renderer }: Known): boolean {
   if (renderer.isForeign || renderer.revision >= CONFIG_FILE_RENDERER) return false
   const { quotaBackendBytes, autoCompaction } = cluster.spec.server
@@ -130,7 +138,10 @@ interface Known {
   readonly renderer: Renderer
 }
 
-/** How somebody has the pods made anew by the newest revision; undefined when they are. */
+/**
+ * Explains how to recreate the pods with the newest revision. Returns undefined if they already
+ * have it.
+ */
 export function restampHint(known: Known & { readonly observed: Observed }): string | undefined {
   const { cluster, renderer, observed } = known
   const { newestRenderer: newest } = observed.options
@@ -157,7 +168,10 @@ export function rendererStatus({
   }
 }
 
-/** The template is written once, by the newer revision: not first by the older one. */
+/**
+ * Stops the reconcile so that the template is written once, by the newer revision, and not first by
+ * the older one.
+ */
 export function planRenderer({ renderer }: { readonly renderer: Renderer }): StepResult {
   return renderer.isBeginning ? stop(SOON_SECONDS, 'Restamp') : NOTHING
 }

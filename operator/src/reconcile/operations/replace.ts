@@ -1,6 +1,7 @@
-// A member whose disk is gone or damaged is replaced in place: the same name, a new identity. Blank, it joins as a learner
-// beside the identity it had and takes its place in one joint change. Damaged, the old identity is removed first, because a
-// volume is deleted only when its member is in the membership no more. Pure.
+// Replaces a member whose disk is lost or corrupt with a new incarnation of the same name. With an
+// empty volume, the new incarnation joins as a learner and takes the old one's place in one joint
+// change. With a damaged volume, the old incarnation is removed first, because a volume is deleted
+// only after its member has left the membership.
 
 import { REPLACE_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
@@ -25,7 +26,10 @@ export interface Loss {
     | 'Unfinished'
 }
 
-/** The first voter that will not take part again as it is, by facts of this pass. */
+/**
+ * Returns the first voter that cannot rejoin without a replacement, according to this reconcile's
+ * facts.
+ */
 export function lossOf(facts: Facts): Loss | undefined {
   for (const member of facts.views) {
     const reason = member.isVoter ? reasonOf(facts, member) : undefined
@@ -48,8 +52,8 @@ function reasonOf(facts: Facts, member: MemberView): Loss['reason'] | undefined 
 }
 
 /**
- * Its volume can only be used on a node that does not exist any more, and for so long that the node does not come back. A node
- * that is merely not ready may still run it: nothing of it is touched.
+ * True if the member's volume is tied to a node that has been gone for so long that it will not
+ * return. A node that is merely not ready may still run the member, which is then left alone.
  */
 function isLeftOnNode({ cluster, observed }: Facts, member: MemberView): boolean {
   const { claim, pod, report, name } = member
@@ -60,20 +64,20 @@ function isLeftOnNode({ cluster, observed }: Facts, member: MemberView): boolean
   return seconds >= cluster.spec.selfHeal.unreachableSeconds
 }
 
-/** What keeps this loss from being replaced now; undefined: nothing does. */
+/** Returns what blocks this replacement, or undefined if it can start. */
 export function deferralOf(facts: Facts, loss: Loss): Blocker | undefined {
   const { member } = loss
   return refusalOf(facts, loss) ?? joining(facts, member.name) ?? healGate(facts, member)
 }
 
-/** Whether it would be replaced if nobody were joining. */
+/** True if only a joining member blocks the replacement. */
 export function wantsWay(facts: Facts, loss: Loss): boolean {
   const { member } = loss
   const isHeldUp = joining(facts, member.name) !== undefined
   return isHeldUp && refusalOf(facts, loss) === undefined && healGate(facts, member) === undefined
 }
 
-/** Nobody has given leave. */
+/** Blocks a replacement that `spec.selfHeal` does not allow and the user has not approved. */
 function refusalOf(facts: Facts, { member, reason }: Loss): Blocker | undefined {
   const { cluster } = facts
   const { mode, maxReplacementsPerHour } = cluster.spec.selfHeal
@@ -90,7 +94,7 @@ function refusalOf(facts: Facts, { member, reason }: Loss): Blocker | undefined 
   return undefined
 }
 
-/** Of the last hour. */
+/** Returns the replacements of the last hour. */
 export function recentReplacements({ cluster, observed }: Facts): readonly ReplacementStatus[] {
   const now = Date.parse(observed.now)
   return (cluster.status.replacements ?? []).filter(
@@ -103,7 +107,9 @@ function joining({ roster }: Facts, name: string): Blocker | undefined {
   return pending === undefined ? undefined : blocker('MemberJoining', `${pending.name} is joining`)
 }
 
-/** Without it, and with nothing else in its place yet, the cluster still has a majority. */
+/**
+ * Checks that the cluster keeps its quorum without this member, before any replacement has joined.
+ */
 function healGate(facts: Facts, { name }: MemberView): Blocker | undefined {
   const voters = votersOf(facts.roster).map((entry) => entry.name)
   return mayDisrupt(facts, { subject: name, voters, isPlanned: false })
@@ -128,7 +134,7 @@ export const advanceReplace: Advancing = (facts, operation) => {
   return removeDamaged(facts, { name, current })
 }
 
-/** A new identity beside the old one: in one change it takes its place. */
+/** The new incarnation has joined alongside the old one, and takes its place in a single change. */
 function swap(
   facts: Facts,
   options: {
@@ -175,13 +181,16 @@ function removeDamaged(
   })
 }
 
-/** The old identity is gone: it joins like anybody. */
+/** The old incarnation has been removed, so the member joins like a new one. */
 function rejoin(facts: Facts, member: MemberView, operation: OperationStatus): Advance {
   const way = joinOf(facts, member.ordinal, operation)
   return way.kind === 'underWay' ? way.advance : promote(facts, [way.learner])
 }
 
-/** It takes part again, under a new identity or, because its disk came back, under the one it had. */
+/**
+ * Waits until the member serves again, as a new incarnation or, if its disk came back, as the old
+ * one.
+ */
 function verify(member: MemberView, current: RosterEntry): Advance {
   const { name, healthy, report, message } = member
   if (healthy && report?.memberId === current.raftId) return DONE

@@ -1,6 +1,7 @@
-// Volumes follow `spec.storage`. Where their class allows it they are enlarged where they are, one after the other and whatever
-// else is under way: a full disk may be what everything else waits for. The rest is an operation: the StatefulSet is made anew
-// around its running pods, because its claim template cannot be changed, and members move to new volumes one at a time. Pure.
+// Makes the volumes follow `spec.storage`. If the StorageClass allows it, they are expanded in
+// place, one at a time and regardless of other operations, because a full disk may be what blocks
+// those. Everything else is an operation: the StatefulSet is recreated without stopping its pods,
+// because its claim template is immutable, and members move to new volumes one at a time.
 
 import type { KubeObject } from '../../api/kube-object.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
@@ -44,8 +45,9 @@ interface Planned extends Facts {
 }
 
 /**
- * Under an operation that has its version on record, or while no volume of a new cluster is bound. It is given up only for one that
- * the API server has accepted, but for its volumes.
+ * Deletes the StatefulSet, leaving its pods, during an operation that has recorded the version or
+ * while a new cluster has no bound volume. This happens only once the API server has accepted
+ * everything in the replacement except its claim template.
  */
 export function planRecreation(model: Planned): StepResult {
   const { statefulSet, observed, history, work } = model
@@ -61,7 +63,10 @@ export function planRecreation(model: Planned): StepResult {
   ])
 }
 
-/** Claims that never got a volume are made anew from the new template, and their pods with them. Never from a cache. */
+/**
+ * Recreates claims that never got a volume from the new template, along with their pods. This is
+ * never decided from cached objects.
+ */
 export function planUnboundClaims(model: Facts): StepResult {
   const { cluster, observed } = model
   const isFresh = cluster.status.clusterId === undefined || cluster.status.operation !== undefined
@@ -88,14 +93,17 @@ export function planGrowth(facts: Facts): StepResult {
       const size = String(cluster.spec.storage.size)
       return act({ type: 'growClaim', name: claim.name, uid: claim.uid, size })
     }
-    // A file system that nobody has mounted does not grow, and is not waited for.
+    // An unmounted file system does not grow, so it does not delay the other claims.
     const isUnmounted = claim.fileSystemPendingSince !== undefined && pod?.container !== 'running'
     if (need === 'Restart' || (need === 'Wait' && !isUnmounted)) return NOTHING
   }
   return NOTHING
 }
 
-/** Only where it could be made again: not what a newer operator has rendered, and not over volumes that may be somebody else's. */
+/**
+ * True if the claim template is outdated and the StatefulSet can safely be recreated. It cannot if
+ * a newer operator rendered it, or if volumes may belong to another cluster.
+ */
 export function isRecreationNeeded(facts: Facts): boolean {
   const { observed, foreignClaims } = facts
   const isPossible =
@@ -103,7 +111,7 @@ export function isRecreationNeeded(facts: Facts): boolean {
   return isPossible && isClaimTemplateOutdated(facts)
 }
 
-/** The voter that has to be disturbed next for its volume: the leader last. */
+/** Returns the next voter to restart or move for its volume. The leader comes last. */
 export function nextToDisturb(facts: Facts): MemberView | undefined {
   const leader = facts.electorate.leader?.member.name
   const due = facts.members.filter(
@@ -125,7 +133,8 @@ export const advanceResize: Advancing = (facts, operation) => {
   }
   const [moving] = missingOf(facts, operation.toReplicas ?? 0)
   if (moving !== undefined) return moveIn(facts, moving, operation)
-  // Between two members everything else comes first: this is taken up again from what there is.
+  // Between two members, any other operation takes priority. The resize later resumes from the
+  // observed state.
   const isOtherDue =
     cluster.spec.replicas === 0 ||
     isRolloutNeeded(facts) ||
@@ -136,7 +145,9 @@ export const advanceResize: Advancing = (facts, operation) => {
   return disturb(facts, next, next.pod!, 'its file system grows only when it is remounted')
 }
 
-/** A volume is deleted only when its member is in the membership no more. */
+/**
+ * Removes the member, because a volume is deleted only after its member has left the membership.
+ */
 function moveOut(facts: Facts, { name }: MemberView): Advance {
   const voters = votersOf(facts.roster)
   const staying = voters.filter((entry) => entry.name !== name).map((entry) => entry.name)

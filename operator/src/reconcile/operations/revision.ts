@@ -1,5 +1,5 @@
-// Which template the pods are made from, and which version it names: what the spec says, or, after a rollout that failed, what
-// ran before. Pure.
+// Determines the current pod template revision and the version that the template should use: the
+// spec's, or the previous one after a failed rollout.
 
 import type { FailedRollout, Release } from '../../api/application.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
@@ -9,7 +9,10 @@ import type { Facts } from '../facts/facts.ts'
 import type { PodFacts } from '../observed.ts'
 import { type BackupWait, backupWaitOf } from './backup-before.ts'
 
-/** The revision of the template as it is now; undefined until the StatefulSet controller has looked at it. */
+/**
+ * Returns the revision of the current template, or undefined until the StatefulSet controller has
+ * observed it.
+ */
 export function updateRevision({
   statefulSet,
 }: {
@@ -23,7 +26,7 @@ export function updateRevision({
   return status?.updateRevision
 }
 
-/** Pods that run an older template; undefined while nobody knows which is the newest. */
+/** Returns the pods with an older template, or undefined while the current revision is unknown. */
 export function outdatedPods(facts: Facts): readonly PodFacts[] | undefined {
   const revision = updateRevision(facts)
   if (revision === undefined) return undefined
@@ -33,17 +36,20 @@ export function outdatedPods(facts: Facts): readonly PodFacts[] | undefined {
 }
 
 export interface Versions {
-  /** What the template shall name. */
+  /** The version that the template should use. */
   readonly wanted: string
-  /** What ran before the last change of version: the way back that is still open. */
+  /** The version before the last upgrade, while the rollback window is open. */
   readonly rollback: string | undefined
-  /** The version of the spec, when its rollout failed and was taken back. */
+  /** The spec's version, if its rollout failed and was rolled back. */
   readonly failed: string | undefined
-  /** Why the version of the spec is not rolled out: it is too far from what runs, or too early. */
+  /**
+   * Why the spec's version is not rolled out: it is too far from the running one, or it is too
+   * early.
+   */
   readonly deferred?: string
-  /** The backup that the version of the spec waits for. */
+  /** The backup for which the spec's version is waiting. */
   readonly backupWait?: BackupWait
-  /** It is present exactly when the spec has an application. */
+  /** Present exactly when the spec has an application. */
   readonly releases?: {
     readonly wanted: Release
     readonly proven?: Release
@@ -65,7 +71,7 @@ export function versionsOf(facts: Facts, hasJustFailed = false): Versions {
   const wait = isNew ? waitOf(facts, live) : undefined
   if (wait !== undefined)
     return { wanted: live!, rollback: rollbackVersion, failed: undefined, ...wait }
-  // What has failed never becomes the way back.
+  // A failed version never becomes the rollback version.
   const isWayBack = isChange && (rollbackVersion === undefined || isSettledOn(facts, live))
   const rollback = isWayBack && failedVersion !== version ? live : rollbackVersion
   const isFailed = (failedVersion === version || hasJustFailed) && rollback !== undefined
@@ -74,7 +80,10 @@ export function versionsOf(facts: Facts, hasJustFailed = false): Versions {
   return { wanted, rollback: rollback === version && !isChange ? undefined : rollback, failed }
 }
 
-/** A new version is tried on one member of a cluster that runs, and after a backup. One that cures a rollout waits for neither. */
+/**
+ * A new version waits until the cluster is awake, so that it is tried on one member first, and for
+ * a backup. A version that repairs a rollout needs no backup.
+ */
 function waitOf(facts: Facts, live: string): Pick<Versions, 'deferred' | 'backupWait'> | undefined {
   const { spec, status } = facts.cluster
   if (spec.replicas === 0 || status.hibernatedReplicas !== undefined) {
@@ -87,8 +96,9 @@ function waitOf(facts: Facts, live: string): Pick<Versions, 'deferred' | 'backup
 }
 
 /**
- * One minor version at a time, each final before the next. The API server refuses such edits too, by what the status says:
- * not those that come before the status does, nor under the definition of an older release.
+ * Upgrades go one minor version at a time, and each is finalized before the next. The API server
+ * rejects such edits too, based on the status, but not before the status is written or with the CRD
+ * of an older release.
  */
 export function whyDeferred(known: {
   readonly version: string
@@ -111,7 +121,10 @@ export function whyDeferred(known: {
   )
 }
 
-/** How many minor versions `to` is after `from`; 0 where one of them is none. Another major version is never near. */
+/**
+ * Returns how many minor versions `to` is after `from`, or 0 if either is not a version. A later
+ * major version counts as infinitely far.
+ */
 function minorsBetween(from: string, to: string): number {
   const [left, right] = [from, to].map((text) => /^(\d+)\.(\d+)\./.exec(text)?.map(Number))
   if (left === undefined || right === undefined) return 0
@@ -119,12 +132,15 @@ function minorsBetween(from: string, to: string): number {
   return right[2]! - left[2]!
 }
 
-/** Every pod runs the template with that version. */
+/** True if every pod runs the template with that version. */
 function isSettledOn(facts: Facts, live: string): boolean {
   return outdatedPods(facts)?.length === 0 && facts.cluster.status.rollbackVersion !== live
 }
 
-/** Of the template: as it was written; of an older operator's, the tag of the members' image. */
+/**
+ * Returns the template's version from its annotation or, if an older operator wrote it, from the
+ * tag of the member image.
+ */
 export function versionIn(statefulSet: KubeObject | undefined): string | undefined {
   const written = statefulSet?.metadata.annotations?.[VERSION_ANNOTATION]
   if (written !== undefined) return written
@@ -139,6 +155,6 @@ export function versionIn(statefulSet: KubeObject | undefined): string | undefin
     | undefined
   const containers = spec?.template?.spec?.containers ?? []
   const image = containers.find(({ name }) => name === MEMBER_CONTAINER)?.image
-  // An admission policy may have added a digest, or put one in the place of the tag.
+  // An admission policy may have appended a digest, or replaced the tag with one.
   return /^[^@]*:([^:/@]+)(?:@|$)/.exec(image ?? '')?.[1]
 }

@@ -1,6 +1,7 @@
-// Pods take a changed template one after the other: those that serve nobody first, the leader last and only after somebody
-// else leads. The next one goes when everybody is well again and has been for a while. Which pod is next is found out anew
-// each time, so that a pod that came back by itself, or a spec that has changed again, need no care of their own. Pure.
+// Rolls out a changed pod template one pod at a time: first the pods that are not serving, and the
+// leader last, after a leadership transfer. The next pod restarts once all members have been
+// healthy for a while. Every reconcile picks the next pod again, so a pod that restarted on its own
+// or another spec change needs no special handling.
 
 import { conditionOf } from '../../api/conditions.ts'
 import type { PodFacts } from '../observed.ts'
@@ -28,11 +29,11 @@ export const advanceRollout: Advancing = (facts) => {
   if (outdated === undefined) return waiting('Prepare', 'waiting for the StatefulSet controller')
   const ending = facts.observed.pods.find(({ isTerminating }) => isTerminating)
   if (ending !== undefined) return waiting('WaitReady', troubleNamed(facts, ending), ending.name)
-  // Not even a pod that is down takes an image that looks broken.
+  // An image that looks broken is not given even to a pod that is down.
   const suspect = facts.members.find((member) => isSuspect(facts, member))
   if (suspect !== undefined) return awaiting(facts, suspect)
   const dead = outdated.find((pod) => pod.container !== 'running')
-  // It serves nobody as it is.
+  // Restarting a pod that is not running disrupts no client.
   if (dead !== undefined) return roll(dead, 'it does not run')
   const members = facts.members.filter(({ pod }) => pod !== undefined && outdated.includes(pod))
   const revived = withoutLeader(facts, members) ?? withoutMember(facts, members)
@@ -44,15 +45,17 @@ export const advanceRollout: Advancing = (facts) => {
   return disturb(facts, next, next.pod, 'it needs the new template')
 }
 
-/** Why its pod is still there, which can be that its node is gone. */
+/** Explains why the pod is still terminating, for example because its node is gone. */
 function troubleNamed({ views }: Facts, pod: PodFacts): string {
   return views.find(({ name }) => name === pod.name)?.message ?? 'its pod is terminating'
 }
 
 /**
- * No leader can be asked, for longer than an election takes, and a majority of the voters say themselves that they serve
- * nobody: the template may be what keeps them from it. A pod that says so takes the new one, one at a time, each once the one
- * before is up, which is all that it can be without the others. Undefined: there is a leader, or it is not certain that there is none.
+ * Rolls pods without a leader, because the template may be the cause. This requires that there has
+ * been no leader for longer than an election takes, and that a majority of the voters report that
+ * they are not serving. Those pods restart one at a time, each once the previous one is running,
+ * which is the most that it can do without the others. Returns undefined unless it is certain that
+ * there is no leader.
  */
 function withoutLeader(facts: Facts, outdated: readonly MemberView[]): Advance | undefined {
   const { electorate, views, freeze } = facts
@@ -74,7 +77,7 @@ function withoutLeader(facts: Facts, outdated: readonly MemberView[]): Advance |
 
 /**
  * Programs that never start their member can cost the quorum while their containers run. A voter
- * that answers and is not ready shows that the operator is not merely cut off from them.
+ * that responds and is not ready shows that the operator is not merely cut off from them.
  */
 function withoutMember(facts: Facts, outdated: readonly MemberView[]): Advance | undefined {
   const heard = facts.members.filter(({ isVoter, isFresh }) => isVoter && isFresh)
@@ -86,7 +89,7 @@ function withoutMember(facts: Facts, outdated: readonly MemberView[]): Advance |
   return silent?.pod && roll(silent.pod, 'its program has not started its member')
 }
 
-/** Seen by passes for so long: any election has ended by then. */
+/** True if reconciles have reported this reason for so long that any election would have ended. */
 function hasLasted({ cluster, observed }: Facts, reason: 'NoLeader' | 'QuorumLost'): boolean {
   const known = conditionOf(cluster.status.conditions, 'QuorumAvailable')
   if (known?.status !== 'False' || known.reason !== reason) return false
@@ -94,18 +97,21 @@ function hasLasted({ cluster, observed }: Facts, reason: 'NoLeader' | 'QuorumLos
   return seconds >= LEADERLESS_SECONDS
 }
 
-/** It runs, and has for a while: it does not crash. */
+/** True if the member has been running for a while, so it is not in a crash loop. */
 function isUp({ cluster, observed }: Facts, { pod, report, isFresh }: MemberView): boolean {
   if (!isFresh || report?.state !== 'running') return false
   const seconds = (Date.parse(observed.now) - Date.parse(pod?.runningSince ?? observed.now)) / 1000
   return seconds >= cluster.spec.update.minHealthySeconds
 }
 
-/** An updated pod has to be well before the next one goes; at the end, all of them. */
+/**
+ * Waits until the updated pods are healthy before the next one restarts, and for all pods at the
+ * end.
+ */
 function notReady(facts: Facts, next: MemberView | undefined): Advance | undefined {
   const others = facts.members.filter(({ name, isVoter }) => isVoter && name !== next?.name)
   const revision = updateRevision(facts)
-  // Who is not well under the old template is not waited for, if it is not well itself.
+  // An unhealthy member on the old template does not delay the update of another unhealthy member.
   const sick = others.find(
     ({ healthy, pod }) => !healthy && (next?.healthy !== false || pod?.revision === revision),
   )
@@ -121,7 +127,7 @@ function awaiting(facts: Facts, member: MemberView): Advance {
   return waiting('WaitReady', ofProgram ?? member.message ?? 'it does not serve yet', member.name)
 }
 
-/** Who is missed least goes first. */
+/** Orders the restarts so that the least disruptive one comes first. */
 function rank({ electorate }: Facts, member: MemberView): number {
   if (electorate.leader?.member.name === member.name) return 3
   if (!member.healthy) return -1
@@ -130,11 +136,11 @@ function rank({ electorate }: Facts, member: MemberView): number {
   return member.isVoter ? 2 : 1
 }
 
-/** Its pod is made anew, once the cluster can spare it. */
+/** Recreates the member's pod as soon as the cluster can spare it. */
 export function disturb(facts: Facts, member: MemberView, pod: PodFacts, reason: string): Advance {
   const { name } = member
   const voters = votersOf(facts.roster).map((entry) => entry.name)
-  // A single member cannot be spared, and has to be.
+  // A single member can never be spared, so it restarts regardless.
   if (voters.length <= 1) return roll(pod, reason)
   const against = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
   const isLeader = facts.electorate.leader?.member.name === name

@@ -1,6 +1,7 @@
-// Growing and shrinking, as far as spec.replicas says. New members come in pairs as learners and get their votes in one
-// joint change, so that no even number of voters is passed through on the way up; members leave one at a time, the highest
-// ordinal first. Everything is found out from the members and objects: a new operator goes on where the last one stopped. Pure.
+// Scales the cluster to `spec.replicas`. New members join in pairs as learners and are promoted in
+// one joint change, so that scaling up never passes through an even number of voters. Members leave
+// one at a time, the highest ordinal first. Progress is derived from the members and objects, so a
+// restarted operator resumes where the last one stopped.
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { acting, type Advance, type Advancing, asking, denied, DONE, waiting } from './advance.ts'
@@ -12,19 +13,23 @@ import { ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
 import { wantedReplicas } from '../facts/volumes.ts'
 import { replicasOf } from './wanted.ts'
 
-/** The core takes two learners. */
+/** The Raft core accepts two learners. */
 const LEARNERS_MAX = 2
 
-/** Undefined when the cluster has the size it shall have. */
+/** Returns undefined if the cluster has the target size. */
 export function scaleNeeded(facts: Facts, target: number): 'ScaleUp' | 'ScaleDown' | undefined {
   const extra = facts.roster.entries.some(({ ordinal }) => ordinal >= target)
   const missing = missingOf(facts, target).length
-  // After a recovery the only voter may be one that has to go: then somebody has to join first.
+  // After a recovery, the only voter may be one that must be removed. Another member must then join
+  // first.
   if (extra && missing < target) return 'ScaleDown'
   return missing > 0 ? 'ScaleUp' : undefined
 }
 
-/** What the spec says by now, for an operation that is under way: on, further, or back. A hibernation comes after it. */
+/**
+ * Adjusts a running scale operation to the current spec, which may keep, extend or reverse it.
+ * Hibernation waits until it has ended.
+ */
 export function retargeted(facts: Facts, operation: OperationStatus): OperationStatus {
   const replicas = wantedReplicas(facts)
   const { toReplicas } = operation
@@ -66,7 +71,7 @@ export function promote(facts: Facts, learners: readonly RosterEntry[]): Advance
   })
 }
 
-/** Ordinals below `target` that have no vote yet. */
+/** Returns the ordinals below `target` that are not voters yet. */
 export function missingOf({ roster }: Facts, target: number): readonly number[] {
   const there = new Set(votersOf(roster).map(({ ordinal }) => ordinal))
   return Array.from({ length: target }, (_, ordinal) => ordinal).filter(
@@ -93,7 +98,7 @@ export const advanceScaleDown: Advancing = (facts, operation) => {
   return voter === undefined ? DONE : removeVoter(facts, voter, target)
 }
 
-/** Pod and volume of the member that was removed last, before the next one is. */
+/** Cleans up the pod and volume of the last removed member before the next one is removed. */
 function leftBehind(facts: Facts, target: number): Advance | undefined {
   const { cluster, observed, roster, statefulSet, token, isRosterCurrent, views } = facts
   const below = ordinalsBelow(roster.entries)
@@ -109,7 +114,7 @@ function leftBehind(facts: Facts, target: number): Advance | undefined {
       ordinal >= Math.max(below, target) && clusterUid === token && ordinal <= ORDINALS_MAX,
   )
   if (claim === undefined) return undefined
-  // The operation is not over before that: nothing would delete it later.
+  // The operation must not end before the claim is deleted, because nothing would delete it later.
   if (!isRosterCurrent) {
     const message = 'waiting for a leader to confirm that the member was removed'
     return waiting('DeleteVolume', message, claim.name)
@@ -149,7 +154,10 @@ function removeVoter(facts: Facts, { name, raftId }: RosterEntry, target: number
   })
 }
 
-/** Leadership goes to the member that has applied most, of the best first. */
+/**
+ * Transfers leadership to a healthy voter, preferring those that satisfy `isBest`, and then the
+ * highest applied index.
+ */
 export function handOver(
   facts: Facts,
   options: {

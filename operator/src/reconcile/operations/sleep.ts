@@ -1,5 +1,6 @@
-// `replicas: 0` stops every member at once and changes nothing of the membership; any other size starts the same members on the
-// same volumes, and only then the size may change. `status.hibernatedReplicas` is there from the one until the other has ended. Pure.
+// Hibernation. `replicas: 0` stops all members at once and leaves the membership unchanged. Any
+// other value starts the same members on the same volumes, and only then may the size change.
+// `status.hibernatedReplicas` is set from the start of hibernation until the wake-up has ended.
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { Facts } from '../facts/facts.ts'
@@ -9,10 +10,13 @@ import { isOverdue } from './deadline.ts'
 import { isRolloutNeeded } from './rollout.ts'
 import { replicasOf } from './wanted.ts'
 
-/** A cluster that serves waits so long for its last members. Then they count as missing. */
+/** A serving cluster waits this long for its last members, which then count as missing. */
 const STRAGGLER_SECONDS = 120
 
-/** What has to begin, if no other operation is under way or the one that is goes the other way. */
+/**
+ * Returns the operation to start, provided that none is running or the running one goes the other
+ * way.
+ */
 export function sleepNeeded(facts: Facts): 'Hibernate' | 'Wake' | undefined {
   const { spec, status } = facts.cluster
   const wasAsleep = status.hibernatedReplicas !== undefined
@@ -34,13 +38,13 @@ export const advanceWake: Advancing = (facts, operation) => {
   const away = members.filter(({ healthy, isVoter }) => isVoter && !healthy)
   const seconds = (Date.parse(observed.now) - Date.parse(operation.startedAt ?? '')) / 1000
   const isBack = electorate.serves && (away.length === 0 || seconds >= STRAGGLER_SECONDS)
-  // What keeps members from starting may be cured by a rollout.
+  // A rollout may fix whatever keeps the members from starting.
   const isOver = isBack || isOverdue(facts, operation) || isRolloutNeeded(facts)
   if (isOver && (replicasOf(statefulSet) ?? 0) > 0) return DONE
   return waiting('StartMembers', away.length === 0 ? 'waiting for a leader' : describeMembers(away))
 }
 
-/** As the status shall say it. */
+/** Returns the value for `status.hibernatedReplicas`. */
 export function hibernatedReplicasOf(
   { cluster, electorate }: Facts,
   work: { readonly operation: OperationStatus | undefined; readonly ended?: OperationStatus },

@@ -1,4 +1,4 @@
-// Judges a new release of the user's program from its first pod until it is proven. Pure.
+// Evaluates a new release of the user's program, from its first pod until it is proven.
 
 import type { Divergence } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
@@ -26,7 +26,7 @@ export function whyUnproven(facts: Facts, member: MemberView): string | undefine
   )
 }
 
-/** Whether a pod of the new release looks broken, so that no other pod should take it. */
+/** True if a pod of the new release looks broken, so that no other pod should get that release. */
 export function isSuspect(facts: Facts, member: MemberView): boolean {
   if (member.pod?.applicationVersion === undefined) return false
   if (!isUpdated(facts, member) || !isOnTrial(facts)) return false
@@ -38,7 +38,7 @@ function isOnTrial({ cluster, statefulSet }: Facts): boolean {
   return proven !== undefined && !isSameJson(proven, releaseIn(statefulSet))
 }
 
-/** Whether a release that every pod has taken fails before it is proven. */
+/** True if a release that every pod already runs fails before it is proven. */
 export function isFailingOnTrial(facts: Facts): boolean {
   if (!isOnTrial(facts)) return false
   const health = conditionOf(facts.cluster.status.conditions, 'MembersHealthy')

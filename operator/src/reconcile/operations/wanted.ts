@@ -1,5 +1,6 @@
-// What the objects shall say while the size of the cluster changes: how many pods, whom the members are told of, how many
-// voters a drain has to spare. All of it follows who belongs to the cluster, and never runs ahead of that. Pure.
+// Computes the desired state that depends on the cluster's size: the number of pods, the entries of
+// the membership file, and the number of voters for the disruption budget. All of it follows the
+// actual membership and never runs ahead of it.
 
 import { defined } from '../../../../lib/defined.ts'
 import { invariant } from '../../../../lib/assert.ts'
@@ -52,7 +53,7 @@ export function renderContextOf(
   return { ...context, replicas: isAsleep ? 0 : podCount(facts, operation, context) }
 }
 
-/** As long as nobody knows better than what the members were told last, they are told the same. */
+/** The membership file keeps its entries until a leader confirms the current membership. */
 function entriesOf(facts: Facts): readonly MembershipEntry[] {
   const { cluster, recorded, roster, hasFormed, isRosterCurrent } = facts
   if (recorded !== undefined && hasFormed && !isRosterCurrent) return recorded.members
@@ -60,7 +61,7 @@ function entriesOf(facts: Facts): readonly MembershipEntry[] {
   return membershipEntries(roster, { cluster, recorded, hasData })
 }
 
-/** It runs under this identity, so that there is something on its disk that a blank one lacks. */
+/** True if the member runs under this ID and has data on its disk, unlike an empty one. */
 function isStarted({ views }: Facts, { name, raftId }: RosterEntry): boolean {
   const report = views.find((view) => view.name === name)?.report
   return (
@@ -71,7 +72,10 @@ function isStarted({ views }: Facts, { name, raftId }: RosterEntry): boolean {
   )
 }
 
-/** One more whenever something else is told. It never falls below what members have read already, also after the file was deleted. */
+/**
+ * The epoch increases whenever the contents change. It never falls below one that a member has
+ * read, even after the file was deleted.
+ */
 function epochOf(facts: Facts, draft: RenderContext): number {
   const { recorded, observed, phase } = facts
   const first = FIRST_EPOCHS[phase]
@@ -88,8 +92,9 @@ function isSameTold(recorded: MembershipDocument, draft: MembershipDocument): bo
 }
 
 /**
- * One for each ordinal in the roster, one step at a time. Fewer only when the leader says who is left; below a voter never.
- * A change by somebody else is set back at once.
+ * Returns the number of pods: one for each ordinal in the roster, approached one step at a time. It
+ * shrinks only when the leader confirms the membership, and never drops a voter's pod. A change by
+ * another writer is reverted at once.
  */
 function podCount(
   facts: Facts,
@@ -113,15 +118,18 @@ function podCount(
   return next
 }
 
-/** Volumes of this cluster that nobody remembers anything of. */
+/**
+ * Returns one more than the highest ordinal among this cluster's claims, for when no other record
+ * remains.
+ */
 function ownedBelow({ observed, token }: Facts): number {
   const own = observed.claims.filter(({ clusterUid }) => clusterUid === token)
   return Math.max(-1, ...own.map(({ ordinal }) => ordinal)) + 1
 }
 
 /**
- * What the pods are made from is what the spec says now. Their number is no part of it: it may be about to change, or have been
- * changed by somebody else.
+ * True if the StatefulSet was applied from the current spec. The replica count is ignored, because
+ * it may be about to change or another writer may have changed it.
  */
 export function isTemplateApplied(model: {
   readonly statefulSet: KubeObject | undefined

@@ -1,5 +1,5 @@
-// Members that are away on purpose: while a cluster hibernates, wakes or is recovered, its conditions say that instead of an
-// outage. Pure.
+// Handles members that are down on purpose. While a cluster hibernates, wakes or is recovered, its
+// conditions report that instead of an outage.
 
 import type { Finding } from '../../api/conditions.ts'
 import type { Model } from '../steps/model.ts'
@@ -9,7 +9,7 @@ interface Absence {
   readonly message: string
 }
 
-/** Undefined: every member is meant to serve. */
+/** Returns undefined if every member is supposed to be serving. */
 export function absenceOf({
   isAsleep,
   hibernatedReplicas,
@@ -28,7 +28,7 @@ export function absenceOf({
   return { reason: 'Hibernated', message: `spec.replicas is 0: ${back}` }
 }
 
-/** Volumes that turn out to be lost are an outage all the same, and so is a recovery. */
+/** Volumes that turn out to be lost still count as an outage, and so does a recovery. */
 export function withAbsence(model: Model, findings: readonly Finding[]): readonly Finding[] {
   const absence = absenceOf(model)
   const isLost = findings.some(

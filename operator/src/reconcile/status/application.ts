@@ -1,4 +1,4 @@
-// What the status and the events say about the user's program. Pure.
+// Derives the status and events for the user's program.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { ApplicationStatus } from '../../api/application.ts'
@@ -63,7 +63,7 @@ export function rolledBackText({ versions }: Model): string | undefined {
   return `image ${failed.image} was rolled back to ${describeRelease(proven)} (${failed.message})`
 }
 
-/** Says where a rollback leads while one is still possible. */
+/** Names the target of a rollback while one is still possible. */
 export function wayBackText({ versions, cluster }: Model): string | undefined {
   const { releases, rollback } = versions
   if (releases === undefined) {

@@ -1,5 +1,5 @@
-// Derives `status.archive`, the condition ArchiveHealthy and its events. A report changes every
-// second, so the status takes it over only twice a minute, or when it brings news. Pure.
+// Derives `status.archive`, the ArchiveHealthy condition and its events. The archiver's report
+// changes every second, so the status copies it only twice a minute, or after a significant change.
 
 import type {
   ArchivePoint,
@@ -54,7 +54,7 @@ export function archiveOf(model: Model): {
   const stored = cluster.status.archive
   const refused = refusalOf(model)
   if (backup?.archive === undefined) {
-    // The record tells the next pass that a Deployment may still have to be deleted.
+    // The record shows the next reconcile that a Deployment may still have to be deleted.
     const isLeft = deployment !== undefined && belongsTo(deployment, cluster.metadata)
     return isLeft || forbidden !== undefined ? defined({ finding: refused, record: stored }) : {}
   }
@@ -138,7 +138,7 @@ function refusalOf(model: Model): Finding | undefined {
   )
 }
 
-/** Says what ends a pass before it reaches the archiver. */
+/** Returns what stops a reconcile before it reaches the archiver. */
 function blockerOf(model: Model): string | undefined {
   const { cluster, conflicts, freeze, observed } = model
   if (isDeletionHeld(model)) return 'spec.deletionProtection blocks the deletion of the cluster'

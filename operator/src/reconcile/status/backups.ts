@@ -1,4 +1,4 @@
-// What a RaftCluster says of its backups. Pure.
+// Derives the backup condition and `status.lastBackup` of a RaftCluster.
 
 import { BACKUP_HEALTH_REASONS, type LastBackup } from '../../api/backup-health.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
@@ -6,7 +6,10 @@ import type { Model } from '../steps/model.ts'
 
 const type = 'BackupHealthy'
 
-/** Undefined for a cluster that nobody backs up. While RaftBackups cannot be seen, it stays as it was. */
+/**
+ * Returns undefined for a cluster without backups. While RaftBackups cannot be observed, the
+ * condition keeps its value.
+ */
 export function backupHealthy({
   cluster,
   observed,

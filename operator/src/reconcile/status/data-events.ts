@@ -1,4 +1,5 @@
-// The events about a cluster's data as a whole: restores, recoveries, hibernations, and volumes that have changed. Pure.
+// The events that concern a cluster's data as a whole: restores, recoveries, hibernation and volume
+// changes.
 
 import { conditionOf } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'

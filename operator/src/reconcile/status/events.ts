@@ -1,4 +1,5 @@
-// What a user reads in `kubectl describe`: the differences between the status before and now, in sentences. Pure.
+// Derives the events that `kubectl describe` shows from the differences between the old and the new
+// status.
 
 import { defined } from '../../../../lib/defined.ts'
 import { type Condition, conditionOf, type ConditionType } from '../../api/conditions.ts'
@@ -19,7 +20,7 @@ import { memoryText, wasKilledRecently } from '../facts/trouble.ts'
 export function eventsOf(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
   const before = model.cluster.status
   const life = lifeEvents(model, after)
-  // Members that are stopped because somebody wants it are no news.
+  // Members that stop because the user is deleting the cluster need no events.
   const others =
     model.isDeleting && !isDeletionHeld(model)
       ? []
@@ -32,7 +33,7 @@ export function eventsOf(model: Model, after: RaftClusterStatus): readonly Plann
           ...memoryEvents(model),
           ...troubleEvents(before, after),
         ]
-  // An event says at its end where to read on: the messages of conditions do so already.
+  // An event gets its own link to the manual, so the one in a condition's message is removed.
   return [...life, ...others].map((event) => ({ ...event, message: plain(event.message) }))
 }
 
@@ -84,7 +85,7 @@ function lifeEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   return events
 }
 
-/** As a cluster of one member, or down to one. */
+/** True if the cluster has just formed with one member, or scaled down to one. */
 function hasBecomeSingle({ cluster, work }: Model, after: RaftClusterStatus): boolean {
   if (cluster.spec.disruption.pdb !== 'Managed') return false
   const { ended } = work
@@ -151,14 +152,14 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
   return events
 }
 
-/** What the spec asks for besides what is under way comes after it. */
+/** Reports a spec change that must wait for the running operation. */
 function deferralEvents(model: Model): readonly PlannedEvent[] {
   const { work, cluster } = model
   const { operation } = work
   const later = laterThan(model)
   if (operation === undefined || later === undefined) return []
   const message = `${later} comes after ${what(operation)}`
-  // Told again for another edit, or when it still has to wait after ten minutes.
+  // The event is repeated after another edit, or if the change is still waiting after ten minutes.
   const occasion = String(cluster.metadata.generation)
   return [{ ...warning('SpecDeferred', 'Defer', message), occasion }]
 }
@@ -185,7 +186,7 @@ function leaderEvents(before: RaftClusterStatus, after: RaftClusterStatus): Plan
   if (leader === undefined) return []
   if (before.leader?.name === leader.name && before.leader.term === leader.term) return []
   const message = `${leader.name} leads in term ${leader.term}`
-  // Once in ten minutes for each: where leadership changes all the time, a metric counts it.
+  // This is emitted once per member in ten minutes. A metric counts more frequent leader changes.
   return [{ ...normal('LeaderElected', 'Elect', message), member: leader.name }]
 }
 
@@ -217,7 +218,7 @@ const MEMBER_EVENTS: Readonly<Record<string, EventReason>> = {
 function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   const before = model.cluster.status
   if (!isFormed(before) || absenceOf(model) !== undefined) return []
-  // One that was to come back by itself, and does not, is news then.
+  // A member that was expected back after a planned restart is reported if it fails to return.
   const wasPlanned = conditionOf(before.conditions, 'MembersHealthy')?.reason === 'Updating'
   const restarted = model.members
     .filter((member) => isBeingRestarted(model, member))
@@ -229,7 +230,7 @@ function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
     if (wasMissed && reason === old.reason) return []
     const text = `${name}: ${message ?? reason ?? 'it does not serve'}`
     const special = MEMBER_EVENTS[reason ?? '']
-    // Told once for each time, whatever anybody has seen of it.
+    // OOM kills are reported separately, once each, whether or not the member was seen down.
     if (reason === 'OOMKilled') return []
     if (special !== undefined) return [{ ...warning(special, 'Observe', text), member: name }]
     if (wasMissed || COMING_REASONS.has(reason) || restarted.includes(name)) return []
@@ -237,7 +238,7 @@ function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   })
 }
 
-/** A container that was killed runs again within seconds, often before anybody has looked. */
+/** An OOM-killed container restarts within seconds, often between two reconciles. */
 function memoryEvents({ members, observed, hasFormed }: Model): PlannedEvent[] {
   if (!hasFormed) return []
   return members.flatMap(({ name, pod }) => {
@@ -247,7 +248,7 @@ function memoryEvents({ members, observed, hasFormed }: Model): PlannedEvent[] {
   })
 }
 
-/** Conditions whose every new trouble is worth an event, and what it is called. */
+/** The condition reasons that cause an event when they appear, each with the event's reason. */
 const TROUBLES: readonly {
   readonly type: ConditionType
   readonly reasons: Readonly<Record<string, EventReason>>

@@ -1,5 +1,5 @@
-// The conditions of a cluster, each judged from the model alone. docs/operator.md says of every type and reason what to do
-// about it. Pure.
+// Derives a cluster's conditions from the model alone. docs/operator.md gives the remedy for every
+// type and reason.
 
 import { type Health, healthOf } from '../../../../member/src/console/page/health.ts'
 import type { Finding, FindingOf } from '../../api/conditions.ts'
@@ -29,7 +29,7 @@ type Degradation = Pick<FindingOf<'Degraded'>, 'reason' | 'message'>
 /** A cluster that has not formed has no health yet. */
 type ClusterHealth = Health<Degradation> | undefined
 
-/** Every condition but `Ready`, which sums them up. */
+/** Returns every condition except `Ready`, which summarizes them. */
 export function findingsOf(model: Model): readonly Finding[] {
   const [tls, auth, monitoring] = [tlsReady(model), authReady(model), monitoringReady(model)]
   const backup = backupHealthy(model)
@@ -85,8 +85,8 @@ function symptom(reason: Degradation['reason'], message: string | false | undefi
 }
 
 /**
- * Enough voters run, but too few answer the operator. It may be cut off from a quorum that works,
- * unless the voters that do answer have lost it.
+ * True if enough voters are running but too few respond. The operator may be cut off from a working
+ * quorum, unless the voters that do respond have lost it.
  */
 function isUnobserved(model: Model): boolean {
   const { heard, healthy, quorum } = model.electorate
@@ -174,7 +174,10 @@ function podRefusal({ views, observed }: Model): string | undefined {
   return job && `Kubernetes refused the pod of Job ${job.name}: ${job.refusal}`
 }
 
-/** One step of a member's may take this long; then somebody has to look at what it waits for. It goes on all the same. */
+/**
+ * A step that exceeds the deadline is reported as stalled so that the user investigates, but the
+ * operation continues.
+ */
 function progressOf(operation: OperationStatus, model: Model): FindingOf<'Progressing'> {
   const type = 'Progressing'
   const { step, fromReplicas, toReplicas } = operation
@@ -201,7 +204,7 @@ const PROGRESS: Readonly<
   Recover: 'Recovering',
 }
 
-/** Something that people have to decide keeps the pass from going on. */
+/** True if the reconcile is blocked until the user makes a decision. */
 function needsDecision(model: Model): boolean {
   const { conflicts, freeze } = model
   const { reason } = bootstrapped(model)

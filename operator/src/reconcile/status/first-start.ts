@@ -1,4 +1,5 @@
-// How far the first start is, whether the cluster begins empty, from a file, or on volumes that an earlier one kept. Pure.
+// Reports the progress of the bootstrap, whether the cluster starts empty, from a backup, or on the
+// retained volumes of an earlier cluster.
 
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { idsOnVolumes } from '../facts/adoption.ts'
@@ -67,13 +68,15 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
   }
 }
 
-/** So many founders have stored another cluster ID that the others are no majority. */
+/**
+ * True if so many initial members have stored another cluster ID that the rest are not a majority.
+ */
 export function hasStoredOtherDomain({ history, members, electorate }: Model): boolean {
   const others = members.filter(({ reason }) => reason !== 'ForeignCluster')
   return history === 'bootstrapping' && others.length < electorate.quorum
 }
 
-/** Members start on volumes that were kept, and have not had their time for it yet. */
+/** True if the members are starting on retained volumes and the deadline has not passed. */
 export function isAdopting({ cluster, observed, hasFormed }: Model): boolean {
   if (hasFormed || cluster.spec.bootstrap?.adopt === undefined) return false
   const startedAt = cluster.status.bootstrap?.startedAt ?? observed.now

@@ -1,4 +1,4 @@
-// How the members are, beyond whether they serve: who is sick and of what, who falls behind. Pure.
+// Derives the MembersHealthy condition: which members are unhealthy and why, and which are lagging.
 
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
@@ -13,13 +13,13 @@ import { applicationHealth, wayBackText } from './application.ts'
 import { isBeingRestarted } from './restarts.ts'
 import { outOfSpace } from './space.ts'
 
-/** Entries by which a voter is behind its leader's log when it is said, and when it is not said any more. */
+/** The lag, in entries, at which a voter is reported and at which the report clears. */
 const LAG_ENTRIES = { begins: 10_000, ends: CAUGHT_UP_ENTRIES } as const
 
 export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
   const type = 'MembersHealthy'
   const { hasFormed, members, work } = model
-  // Who has no vote yet is missed by nobody.
+  // An unhealthy learner does not affect the quorum.
   const sick = members.filter(({ healthy, isVoter }) => !healthy && isVoter)
   const alarm = corruptAlarmOf(model.electorate.leader?.member)
   if (alarm !== undefined) {
@@ -50,7 +50,10 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
   return { type, status: 'False', reason: isPlanned ? 'Updating' : sickness(sick), message }
 }
 
-/** That a member is away on purpose, and how a version is taken back that does not start. */
+/**
+ * Explains that the member is down for a rollout, and how to roll back a version that does not
+ * start.
+ */
 function rolloutText(model: Model, sick: readonly MemberView[]): string {
   const { operation } = model.work
   if (operation?.type !== 'Rollout' || operation.step !== 'WaitReady') return ''
@@ -59,7 +62,10 @@ function rolloutText(model: Model, sick: readonly MemberView[]): string {
   return `; the rollout waits for ${operation.member}${wayBack === undefined ? '' : `; ${wayBack}`}`
 }
 
-/** The worst first: what waits for a decision, then what is gone, then what only has to catch up. */
+/**
+ * Returns the most serious reason: one that needs a decision, then a member that is down, then one
+ * that only has to catch up.
+ */
 function sickness(sick: readonly MemberView[]): FindingOf<'MembersHealthy'>['reason'] {
   const reasons = new Set(sick.map(({ reason }) => reason))
   for (const reason of ['Corrupt', 'ForeignCluster', 'AwaitingReplacement'] as const) {
@@ -72,8 +78,9 @@ function sickness(sick: readonly MemberView[]): FindingOf<'MembersHealthy'>['rea
 }
 
 /**
- * Voters that serve and are far behind, as the log of the leader of this pass has it: what it has put down of them is of one
- * moment. In powers of ten, so that the message does not tick. Undefined: nobody is.
+ * Describes the serving voters that are far behind, or returns undefined if there are none. The lag
+ * comes from the leader's report in this reconcile, so all figures are from the same moment. It is
+ * rounded to a power of ten so that the message does not keep changing.
  */
 export function laggards({ cluster, electorate, members }: Model): string | undefined {
   const leader = electorate.leader?.member

@@ -1,5 +1,6 @@
-// What only the status knows, on record a second time: in an annotation of the StatefulSet. A patch can empty the status; then
-// the annotation takes its place. It is never read beside a status, which is newer. Pure.
+// Keeps a second copy of the fields that only the status holds, in an annotation of the
+// StatefulSet. A patch can empty the status, and the annotation then replaces it. It is never read
+// while a status exists, because the status is newer.
 
 import { defined } from '../../../../lib/defined.ts'
 import { canonicalJson, fingerprint } from '../../api/canonical.ts'
@@ -10,7 +11,7 @@ import { type Action, isHeld, STATUS_NOTE } from '../actions.ts'
 import type { Observed } from '../observed.ts'
 import { type Facts, recordedMembership } from '../facts/facts.ts'
 
-/** `FINGERPRINT JSON`. */
+/** Returns the annotation's value, in the form `FINGERPRINT JSON`. */
 export function memoryText({ metadata }: RaftCluster, status: RaftClusterStatus): string {
   const { bootstrap, clusterId, replacements, operation } = status
   const { rollbackVersion, failedVersion, rollbackRendererRevision } = status
@@ -31,12 +32,18 @@ export function memoryText({ metadata }: RaftCluster, status: RaftClusterStatus)
   return `${markOf(metadata.uid, text)} ${text}`
 }
 
-/** Text that somebody has changed has another mark, and so has what another RaftCluster of this name has left. */
+/**
+ * The fingerprint does not match if the text was edited, or was left by another RaftCluster of this
+ * name.
+ */
 function markOf(uid: string, text: string): string {
   return fingerprint([uid, text])
 }
 
-/** What was begun. Its present step follows from what there is. */
+/**
+ * Keeps only how the operation started, because its current step can be derived from the observed
+ * state.
+ */
 function beginningOf(operation: OperationStatus | undefined): OperationStatus | undefined {
   if (operation === undefined) return undefined
   const { step: _step, stepStartedAt: _since, message: _message, member, ...begun } = operation
@@ -44,7 +51,7 @@ function beginningOf(operation: OperationStatus | undefined): OperationStatus | 
   return { ...begun, ...(isAboutOne ? { member } : {}), step: 'Begin' }
 }
 
-/** The same, with what is on record in the place of a status that is gone. */
+/** Returns the observations, with a lost status restored from the annotation. */
 export function recalled(observed: Observed): Observed {
   const { cluster } = observed
   if (cluster.status.conditions !== undefined) return observed
@@ -60,7 +67,10 @@ function notedStatus({ cluster, children }: Observed): RaftClusterStatus {
   return mark === markOf(cluster.metadata.uid, text) ? (JSON.parse(text) as RaftClusterStatus) : {}
 }
 
-/** The members may have been told more of a recovery than the note says. What they were told is never taken back. */
+/**
+ * The membership file may show a later recovery phase than the annotation. What the members have
+ * been given is never revoked.
+ */
 function recoveryTold(
   { cluster, children, now }: Observed,
   noted: RaftClusterStatus,
@@ -92,7 +102,7 @@ function recoveryTold(
   return { clusterId, recovery }
 }
 
-/** Written after the status, and only when it says something else. */
+/** Updates the annotation after the status is written, and only if its contents have changed. */
 export function planMemory(
   { cluster, statefulSet, observed }: Facts,
   status: RaftClusterStatus,

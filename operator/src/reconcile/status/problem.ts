@@ -1,5 +1,5 @@
-// What needs attention, in one word for a line of `kubectl get`: the reason of the condition that matters most. What goes on by
-// itself and advances is none. Pure.
+// Picks the one word that `kubectl get` shows for what needs attention: the reason of the most
+// important condition. An operation that is making progress is not a problem.
 
 import type { ConditionType, Finding, ReasonOf } from '../../api/conditions.ts'
 
@@ -7,7 +7,7 @@ type Trouble = {
   readonly [Type in ConditionType]: readonly [Type, ...ReasonOf<Type>[]]
 }[ConditionType]
 
-/** In the order of how much they matter. */
+/** These are in order of importance. */
 const TROUBLES: readonly Trouble[] = [
   ['Conflict', 'NameConflict'],
   ['Degraded', 'ClusterIdMismatch', 'UnknownVoter'],
@@ -74,9 +74,9 @@ const TROUBLES: readonly Trouble[] = [
   ['StorageReady', 'QuotaTooLarge'],
 ]
 
-/** Undefined: nothing needs attention. */
+/** Returns undefined if nothing needs attention. */
 export function problemOf(findings: readonly Finding[]): string | undefined {
-  // Members end because somebody wants it.
+  // The members are stopping because the user is deleting the cluster.
   if (findings.some(({ type, reason }) => type === 'Progressing' && reason === 'Deleting')) {
     return undefined
   }

@@ -1,5 +1,5 @@
-// Works out the largest space quota that a cluster's memory limit and volumes can hold. It words the
-// advice for a full store and the warning about a quota above that ceiling. This module is pure.
+// Computes the largest space quota that a cluster's memory limit and volumes can hold. It also
+// words the advice for a full store and the warning about a quota above that ceiling.
 
 import { neededMemoryBytes, safeQuotaBytes } from '../../../../lib/contracts/default-quota.ts'
 import { bytesOf, bytesText } from '../../api/quantity.ts'
@@ -11,7 +11,7 @@ const FIELD = 'spec.server.quotaBackendBytes'
 const MEBIBYTE = 1024 ** 2
 /** The CRD accepts no larger quota. */
 const QUOTA_BYTES_MAX = 64 * 1024 ** 3
-/** The log grows by files of 64 MiB, and needs room for two of them. */
+/** The log grows by files of 64 MiB, and needs free space for two of them. */
 export const DISK_ROOM_BYTES = 128 * MEBIBYTE
 
 interface Bound {
@@ -74,7 +74,7 @@ export function quotaWarning({ cluster, render }: Model): string | undefined {
   )
 }
 
-/** Says how to make room under a quota that is full or nearly full. */
+/** Explains how to free space under a quota that is full or nearly full. */
 export function roomAdvice(model: Model): string {
   const { name, namespace } = model.cluster.metadata
   const free =

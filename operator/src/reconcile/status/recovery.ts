@@ -1,4 +1,5 @@
-// Whether the cluster can come back by itself; if not, who has most of it. Pure.
+// Decides whether the cluster can regain its quorum on its own, and otherwise lists the best
+// survivors.
 
 import type { FindingOf } from '../../api/conditions.ts'
 import { describeMembers } from '../facts/members.ts'
@@ -7,7 +8,7 @@ import type { Model } from '../steps/model.ts'
 import { hasStoredOtherDomain, isAdopting } from './first-start.ts'
 import { isVolumeLost } from './storage.ts'
 
-/** Members that will not take part again without somebody's decision. */
+/** The reasons of members that will not participate again without the user's decision. */
 const LOST_REASONS: ReadonlySet<string | undefined> = new Set([
   'AwaitingReplacement',
   'Corrupt',

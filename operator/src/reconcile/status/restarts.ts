@@ -1,5 +1,6 @@
-// Members that are away because the operator makes their pods anew. They come back by themselves, so that nobody has to look,
-// unless that takes too long or something keeps the new pod from running. Pure.
+// Identifies members that are down because the operator is recreating their pods. They return on
+// their own and need no attention, unless that takes too long or something keeps the new pod from
+// running.
 
 import { isOverdue } from '../operations/deadline.ts'
 import { updateRevision } from '../operations/revision.ts'
@@ -7,7 +8,7 @@ import type { MemberView } from '../facts/members.ts'
 import { isStuck } from '../facts/trouble.ts'
 import type { Model } from '../steps/model.ts'
 
-/** What a member passes through on its way from the old pod to the new one. */
+/** The reasons that a member passes through between its old pod and its new one. */
 const ON_ITS_WAY: ReadonlySet<string | undefined> = new Set([
   'Terminating',
   'PodMissing',
@@ -19,13 +20,13 @@ const ON_ITS_WAY: ReadonlySet<string | undefined> = new Set([
   'NotReady',
 ])
 
-/** Whether the rollout that is under way restarts it, and it is on its way back. */
+/** True if the running rollout has restarted this member and it is on its way back. */
 export function isBeingRestarted(model: Model, { name, pod, reason }: MemberView): boolean {
   const { operation } = model.work
   if (operation?.type !== 'Rollout' || operation.member !== name) return false
   if (isOverdue(model, operation) || !ON_ITS_WAY.has(reason)) return false
   if (pod === undefined) return true
-  // One that fails under the old template was not restarted for the new one.
+  // A pod that fails on the old template has not been restarted for the new one.
   const isNew = pod.isTerminating || pod.revision === updateRevision(model)
   return isNew && !isStuck(model.observed, pod)
 }

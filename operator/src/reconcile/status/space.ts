@@ -1,4 +1,5 @@
-// Who refuses writes for want of space, whose space runs out, and how room is made. Without figures that tick. Pure.
+// Reports which members reject writes for lack of space, which are running out of it, and how to
+// free some. The messages contain no figures that keep changing.
 
 import { conditionOf } from '../../api/conditions.ts'
 import { bytesText } from '../../api/quantity.ts'
@@ -7,12 +8,12 @@ import { type MemberView, namesOf } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { DISK_ROOM_BYTES, roomAdvice } from './quota.ts'
 
-/** Of the quota or the volume: what is left when it is said, and when it is not said any more. */
+/** The free share of the quota or volume at which the warning starts, and at which it clears. */
 const LEFT_RATIO = { begins: 0.15, ends: 0.2 } as const
 /** A write may be refused before the last byte of the quota is used. */
 const QUOTA_REACHED_RATIO = 0.9
 
-/** Undefined: writes are not refused for that. */
+/** Returns undefined unless writes are being rejected for lack of space. */
 export function outOfSpace(model: Model): string | undefined {
   const full = model.members.filter(({ report }) => report?.alarms.includes('NOSPACE') === true)
   if (full.length === 0) return undefined
@@ -32,7 +33,9 @@ function quotaText(members: readonly MemberView[]): string {
   return `the space quota${size} of ${namesOf(members)} is used up`
 }
 
-/** Both raise one alarm: which it was follows from what is left. */
+/**
+ * A full disk and a full quota raise the same alarm, so the remaining space shows which one it is.
+ */
 function isDiskFull(storage: StorageReport | undefined): boolean {
   const { quotaBytes, quotaUsedBytes, diskFreeBytes } = storage ?? {}
   const isQuotaUsed =
@@ -40,7 +43,10 @@ function isDiskFull(storage: StorageReport | undefined): boolean {
   return !isQuotaUsed && diskFreeBytes !== undefined && diskFreeBytes < DISK_ROOM_BYTES
 }
 
-/** Whose quota or volume will soon be used up, without figures that tick. Undefined: nobody's. */
+/**
+ * Describes the quotas and volumes that are nearly full, without changing figures. Returns
+ * undefined if there are none.
+ */
 export function nearlyFull(model: Model): string | undefined {
   const quotas = shortages(model, 'space quota', ({ quotaBytes, quotaUsedBytes = 0 }) =>
     quotaBytes === undefined ? 1 : 1 - quotaUsedBytes / quotaBytes,

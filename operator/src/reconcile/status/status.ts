@@ -1,5 +1,6 @@
-// The status of a RaftCluster, derived from one pass's facts. It carries no time that ticks: it changes when something has
-// changed, and is the same otherwise, so that it is written only then. Pure.
+// Derives the status of a RaftCluster from the facts of one reconcile. It contains no running
+// clock, so it stays the same, and is not rewritten, until something changes. Nothing in this
+// directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
 import { type Condition, type Finding, type ReasonOf, withHistory } from '../../api/conditions.ts'
@@ -34,7 +35,10 @@ import { updateRevision } from '../operations/revision.ts'
 import { scaleNeeded } from '../operations/scale.ts'
 import { certificateStatuses } from '../tls/tls-ready.ts'
 
-/** Of the definition, which refuses a status that has no room: others write these texts, and nobody bounds them. */
+/**
+ * These are the limits of the CRD, which rejects a status that exceeds them. The texts come from
+ * other components and have no bound.
+ */
 const MESSAGE_LENGTH_MAX = 1000
 const WORD_LENGTH_MAX = 64
 
@@ -89,12 +93,12 @@ export function deriveStatus(model: Model): RaftClusterStatus {
   })
 }
 
-/** What is known of the data as a whole. */
+/** Returns the status fields about the data as a whole. */
 function dataStatus(model: Model): RaftClusterStatus {
   const { record } = model.recovery
   return defined({
     hibernatedReplicas: model.hibernatedReplicas,
-    // A member that moves has no volume in between.
+    // A moving member temporarily has no volume.
     volumeSize:
       model.work.operation?.type === 'ResizeStorage'
         ? model.cluster.status.volumeSize
@@ -110,7 +114,7 @@ function dataStatus(model: Model): RaftClusterStatus {
   })
 }
 
-/** The first thing that keeps the cluster from being as it shall be, in the order of how much it matters. */
+/** Reports the most important cause that keeps the cluster from its desired state. */
 function readyOf(model: Model, findings: readonly Finding[]): Finding {
   const type = 'Ready'
   const status = 'False'
@@ -143,7 +147,7 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
   return readyWithQuorum(model, find)
 }
 
-/** Of a cluster whose members are well. */
+/** Derives `Ready` for a cluster whose voters are healthy. */
 function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding): Finding {
   const type = 'Ready'
   const status = 'False'
@@ -224,7 +228,10 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
   return underWay ?? idlePhaseOf(reasonOf('Ready'), cluster.status.phase)
 }
 
-/** By the reason of `Ready`, when no operation is running. Any other reason means Degraded. */
+/**
+ * The phase for each reason of `Ready` when no operation is running. Any other reason means
+ * Degraded.
+ */
 const IDLE_PHASES: Readonly<Record<string, Phase>> = {
   Healthy: 'Healthy',
   Scaling: 'Scaling',
@@ -266,7 +273,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
     name,
     raftId: report?.memberId ?? before?.raftId,
     incarnation: report?.incarnation ?? before?.incarnation,
-    // It may still think so; no majority says it.
+    // The member may still believe that it leads, but no majority confirms that.
     role: absence !== undefined ? 'Stopped' : isUnconfirmed ? 'Unknown' : member.role,
     healthy,
     version: report?.version.slice(0, WORD_LENGTH_MAX),
@@ -280,7 +287,10 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
   })
 }
 
-/** Rounded down to a power of ten, so that it does not tick while a member catches up. */
+/**
+ * The lag is rounded down to a power of ten, so that the status does not keep changing while a
+ * member catches up.
+ */
 function lagOf(member: MemberView, leader: MemberView | undefined): number | undefined {
   const applied = member.report?.applied
   const committed = leader?.report?.committed
@@ -325,7 +335,10 @@ function operationOf(model: Model): OperationStatus | undefined {
   }
 }
 
-/** Not while members stop or start for a hibernation: alerts would count them against the healthy ones. */
+/**
+ * The count is omitted while members stop or start for hibernation, because alerts compare it with
+ * the healthy members.
+ */
 function votingMembersOf(model: Model): number | undefined {
   const { electorate, members, hibernatedReplicas } = model
   if (hibernatedReplicas !== undefined && !electorate.serves) return undefined
@@ -340,7 +353,7 @@ function epochOf({ members, cluster }: Model): number | undefined {
   return reported.length === 0 ? cluster.status.membershipEpoch : Math.max(...reported)
 }
 
-/** One version, or all of them while they differ. */
+/** Returns the members' version, or all versions while they differ. */
 function versionOf(members: readonly MemberView[]): string | undefined {
   const versions = [...new Set(members.flatMap(({ report }) => report?.version ?? []))]
   if (versions.length === 0) return undefined

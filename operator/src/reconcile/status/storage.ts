@@ -1,4 +1,5 @@
-// Whether every member has its volume, and whether that is as `spec.storage` says. Pure.
+// Derives the StorageReady condition: whether every member has its volume, and whether it matches
+// `spec.storage`.
 
 import type { FindingOf } from '../../api/conditions.ts'
 import { CLUSTER_UID_ANNOTATION } from '../../api/labels.ts'
@@ -9,7 +10,7 @@ import { quotaWarning } from './quota.ts'
 
 const type = 'StorageReady'
 
-/** Of volumes that are there and not yet as the spec says. */
+/** The reasons for volumes that exist but do not match the spec yet. */
 export const RESIZE_REASONS: ReadonlySet<string | undefined> = new Set([
   'Resizing',
   'FileSystemResizePending',
@@ -41,7 +42,7 @@ export function storageReady(model: Model): FindingOf<'StorageReady'> {
     const later = model.isAsleep ? '; that waits until the cluster has woken' : ''
     return { type, status: 'False', reason: resize.reason, message: `${resize.message}${later}` }
   }
-  // The condition stays True, so that an operator upgrade fails nobody's health check.
+  // The condition stays True, so that an operator upgrade does not fail users' health checks.
   const warning = quotaWarning(model)
   if (warning !== undefined)
     return { type, status: 'True', reason: 'QuotaTooLarge', message: warning }

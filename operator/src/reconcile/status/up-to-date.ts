@@ -1,5 +1,5 @@
-// Whether everything that the spec asks for has reached the members: the template on every pod, the configuration file in
-// every member, and pods that were made by rules that know the spec's fields. Pure.
+// Derives the UpToDate condition: whether every pod has the current template, every member has
+// loaded the configuration file, and the pods' renderer revision supports the spec's fields.
 
 import type { FindingOf } from '../../api/conditions.ts'
 import { describeDifferences, differences } from '../../api/differences.ts'
@@ -43,7 +43,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
     return { type, status: 'False', reason: 'VersionDeferred', message: deferred }
   }
   if (backupWait !== undefined) return { type, status: 'False', ...backupWait }
-  // A rollout that is under way goes on; nothing new begins.
+  // A rollout in progress continues, but no new one starts.
   if (renderer.isForeign && old.length === 0) return foreignTemplate(model)
   const changing = templateChange(model)
   if (changing !== undefined) {
@@ -65,7 +65,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   return outdated(model, `${names} ${old.length === 1 ? 'runs' : 'run'} an older template`)
 }
 
-/** The template is about to be another one. */
+/** Describes a change to the template that has not been applied yet. */
 function templateChange(model: Model): string | undefined {
   const { observed, statefulSet, renderer, renderedBy } = model
   if (renderer.isForeign) return undefined
@@ -93,7 +93,7 @@ function templateChange(model: Model): string | undefined {
   return undefined
 }
 
-/** This operator cannot tell what the spec would make of it. */
+/** This operator cannot tell how the newer revision would render the spec. */
 function foreignTemplate({ renderer, observed }: Model): FindingOf<'UpToDate'> {
   const message =
     `a newer operator created the pods with template revision ${renderer.revision}; this one supports ` +
@@ -102,7 +102,7 @@ function foreignTemplate({ renderer, observed }: Model): FindingOf<'UpToDate'> {
   return { type, status: 'Unknown', reason: 'NewerRenderer', message }
 }
 
-/** A field that pods made by an older revision cannot be told. */
+/** Reports a spec field that the pods' older revision does not support. */
 function restampPending(model: Model): FindingOf<'UpToDate'> | undefined {
   if (!waitsForRestamp(model)) return undefined
   const message =
@@ -172,7 +172,10 @@ function updatedMessage(model: Model): string {
   return parts.join('; ')
 }
 
-/** What the API server has stored otherwise than it was written, of what the pods are made from. */
+/**
+ * Describes the pod template fields that the API server stored differently from how they were
+ * written.
+ */
 function overriddenFields({ statefulSet, renderer, desiredStatefulSet }: Model): string {
   if (statefulSet === undefined || renderer.isForeign) return ''
   const found = differences(statefulSet, desiredStatefulSet())

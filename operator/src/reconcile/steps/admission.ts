@@ -1,5 +1,6 @@
-// Whether this cluster may be touched at all: the finalizer comes before anything that has to be cleaned up, foreign
-// objects are never taken over, a pause is kept, and contradictions are left to people. Pure.
+// The steps that decide whether this cluster may be touched at all. The finalizer is added before
+// anything that needs cleanup, unrelated objects are never taken over, a pause is respected, and
+// contradictions are left to the user.
 
 import { NOTHING, type StepResult, stop } from '../actions.ts'
 import type { Model } from './model.ts'

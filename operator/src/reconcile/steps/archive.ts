@@ -1,4 +1,4 @@
-// Creates, updates and deletes the archiver's Deployment. No other step waits for it. Pure.
+// Creates, updates and deletes the archiver's Deployment. No other step waits for it.
 
 import { defined } from '../../../../lib/defined.ts'
 import { ARCHIVE_LEVEL, type BackupSpec } from '../../api/archive.ts'
@@ -32,7 +32,7 @@ export function archiverChanges(model: Model): readonly Action[] {
   }
   const { name, uid = '', deletionTimestamp } = live.metadata
   if (!belongsTo(live, cluster.metadata) || deletionTimestamp !== undefined) return []
-  // The archiver outlasts members that go to sleep, so that it gets their last writes.
+  // The archiver outlasts hibernating members, so that it gets their last writes.
   if (backup?.archive === undefined || (model.isAsleep && observed.pods.length === 0)) {
     return [{ type: 'deleteChild', ...TARGET, name, uid }]
   }

@@ -1,6 +1,7 @@
-// Brings the members to what `spec.auth` asks for, and says how far that is. The operator has a user of its own, so it needs no old
-// password to set a new one for root, and keeps its rights when somebody changes root's. The record is written before each change
-// and after its proof, so that a crash anywhere is never taken for a change by hand. No restart is needed. Pure.
+// Reconciles the members with `spec.auth`, without restarts, and reports the progress. The operator
+// has its own user, so it can set the root password without the old one, and keeps its permissions
+// if that password is changed manually. The record is written before each change and after its
+// verification, so a crash is never mistaken for a manual change.
 
 import {
   AUTH_LEVEL,
@@ -29,21 +30,21 @@ import { overOf } from '../tls/tls-views.ts'
 
 const SOON_SECONDS = 0.25
 
-/** How things are, and what is done next. */
+/** The current state of auth, and the next actions. */
 interface Standing {
   readonly reason: ReasonOf<'AuthReady'>
   readonly message: string
   readonly actions?: readonly Action[]
 }
 
-/** With what a member has said of users. */
+/** The facts together with a member's report on its users. */
 interface Asked {
   readonly facts: Facts
   readonly auth: AuthObserved
   readonly report: AuthReport
 }
 
-/** A pass that changes users does nothing else. After a refusal everything else has its turn first. */
+/** A reconcile that changes users does nothing else. After a rejection, other work goes first. */
 export function planAuth(facts: Facts): StepResult {
   const { observed } = facts
   if (observed.auth?.refusal?.isRecent === true || isHeld(observed, AUTH_RECORD)) return NOTHING
@@ -51,7 +52,7 @@ export function planAuth(facts: Facts): StepResult {
   return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'Auth', actions)
 }
 
-/** Undefined while auth is neither wanted nor still to be turned off. */
+/** Returns undefined if auth is neither requested nor waiting to be turned off. */
 export function authReady(facts: Facts): FindingOf<'AuthReady'> | undefined {
   const type = 'AuthReady'
   const standing = standingOf(facts)
@@ -67,7 +68,7 @@ export function authReady(facts: Facts): FindingOf<'AuthReady'> | undefined {
   return { type, status: isUnknown ? 'Unknown' : 'False', reason, message }
 }
 
-/** The spec asks for users, and for all that is known anybody gets in. */
+/** True if the spec enables auth but, as far as is known, any client still has access. */
 export function isOpenAgainstSpec({ cluster, observed: { auth } }: Facts): boolean {
   if (cluster.spec.auth?.enabled !== true) return false
   return !(auth?.report?.isEnabled ?? (auth?.record?.root ?? 'none') !== 'none')
@@ -99,7 +100,7 @@ function towardsOn(facts: Facts, auth: AuthObserved): Standing {
   return report.isEnabled ? keepOn(asked) : turnOn(asked)
 }
 
-/** What the members lack before auth can be turned on. */
+/** Returns what the members still lack before auth can be turned on. */
 function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): Standing | undefined {
   const old = members.filter(
     ({ report }) => report?.state === 'running' && (report.knownFeatureLevel ?? 0) < AUTH_LEVEL,
@@ -131,7 +132,8 @@ function turnOn(asked: Asked): Standing {
   if (record?.isBegun !== true || record.root !== 'none') {
     return { ...standing, actions: [write(asked, 'begun')] }
   }
-  // No password can be tried while auth is off, so both users are made anew. Members refuse the first once auth is on.
+  // No password can be tested while auth is off, so both users are recreated. Members reject the
+  // first change once auth is on.
   const changes = [
     { type: 'putUser', user: 'root' },
     { type: 'putUser', user: 'operator' },
@@ -174,7 +176,10 @@ function keepOn(asked: Asked): Standing {
   return { reason: 'ChangingPassword', message, actions: [...first, ...set] }
 }
 
-/** Only what the operator has turned on or taken over. Users and roles stay, but for its own. */
+/**
+ * Turns auth off only if the operator enabled it or took it over. All users and roles stay, except
+ * its own user.
+ */
 function towardsOff(facts: Facts, auth: AuthObserved): Standing | undefined {
   if (auth.forbidden !== undefined) {
     const wasWanted = facts.cluster.status.conditions?.some(({ type }) => type === 'AuthReady')
@@ -218,7 +223,7 @@ function unheard(facts: Facts, { silence }: AuthObserved): Standing {
   return { reason: 'Unobserved', message: 'no leader is available for auth requests' }
 }
 
-/** None while the report is an old one. */
+/** Returns no actions while the report is a cached one. */
 function ask(
   { facts, auth }: Asked,
   changes: readonly AuthChange[],
@@ -251,7 +256,7 @@ function secretName({ cluster }: Facts): string | undefined {
   return cluster.spec.auth?.rootCredentialsSecretRef?.name
 }
 
-/** What is worth telling once a change has been carried out. `occasion` tells it from the one before. */
+/** Returns the events for a completed change. `occasion` distinguishes it from the previous one. */
 export function authEvents(
   { change, as }: Extract<Action, { type: 'changeAuth' }>,
   occasion: string,

@@ -1,18 +1,20 @@
-// The first start: the target is latched, then membership and StatefulSet are made for all N at once, then a majority says
-// that the cluster exists, and that is latched for ever. Whatever has happened in between, a cluster that may already hold
-// data is never made again. Pure.
+// Bootstraps a cluster. The target size is latched in the status, then the membership file and
+// StatefulSet are created for all members at once. Once a majority reports that the cluster exists,
+// that is latched forever. Whatever happens in between, a cluster that may hold data is never
+// bootstrapped again.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
 import { NOTHING, type StepResult, stop } from '../actions.ts'
 import type { Model } from './model.ts'
 
-/** After which a first start is said to be stalled. It goes on all the same. */
+/** After this time a bootstrap is reported as stalled, but it continues. */
 export const BOOTSTRAP_DEADLINE_SECONDS = 600
 
 /**
- * What the status has to say before this pass does anything. What was decided is kept; something new is decided only when
- * the pass goes as far as acting on it, or when the members themselves say that the cluster exists.
+ * Returns the fields that must be in the status before this reconcile acts. Earlier decisions are
+ * kept. A new one is made only if the reconcile will act on it, or if the members report that the
+ * cluster exists.
  */
 export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | 'clusterId'> {
   const { cluster, hasFormed, founders, token, clusterId, observed } = model
@@ -35,7 +37,7 @@ export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | '
   }
 }
 
-/** People have to decide first, or it is on its way out. */
+/** True if the user must decide first, or the cluster is being deleted or has no finalizer yet. */
 function isBlocked({ freeze, conflicts, isDeleting, hasFinalizer }: Model): boolean {
   return freeze !== undefined || conflicts.length > 0 || isDeleting || !hasFinalizer
 }
@@ -46,7 +48,10 @@ function mayStart(model: Model): boolean {
   return !cluster.spec.paused && !isUnchecked && planFirstStart(model).stop === undefined
 }
 
-/** Volumes of an earlier cluster would be taken over by the first pods: until somebody decides, nothing starts. */
+/**
+ * The first pods would take over an earlier cluster's volumes, so nothing starts until the user
+ * decides.
+ */
 export function planFirstStart(model: Model): StepResult {
   const { foreignClaims, statefulSet, nothingToAdopt, isAsleep, hasFormed } = model
   if (nothingToAdopt !== undefined) return stop(10, 'NothingToAdopt')
@@ -55,7 +60,7 @@ export function planFirstStart(model: Model): StepResult {
   return stop(10, 'ForeignCluster')
 }
 
-/** Nothing to do but wait; the members form the cluster by themselves. */
+/** The members form the cluster by themselves, so the operator only waits. */
 export function planBootstrap({ hasFormed, history }: Model): StepResult {
   if (hasFormed) return NOTHING
   return stop(2, history === 'forgotten' ? 'RecoveryRequired' : 'WaitingForQuorum')

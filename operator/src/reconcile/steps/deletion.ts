@@ -1,6 +1,6 @@
-// The way out: members stop, volumes are kept or deleted as the spec says, and only then the RaftCluster goes. It comes
-// before everything else, so that a cluster that is paused or broken can be deleted too. Creates nothing but what a protected
-// cluster has lost. Pure.
+// Deletes a cluster: the members stop, the volumes are kept or deleted according to the spec, and
+// only then is the RaftCluster released. This step runs first, so that a paused or broken cluster
+// can be deleted too. It creates nothing except objects that a protected cluster has lost.
 
 import { FOREGROUND_FINALIZER, isOwnerless, ORPHAN_FINALIZER } from '../../api/labels.ts'
 import { desired, MEMBERSHIP, SERVICE_ACCOUNT, STATEFUL_SET } from '../../resources/children.ts'
@@ -12,8 +12,8 @@ import { ownUnowned } from './owners.ts'
 import { jobDeletions } from './restore.ts'
 
 /**
- * A protected cluster stays as it is. Once its StatefulSet goes, its namespace is being deleted, and holding on would
- * protect nothing: then only the volumes are left alone.
+ * A protected cluster keeps running. If its StatefulSet disappears, the namespace is being deleted
+ * and blocking would protect nothing. From then on, only the volumes are left alone.
  */
 export function isDeletionHeld(model: Model): boolean {
   const { cluster, isDeleting } = model
@@ -26,7 +26,10 @@ function hasStatefulSet({ statefulSet }: Model): boolean {
   return statefulSet !== undefined && statefulSet.metadata.deletionTimestamp === undefined
 }
 
-/** The operator itself has given up the StatefulSet for another one. A namespace that goes takes the membership too. */
+/**
+ * True if the operator itself deleted the StatefulSet in order to recreate it. A namespace deletion
+ * would remove the membership file too.
+ */
 export function isRecreating(model: Model): boolean {
   const { cluster, ours } = model
   return (
@@ -37,8 +40,9 @@ export function isRecreating(model: Model): boolean {
 }
 
 /**
- * Only the RaftCluster goes (`--cascade=orphan`), and its members stay. The garbage collector may be done with it before a pass
- * begins: then the ServiceAccount tells, which has lost the owner that it always has.
+ * True if only the RaftCluster is being deleted (`--cascade=orphan`) and its members stay. The
+ * garbage collector may finish before a reconcile starts. The ServiceAccount then shows it, because
+ * it has lost the owner that it otherwise always has.
  */
 function isOrphaning({ cluster, ours }: Model): boolean {
   const witness = ours.get(SERVICE_ACCOUNT.title)
@@ -49,8 +53,8 @@ function isOrphaning({ cluster, ours }: Model): boolean {
 }
 
 /**
- * The garbage collector has taken the one object that a protected cluster owns, if the deletion was one in the foreground. No
- * pod starts without it.
+ * Recreates the ServiceAccount, without which no pod starts. It is the only object that a protected
+ * cluster owns, so a foreground deletion garbage-collects it.
  */
 function restored({ cluster, observed, render }: Model): readonly Action[] {
   const { title, type: resource } = SERVICE_ACCOUNT
@@ -60,7 +64,10 @@ function restored({ cluster, observed, render }: Model): readonly Action[] {
   return [{ type: 'apply', title, resource, object, why: 'create' }]
 }
 
-/** Where a deletion is, and what it waits for; undefined when none is under way. */
+/**
+ * Returns the current step of a deletion and what it waits for, or undefined if there is no
+ * deletion.
+ */
 export function deletionStep(
   model: Model,
 ): { readonly step: string; readonly message: string } | undefined {
@@ -99,10 +106,10 @@ export function planDeletion(model: Model): StepResult {
     return stop(10, 'Held', [...restored(model), ...anew])
   }
   if (isOrphaning(model)) return RELEASE
-  // Protected until now, it would leave behind what nobody owns.
+  // A cluster that was protected until now would leave its ownerless objects behind.
   const unowned = model.cluster.spec.deletionProtection ? [] : ownUnowned(model)
   if (unowned.length > 0) return stop(1, 'Owners', unowned)
-  // Their pods would hold on to a volume.
+  // The pods of restore Jobs would keep a volume in use.
   const jobs = jobDeletions(model)
   if (jobs.length > 0) return stop(1, 'StopMembers', jobs)
   const stopping = stopMembers(model)
@@ -120,7 +127,7 @@ export function planDeletion(model: Model): StepResult {
 
 const RELEASE: StepResult = { actions: [{ type: 'removeFinalizer' }], stop: { kind: 'done' } }
 
-/** Scales to none; pods that no StatefulSet looks after any more are deleted one by one. */
+/** Scales the StatefulSet to zero. Without a StatefulSet, the pods are deleted one at a time. */
 function stopMembers({ statefulSet, observed, cluster }: Model): readonly Action[] | undefined {
   if (statefulSet === undefined) {
     const orphan = observed.pods.find(({ isTerminating }) => !isTerminating)
@@ -139,7 +146,10 @@ function replicasLeft(statefulSet: Model['statefulSet']): number {
   return spec?.replicas ?? 1
 }
 
-/** Of this cluster by their own mark, whatever their name: what is not marked is not ours to delete, nor is what was never adopted. */
+/**
+ * Selects claims by their cluster UID annotation, whatever their names. Claims without it, and
+ * claims whose adoption never completed, are not deleted.
+ */
 function doomedClaims({ cluster, observed, token }: Model): Model['observed']['claims'] {
   const { storage, deletionProtection, bootstrap } = cluster.spec
   if (storage.whenDeleted !== 'Delete' || deletionProtection) return []

@@ -1,5 +1,5 @@
-// Every object of the cluster as it shall be: made when absent, written again when it is wanted different or when somebody
-// has changed it, deleted when it is not wanted any more. Pure.
+// Reconciles the cluster's child objects. Each is created if it is missing, reapplied if the
+// desired state has changed or it has drifted, and deleted if it is no longer wanted.
 
 import { defined } from '../../../../lib/defined.ts'
 import { includes } from '../../api/differences.ts'
@@ -27,19 +27,21 @@ import { missingSecrets } from '../tls/mounts.ts'
 
 export function planFoundations(model: Model): StepResult {
   const actions = CHILDREN.flatMap((kind) => actionsFor(kind, model))
-  // Members that cannot be told who belongs to the cluster, or could not start again, are not changed; the leader is labelled all
-  // the same.
+  // If the membership file cannot be written or pods could not restart, the members are left alone.
+  // The leader is still labelled.
   if (model.hasFormed && CHILDREN.some((kind) => isMissed(kind, model))) {
     return stop(HELD_SECONDS, 'Rejected', [...actions, ...planLabels(model).actions])
   }
-  // Nothing is done to the members before what they are told, and how many there are, has taken effect.
+  // Nothing is done to the members until the membership file and the StatefulSet have taken effect.
   const isHeavy = actions.some(
     (action) => action.type === 'scale' || (action.type === 'apply' && HEAVY.has(action.title)),
   )
   return model.hasFormed && isHeavy ? stop(APPLIED_SECONDS, 'Applied', actions) : act(...actions)
 }
 
-/** The Jobs of a restore run before any other object is made, and may need the ServiceAccount. */
+/**
+ * The Jobs of a restore run before any other object is created, and may need the ServiceAccount.
+ */
 export function planJobAccount(model: Model): StepResult {
   const isNeeded = model.restore.isPending && sharesAccountWithJobs(model.cluster)
   return act(...(isNeeded ? actionsFor(SERVICE_ACCOUNT, model) : []))
@@ -48,13 +50,13 @@ export function planJobAccount(model: Model): StepResult {
 const APPLIED_SECONDS = 1
 const HELD_SECONDS = 2
 
-/** The API server refuses what members cannot do without. */
+/** True if the API server rejects an object that the members cannot do without. */
 function isMissed(kind: ChildKind, model: Model): boolean {
   if (!wasRefused(kind, model)) return false
   return kind === MEMBERSHIP || (NEEDED.has(kind) && !model.ours.has(kind.title))
 }
 
-/** Without them no pod starts. */
+/** No pod starts without these. */
 const NEEDED: ReadonlySet<ChildKind> = new Set([
   SERVICE_ACCOUNT,
   PEER_SERVICE,
@@ -64,7 +66,9 @@ const NEEDED: ReadonlySet<ChildKind> = new Set([
 ])
 
 const HEAVY: ReadonlySet<string> = new Set([MEMBERSHIP.title, STATEFUL_SET.title])
-/** Written only over the version that was seen: what it says follows from that. */
+/**
+ * These are written only over the observed version, because their new contents are derived from it.
+ */
 const VERSIONED: ReadonlySet<string> = new Set([...HEAVY, CONFIGURATION.title])
 
 export function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
@@ -82,28 +86,31 @@ export function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
   const apply = { type: 'apply', title: kind.title, resource: kind.type } as const
   const told = kind === STATEFUL_SET ? withOrigin(object, render.cluster.spec) : object
   if (live === undefined) return [{ ...apply, object: told, why: 'create' }]
-  // Its owner went or its deletion was asked for; a new one is made once it is gone.
+  // The object or its owner is being deleted. It is recreated once it is gone.
   if (live.metadata.deletionTimestamp !== undefined) return []
   const why = differenceOf(live, object, observed.applied?.get(kind.title))
   if (why === undefined) return []
   return [{ ...apply, object: onlyOver(live, told, kind), why, over: live }]
 }
 
-/** Pods of the new template would wait for Secrets, or the template waits for a backup: those that run go on as they are. */
+/**
+ * True if pods of the new template would wait for Secrets, or the template waits for a backup. The
+ * running pods then stay as they are.
+ */
 function wouldWait(kind: ChildKind, model: Model): boolean {
   const { hasFormed, statefulSet } = model
   if (kind !== STATEFUL_SET || !hasFormed || statefulSet === undefined) return false
   return model.versions.backupWait !== undefined || missingSecrets(model).length > 0
 }
 
-/** The API server has refused it lately. */
+/** True if the API server rejected the object recently. */
 function wasRefused({ title }: ChildKind, { observed }: Model): boolean {
   return isHeld(observed, title)
 }
 
 /**
- * Why it has to be written again. Not when it is as the API server made it of the last write, whatever that was: an admission
- * policy would do the same again.
+ * Returns why the object must be applied again. It need not be if it matches what the API server
+ * stored for the last apply, because an admission policy would make the same changes again.
  */
 export function differenceOf(
   live: KubeObject,
@@ -119,8 +126,9 @@ export function differenceOf(
 }
 
 /**
- * The version and the storage that the templates name, which are not always those of the spec. The mark leaves them out, so that
- * objects of an older operator are not written again to get them.
+ * Annotates the version and storage that the templates use, which can differ from the spec. The
+ * fingerprint excludes these annotations, so that an older operator's objects are not rewritten
+ * just to add them.
  */
 function withOrigin(object: KubeObject, { version, storage }: RaftClusterSpec): KubeObject {
   const annotations = {
@@ -131,7 +139,10 @@ function withOrigin(object: KubeObject, { version, storage }: RaftClusterSpec): 
   return { ...object, metadata: { ...object.metadata, annotations } }
 }
 
-/** If the live object has been replaced or, where that matters, changed meanwhile, the write is a conflict. */
+/**
+ * Adds preconditions, so that the write conflicts if the live object has been replaced or, for
+ * versioned kinds, changed.
+ */
 function onlyOver(live: KubeObject, object: KubeObject, kind: ChildKind): KubeObject {
   const { uid, resourceVersion } = live.metadata
   const version =
@@ -140,7 +151,10 @@ function onlyOver(live: KubeObject, object: KubeObject, kind: ChildKind): KubeOb
   return { ...object, metadata }
 }
 
-/** A template that a newer operator has made, or that cannot be written, stays as it is; only the number of pods follows the membership. */
+/**
+ * A template that a newer operator rendered, or that cannot be written, stays unchanged. Only the
+ * replica count follows the membership.
+ */
 function resized(live: KubeObject, replicas: number): readonly Action[] {
   const { name, uid = '', resourceVersion, deletionTimestamp } = live.metadata
   if (deletionTimestamp !== undefined || replicasOf(live) === replicas) return []

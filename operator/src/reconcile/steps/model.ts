@@ -1,4 +1,5 @@
-// Everything a step of a pass goes by: the facts, what is under way, and what the objects shall say because of both. Pure.
+// The model on which all planning steps rely: the facts, the current operation, and the desired
+// state that follows from both. Nothing in this directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
@@ -22,14 +23,20 @@ export interface Model extends Facts {
   readonly restore: Restore
   readonly recovery: Recovery
   readonly hibernatedReplicas: number | undefined
-  /** It shall have no pods: it hibernates, or was made with `replicas: 0`. */
+  /**
+   * True if the cluster should have no pods, because it hibernates or was created with `replicas:
+   * 0`.
+   */
   readonly isAsleep: boolean
   readonly versions: Versions
-  /** Why members do not ask their clients who they are yet, as the spec wants it. */
+  /** Why the members do not require client certificates yet, although the spec requests it. */
   readonly modeDeferred: string | undefined
   readonly renderer: Renderer
   readonly render: RenderContext
-  /** Rendered once, when first asked for: it is the largest object, and both status and steps compare with it. */
+  /**
+   * Rendered lazily and only once, because it is the largest object and both the status and the
+   * steps compare against it.
+   */
   readonly desiredStatefulSet: () => KubeObject
 }
 

@@ -1,5 +1,6 @@
-// The PodMonitor and the PrometheusRule of a cluster that asks for them: made and kept where their kinds exist, gone again when
-// they are not asked for any more. Nothing waits for them: a cluster without monitoring serves all the same. Pure.
+// Manages a cluster's PodMonitor and PrometheusRule. They are applied if they are requested and
+// their CRDs exist, and deleted when they are no longer requested. Nothing waits for them, because
+// a cluster serves without monitoring.
 
 import type { FindingOf } from '../../api/conditions.ts'
 import type { KubeObject, ResourceType } from '../../api/kube-object.ts'
@@ -20,7 +21,7 @@ interface Monitor {
   readonly build: () => KubeObject
 }
 
-/** Nothing else may depend on them, so that they can come after a step that waits for something. */
+/** Nothing may depend on these actions, so that they can follow a step that stops the reconcile. */
 export function planMonitoring(model: Model): readonly Action[] {
   return monitorsOf(model).flatMap((monitor) => actionsFor(model.cluster, monitor))
 }
@@ -71,16 +72,17 @@ function pickUid({ metadata: { uid } }: KubeObject): { readonly uid?: string } {
   return uid === undefined ? {} : { uid }
 }
 
-/** Somebody else's, which is left alone. */
+/** True if the object belongs to another owner, in which case it is left alone. */
 function isForeign({ metadata }: RaftCluster, { facts: { live } }: Monitor): boolean {
   return live !== undefined && !belongsTo(live, metadata)
 }
 
-/** Undefined for a cluster that asks for none, once none is left. */
+/** Returns undefined for a cluster that requests no monitors, once none is left. */
 export function monitoringReady(model: Model): FindingOf<'MonitoringReady'> | undefined {
   const monitors = monitorsOf(model)
   const wanted = monitors.filter(({ isWanted }) => isWanted)
-  // What could not be read may still be there: it is told, and asked for, until that is known.
+  // An object that could not be read may still exist, so it is reported and queried until that is
+  // known.
   const leaving = monitors.filter((one) => {
     const { live, refusal } = one.facts
     if (one.isWanted || isForeign(model.cluster, one)) return false
@@ -90,7 +92,7 @@ export function monitoringReady(model: Model): FindingOf<'MonitoringReady'> | un
   return obstacle(model, [...wanted, ...leaving], wanted) ?? progress(model, wanted, leaving)
 }
 
-/** What somebody else has to do something about. */
+/** Returns a problem that the operator cannot fix by itself. */
 function obstacle(
   { cluster }: Model,
   monitors: readonly Monitor[],

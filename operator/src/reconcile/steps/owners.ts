@@ -1,6 +1,7 @@
-// Who owns the parts of a cluster, where it has to be written by itself: everything that is applied says it anyway. Nobody owns
-// the parts of a protected cluster, so that the garbage collector cannot take them; once such a cluster may go, they are given to
-// it, and go with it. Pure.
+// Sets owner references where a separate write is needed, since applied objects already carry
+// theirs. A protected cluster's objects have no owner, so that the garbage collector cannot delete
+// them. Once the cluster may be deleted, it becomes their owner again, and they are deleted with
+// it.
 
 import { authRecordName } from '../../api/auth.ts'
 import { authorityName, leafName, type LeafUse } from '../../api/certificates.ts'
@@ -20,7 +21,7 @@ import type { Model } from './model.ts'
 
 const SOON_SECONDS = 1
 
-/** Secrets are written field by field, which says nothing of their owner. */
+/** Secrets are patched field by field, which does not update their owner. */
 export function planOwners(model: Model): StepResult {
   if (isHeld(model.observed, SECRET_OWNERS)) return NOTHING
   const actions = secretsOf(model).flatMap(([name, secret]): Action[] => {
@@ -30,7 +31,7 @@ export function planOwners(model: Model): StepResult {
   return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'Owners', actions)
 }
 
-/** What would stay behind when the RaftCluster goes. */
+/** Sets the owner on everything that would otherwise outlive the RaftCluster. */
 export function ownUnowned(model: Model): readonly Action[] {
   const { cluster, observed, ours } = model
   const { monitors, tls } = observed

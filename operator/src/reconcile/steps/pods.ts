@@ -1,5 +1,6 @@
-// What the operator does to pods: it labels them by role, and replaces those that never ran and never will under their old
-// template, because no controller does (a StatefulSet waits for such a pod for ever). Nothing that serves is touched. Pure.
+// Labels pods by role, and replaces pods that never ran and never will with their old template. No
+// controller does that, because a StatefulSet waits for such a pod forever. A serving pod is never
+// replaced here.
 
 import {
   CERTIFICATES_TOLD_ANNOTATION,
@@ -30,8 +31,9 @@ export function planStuckPods(model: Model): StepResult {
 }
 
 /**
- * No rollout begins before the cluster has formed, and these pods keep it from forming. A silent
- * member stays, because it may be serving a cluster that the operator has not seen form.
+ * No rollout begins before the cluster has formed, and these pods keep it from forming. An
+ * unresponsive member stays, because it may be serving a cluster that the operator has not seen
+ * form.
  */
 function misnamedPods({ cluster, hasFormed, views }: Model, revision: string): readonly Action[] {
   if (hasFormed) return []
@@ -61,7 +63,7 @@ function isStuck({ hasFormed, views }: Model, pod: PodFacts, revision: string): 
 export function planLabels(model: Model): StepResult {
   const { observed, views, electorate, hasFormed, history } = model
   if (isHeld(observed, POD_MARKS)) return NOTHING
-  // Members on adopted volumes wait for the word that they may start.
+  // Members on adopted volumes are waiting for the membership file that lets them start.
   if (!hasFormed) return history === 'forgotten' ? act(...nudges(model)) : NOTHING
   return act(
     ...views.flatMap((member) => labelsFor(member, electorate.leader?.member.name)),
@@ -71,10 +73,13 @@ export function planLabels(model: Model): StepResult {
   )
 }
 
-/** A kubelet brings a changed ConfigMap within a minute or two, and at once to a pod that has changed itself. */
+/**
+ * A kubelet updates a mounted ConfigMap within a minute or two, but at once if the pod itself
+ * changes. Annotating the pods therefore speeds up a new membership file.
+ */
 function nudges({ observed, recorded, render }: Model): readonly Action[] {
   const epoch = String(render.membership.epoch)
-  // The first document needs no haste: every pod is made with it.
+  // The first membership file needs no refresh, because every pod is created with it.
   if (String(recorded?.epoch) !== epoch || render.membership.epoch <= FIRST_EPOCHS.Running)
     return []
   return observed.pods
@@ -85,7 +90,9 @@ function nudges({ observed, recorded, render }: Model): readonly Action[] {
     })
 }
 
-/** The same for the configuration file, of those that have one and have not taken it over. */
+/**
+ * Does the same for the configuration file, on pods that have one and have not loaded the latest.
+ */
 function configurationNudges(model: Model): readonly Action[] {
   const { epoch } = model.render.configuration
   if (model.renderer.isForeign || recordedConfiguration(model)?.epoch !== epoch) return []
@@ -98,7 +105,10 @@ function configurationNudges(model: Model): readonly Action[] {
   })
 }
 
-/** The same for Secrets, once for each change: who has not got it by then waits for the kubelet's own round. */
+/**
+ * Does the same for Secrets, once per change. A pod that misses it waits for the kubelet's periodic
+ * sync.
+ */
 function certificateNudges(model: Model): readonly Action[] {
   const { peer, server } = model.observed.tls?.leaves ?? {}
   const since = [peer?.since, server?.since].flatMap((time) => time ?? []).toSorted()
@@ -107,7 +117,7 @@ function certificateNudges(model: Model): readonly Action[] {
   return model.members.flatMap((member) => {
     const { pod } = member
     if (pod === undefined || pod.isTerminating || pod.certificatesTold === newest) return []
-    // One that says nothing may have it already.
+    // A member that does not respond may already have the certificates.
     if (!member.isFresh || (showsNewest(member, model) && trustsNewest(member, model))) return []
     const annotations = { [CERTIFICATES_TOLD_ANNOTATION]: newest }
     return [{ type: 'annotatePod', name: pod.name, uid: pod.uid, annotations }]
@@ -126,7 +136,7 @@ function labelsFor(member: MemberView, leader: string | undefined): readonly Act
   return [{ type: 'labelPod', name: pod.name, uid: pod.uid, labels }]
 }
 
-/** Undefined: as it is. Null: none, because what it says is certainly wrong. */
+/** Returns undefined to keep the label, and null to remove one that is certainly wrong. */
 function roleLabel(
   { name, report, pod }: MemberView,
   leader: string | undefined,

@@ -1,6 +1,7 @@
-// A new cluster that begins from a file. One Job checks the file while nothing else exists; then the first member's volume is made,
-// and a second Job fills it. From there it is the first start of one member, and a change of size. A cluster that has a history is
-// never restored, and the second Job leaves a volume alone that has data. Pure.
+// Restores a new cluster from a backup. One Job validates the backup before anything else exists.
+// Then the first member's volume is created, and a second Job fills it. The rest is a bootstrap of
+// one member followed by a scale-up. A cluster with a history is never restored, and the second Job
+// does not touch a volume that has data.
 
 import { defined } from '../../../../lib/defined.ts'
 import { isGood } from '../../api/backup.ts'
@@ -27,14 +28,14 @@ const SOURCE_LENGTH_MAX = 1000
 const FILLED_PHASES: ReadonlySet<string> = new Set(['Starting', 'Growing', 'Completed'])
 
 export interface Restore {
-  /** As the status shall say it. */
+  /** The restore record for the status. */
   readonly record: RestoreStatus | undefined
-  /** Nothing else of the cluster may be made yet. */
+  /** True while no other object of the cluster may be created. */
   readonly isPending: boolean
   readonly actions: readonly Action[]
 }
 
-/** What a pass has found out, and what it does about it. */
+/** The state of the restore that a reconcile has found, and its actions. */
 interface Progress extends Omit<RestoreStatus, 'startedAt'> {
   readonly actions?: readonly Action[]
 }
@@ -48,7 +49,7 @@ export function restoreOf(facts: Facts): Restore {
   const before = cluster.status.restore
   const isBlank = (history === 'none' || history === 'bootstrapping') && statefulSet === undefined
   if (spec === undefined || !isBlank || before?.phase === 'Starting') {
-    // A Job that has ended would keep the volume from ever being deleted.
+    // A finished Job would keep the volume from ever being deleted.
     const actions = statefulSet === undefined ? [] : jobDeletions(facts)
     const isGivenUp = spec === undefined && isBlank
     return {
@@ -112,7 +113,7 @@ function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus | undefi
   }
 }
 
-/** What was checked counts only once it is latched: until then the spec may name another file. */
+/** A validation counts only once it is latched. Until then the spec may name another file. */
 function seed(facts: Facts, spec: RestoreSpec): Progress {
   const { bootstrap, restore } = facts.cluster.status
   const { source = '', sha256, sizeBytes = 0, revision = 0, timeline } = restore ?? {}
@@ -125,7 +126,7 @@ function seed(facts: Facts, spec: RestoreSpec): Progress {
   return checked === undefined ? check(facts, file) : { ...checked, ...fill(facts, file, checked) }
 }
 
-/** Or why it is not known. */
+/** Returns the backup's source, or the progress to report while it is unknown. */
 function sourceOf({ cluster, observed }: Facts, spec: RestoreSpec): RestoreSource | Progress {
   const { backupRef, location = {}, object = '', url, pointInTime } = spec
   const checksum = defined({ sha256: spec.sha256?.toLowerCase() })
@@ -177,7 +178,7 @@ function check(facts: Facts, file: RestoreSource): Progress {
   }
 }
 
-/** Why a sound file would not become the cluster that the spec describes. */
+/** Returns why a valid backup cannot become the cluster that the spec describes. */
 function whyUnfit(
   { cluster }: Facts,
   { sizeBytes, authEnabled }: { readonly sizeBytes: number; readonly authEnabled: boolean },
@@ -237,7 +238,10 @@ function contextOf({ cluster, observed, token }: Facts) {
   return { cluster, options: observed.options, token }
 }
 
-/** What the Job has said when it succeeded, or how far it is. One that was made of another spec is made anew. */
+/**
+ * Returns the Job's result if it succeeded, and otherwise its progress. A Job created from another
+ * spec is recreated.
+ */
 function run(
   { cluster, observed }: Facts,
   object: KubeObject,
@@ -260,7 +264,7 @@ function run(
   if (result !== undefined && result.result !== 'failed') return result
   if (job.lingering !== undefined)
     return { ...going, actions: [{ type: 'stopPod', ...job.lingering }] }
-  // Its pod was cleaned away with what it said.
+  // The Job's pod was cleaned up along with its result.
   if (state === 'Complete') return { ...going, actions: [deleteJob(job)] }
   if (job.refusal !== undefined) {
     return { phase, message: `Kubernetes refused the pod of Job ${name}: ${job.refusal}` }

@@ -1,5 +1,6 @@
-// When members may begin to ask their clients who they are. With certificates that a user gives, the operator shows members what
-// they show themselves: with one that is not made for clients it would be let in nowhere any more. Pure.
+// Decides when members may start to require client certificates. With user-provided certificates,
+// the operator presents the members' own certificate to them. If that one is not valid for clients,
+// the operator would be locked out.
 
 import type { KubeObject } from '../../api/kube-object.ts'
 import { type FlaggedContainer, hasMemberFlag } from '../../api/member-flags.ts'
@@ -7,11 +8,14 @@ import type { RaftClusterSpec } from '../../api/raft-cluster.ts'
 import { MEMBER_CONTAINER } from '../../resources/pod-template.ts'
 import type { Facts } from '../facts/facts.ts'
 
-/** Why `mode: Mutual` is not rolled out yet; undefined: the mode of the spec is the one in force, or about to be. */
+/**
+ * Returns why `mode: Mutual` is deferred, or undefined if the spec's mode is or will soon be in
+ * effect.
+ */
 export function whyNotMutual({ cluster, observed, statefulSet }: Facts): string | undefined {
   if (cluster.spec.tls?.client?.mode !== 'Mutual' || !asksNobody(statefulSet)) return undefined
   const shown = observed.tls?.leaves.operator
-  // Its own is made for clients.
+  // A certificate that the operator issued itself is valid for clients.
   if (shown?.takenFrom === undefined) return undefined
   const given = observed.tls?.givenLeaves?.server
   const isFit = given !== undefined && given.problem === undefined
@@ -23,7 +27,7 @@ export function whyNotMutual({ cluster, observed, statefulSet }: Facts): string 
   )
 }
 
-/** As the pods are to be made. */
+/** Returns the spec with which to render the pods. */
 export function withMode(
   { tls, ...spec }: RaftClusterSpec,
   deferred: string | undefined,
@@ -33,7 +37,7 @@ export function withMode(
   return { ...spec, tls: { ...tls, client: { ...tls.client, mode: 'Server' } } }
 }
 
-/** The template has TLS for clients, and lets in every client. */
+/** True if the template has client TLS but does not require client certificates. */
 function asksNobody(statefulSet: KubeObject | undefined): boolean {
   const spec = statefulSet?.['spec'] as
     | {

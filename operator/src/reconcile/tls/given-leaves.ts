@@ -1,7 +1,8 @@
-// Certificates of members that the user gives (docs/decisions/operator.md#0036): copied into the Secrets that pods mount, and exchanged in phases
-// whenever the user's Secret holds others. The authority of the new certificate becomes trusted beside those before; it takes the
-// place of the old one once every member has said so; the others are forgotten once nobody shows a certificate of theirs.
-// What phase it is follows from what the Secrets hold. Nothing that has a fault is taken. Pure.
+// Handles user-provided member certificates (docs/decisions/operator.md#0036). They are copied into
+// the Secrets that pods mount, and rotated in phases whenever the user's Secret changes. First the
+// new CA is added to the trust bundle. Once every member trusts it, the certificate is replaced.
+// The old CAs are dropped once no member presents a certificate from them. The phase is derived
+// from the Secrets' contents, and an invalid certificate is never copied.
 
 import {
   type GivenLeafFacts,
@@ -12,7 +13,7 @@ import {
 import type { Model } from '../steps/model.ts'
 import { type CertificateAction, distrustful, overOf, unshown } from './tls-views.ts'
 
-/** Who meets members under the certificate of the other. */
+/** Maps each certificate to the one at the other end of its connections. */
 const SIBLINGS: Readonly<Partial<Record<LeafUse, LeafUse>>> = {
   server: 'operator',
   operator: 'server',
@@ -40,7 +41,7 @@ export function givenLeafActions(model: Model): readonly CertificateAction[] {
   })
 }
 
-/** What an exchange that is under way waits for; undefined when there is none. */
+/** Describes what a running rotation is waiting for, or returns undefined if there is none. */
 export function givenExchange(model: Model): string | undefined {
   const phases = partsOf(model)
     .filter(({ given }) => given.problem === undefined)
@@ -52,21 +53,25 @@ export function givenExchange(model: Model): string | undefined {
   return `${first.what}; waiting for ${[...new Set(waiting)].join(', ')}`
 }
 
-/** What the user gives cannot be used, and the operator's own certificate is in force: it is kept good meanwhile. */
+/**
+ * True if the provided certificate is unusable and the operator's own is still in use. That one
+ * keeps being renewed meanwhile.
+ */
 export function isLeftAsItWas(use: LeafUse, { observed: { tls } }: Model): boolean {
   const given = tls?.givenLeaves?.[use === 'peer' ? 'peer' : 'server']
   const known = tls?.leaves[use]
   return given?.problem !== undefined && known !== undefined && known.takenFrom === undefined
 }
 
-/** What is wrong with what the user gives, each Secret once. */
+/** Describes the problems with the provided Secrets, naming each Secret once. */
 export function givenProblem({ observed: { tls } }: Model): string | undefined {
   const given = tls?.givenLeaves === undefined ? [tls?.given] : Object.values(tls.givenLeaves)
   const faults = new Map<string, readonly string[]>()
   for (const one of given) {
     if (one?.problem === undefined) continue
     const all = [...(faults.get(one.secret) ?? []), ...one.problem.split('; ')]
-    // Peers and servers may want the same of it, servers more.
+    // Peer and server certificates can report the same problem, and the server's text may be the
+    // longer one.
     const longest = all.filter((text, at) =>
       all.every((other, i) => i === at || !other.startsWith(text) || (other === text && i > at)),
     )
@@ -76,7 +81,7 @@ export function givenProblem({ observed: { tls } }: Model): string | undefined {
   return [...faults].map(([secret, texts]) => `Secret ${secret}: ${texts.join('; ')}`).join('. ')
 }
 
-/** The operator meets members as their clients do, and shows what they show. */
+/** The operator connects to members as a client, and presents their server certificate. */
 function partsOf({ observed: { tls } }: Model): readonly Part[] {
   const { peer, server } = tls?.givenLeaves ?? {}
   return [
@@ -93,7 +98,8 @@ function phaseOf({ use, given }: Part, model: Model): Phase {
   const facts = leaves[use]?.facts
   const nameOf = (one: LeafUse): string => leafName(model.cluster.metadata.name, one)
   if (facts === undefined) {
-    // Lost in the middle of an exchange: what the other side of a connection shows still has to be trusted.
+    // If the Secret was lost during a rotation, the certificate at the other end of a connection
+    // must stay trusted.
     const other = SIBLINGS[use]
     const beside =
       other === undefined || leaves[other] === undefined ? {} : { beside: nameOf(other) }
@@ -111,7 +117,7 @@ function phaseOf({ use, given }: Part, model: Model): Phase {
     }
   }
   if (certificate?.sha256 !== given.certificate?.sha256) {
-    // Where nobody else is trusted, every member has said so when that was written.
+    // If no other CA is trusted, every member had confirmed the bundle when it was written.
     const waiting = isTrustingMore ? distrustful(use, given.trusts, model) : []
     if (waiting.length > 0) {
       const what = `the CAs of Secret ${given.secret} are being trusted in addition to the previous ones`

@@ -1,11 +1,11 @@
-// The Secrets that members' pods mount. A pod waits for ever for one that is not there, so that a member that runs must not be
-// restarted for a template that mounts it. Pure.
+// Checks the Secrets that member pods mount. A pod waits forever for a missing Secret, so a running
+// member must not be restarted with a template that mounts one.
 
 import { leafName } from '../../api/certificates.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import type { Facts } from '../facts/facts.ts'
 
-/** Of those that the spec asks for, which are missing or somebody else's. */
+/** Returns the Secrets that the spec needs but that are missing or belong to another owner. */
 export function missingSecrets({ cluster, observed, statefulSet }: Facts): readonly string[] {
   const { tls } = observed
   if (tls === undefined) return []
@@ -17,7 +17,7 @@ export function missingSecrets({ cluster, observed, statefulSet }: Facts): reado
   return uses
     .map((use) => ({ secret: leafName(cluster.metadata.name, use), facts: tls.leaves[use] }))
     .filter(({ secret, facts }) => {
-      // Without the right to look, the pods that run tell.
+      // Without permission to read Secrets, assume that those already mounted exist.
       if (tls.forbidden !== undefined) return !isMounted(statefulSet, secret)
       return facts?.isOurs !== true
     })

@@ -1,4 +1,5 @@
-// How the certificates of a cluster are, as a condition and by name: the nearest cause first, then what is under way. Pure.
+// Derives the TLSReady condition and the certificate list in the status. The most direct problem is
+// reported first, and then any work in progress.
 
 import {
   type AuthorityFacts,
@@ -28,7 +29,7 @@ import {
 
 type TlsFinding = Extract<Finding, { type: 'TLSReady' }>
 
-/** Undefined for a cluster without certificates. */
+/** Returns undefined for a cluster without certificates. */
 export function tlsReady(model: Model): TlsFinding | undefined {
   if (leavesOf(model.cluster).length === 0 || model.observed.tls === undefined) return undefined
   const found = obstacle(model) ?? expiring(model) ?? faultOfSource(model) ?? underWay(model)
@@ -41,7 +42,7 @@ export function tlsReady(model: Model): TlsFinding | undefined {
   return { type: 'TLSReady', status: 'True', reason: 'Issued', message }
 }
 
-/** The certificates that are kept good, and until when each is; those of the authority last. */
+/** Lists the maintained certificates with their validity periods, the CA last. */
 export function certificateStatuses(model: Model): readonly CertificateStatus[] {
   return inForce(model).map(({ role, certificate }) => ({
     role,
@@ -72,7 +73,7 @@ function no(reason: TlsFinding['reason'], message: string): TlsFinding {
   return { type: 'TLSReady', status: 'False', reason, message }
 }
 
-/** What keeps everything from being made, whatever the source. */
+/** Returns a problem that prevents issuing any certificate, whatever the source. */
 function obstacle(model: Model): TlsFinding | undefined {
   const { tls } = model.observed
   const { name, namespace } = model.cluster.metadata
@@ -96,7 +97,9 @@ function obstacle(model: Model): TlsFinding | undefined {
   return undefined
 }
 
-/** What is in force ends soon; whatever is wrong with its source is part of the message. */
+/**
+ * Reports certificates in use that expire soon. The message includes any problem with their source.
+ */
 function expiring(model: Model): TlsFinding | undefined {
   const ending = inForce(model).filter(({ certificate }) =>
     isExpiring(certificate, model.observed.now),
@@ -113,7 +116,7 @@ function faultOfSource(model: Model): TlsFinding | undefined {
   if (request?.problem !== undefined) return no('IssuerNotReady', request.problem)
   const problem = givenProblem(model)
   if (problem === undefined) return undefined
-  // What cert-manager makes is in its hands.
+  // A Secret that cert-manager writes is cert-manager's responsibility.
   return no(request === undefined ? 'CertificateInvalid' : 'IssuerNotReady', problem)
 }
 
@@ -137,7 +140,7 @@ function underWay(model: Model): TlsFinding | undefined {
   return no('NotInForce', `not loaded yet by ${names.join(', ')}`)
 }
 
-/** Secrets that are about to be told which authorities to trust. */
+/** Returns the Secrets whose trust bundle is about to be updated. */
 function staleSecrets(model: Model): readonly string[] {
   const { tls } = model.observed
   const authority = tls?.authority?.facts

@@ -1,5 +1,5 @@
-// What the steps about certificates look at in the same way: which authorities members trust and what they show, by their own words, and
-// whose turn it is in the life of a certificate. Pure.
+// Queries that the TLS steps share: which CAs the members report trusting, which certificates they
+// present, and how far a certificate is through its lifetime.
 
 import { defined } from '../../../../lib/defined.ts'
 import {
@@ -18,28 +18,31 @@ import type { MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 
 export type CertificateAction = Extract<Action, { type: 'writeCertificate' }>
-/** As members call it. */
+/** The members' own names for their two certificates. */
 type MemberUse = 'peer' | 'client'
 
-/** Of a certificate's life; after it a new one is made. */
+/** A certificate is renewed after this share of its lifetime. */
 const RENEWAL_SHARE = 2 / 3
-/** With less than this left, a renewal that is due at a third has been failing for long. */
+/**
+ * Renewal is due with a third left, so with less than this share left it has been failing for a
+ * long time.
+ */
 const EXPIRING_SHARE = 1 / 4
 
-/** Whether the user gives the certificates of members, or did before nothing could be read any more. */
+/** True if the user provides the member certificates, or did until the Secret became unreadable. */
 export function areLeavesGiven({ observed: { tls }, cluster }: Model): boolean {
   if (tls?.givenLeaves !== undefined) return true
   if (tls?.given?.problem === undefined || issuerOf(cluster) !== undefined) return false
   return Object.values(tls.leaves).some(({ takenFrom }) => takenFrom !== undefined)
 }
 
-/** The certificates that a cluster has and that are kept good, by us or by the user. */
+/** Returns the cluster's certificates that are maintained, by the operator or by the user. */
 export function keptUses(model: Model): readonly LeafUse[] {
   const uses = leavesOf(model.cluster).map(({ use }) => use)
   return areLeavesGiven(model) ? uses.filter((use) => use !== 'client') : uses
 }
 
-/** Names of Secrets that are not ours. */
+/** Returns the names of needed Secrets that do not belong to this cluster. */
 export function foreignSecrets(model: Model): readonly string[] {
   const { tls } = model.observed
   if (tls === undefined) return []
@@ -51,7 +54,7 @@ export function foreignSecrets(model: Model): readonly string[] {
   return known.filter(([, secret]) => secret?.isOurs === false).map(([secretName]) => secretName)
 }
 
-/** Whether the member has in force what the Secrets hold. */
+/** True if the member presents the certificates that the Secrets hold. */
 export function showsNewest(member: MemberView, model: Model): boolean {
   return shownBy(model).every((use) => showsNewestOf(use, member, model))
 }
@@ -61,7 +64,7 @@ function showsNewestOf(use: MemberUse, member: MemberView, { observed }: Model):
   return wanted !== undefined && tlsOf(member)?.[use]?.certificate === wanted
 }
 
-/** Whether the member trusts the authorities in the Secrets, and no others any more. */
+/** True if the member trusts exactly the CAs in the Secrets. */
 export function trustsNewest(member: MemberView, model: Model): boolean {
   return trustedBy(model).every((use) =>
     isSameSet(
@@ -71,12 +74,12 @@ export function trustsNewest(member: MemberView, model: Model): boolean {
   )
 }
 
-/** What it says now: an old answer proves nothing. */
+/** Only a report from this reconcile counts, because an older one proves nothing. */
 export function tlsOf(member: MemberView) {
   return member.isFresh ? member.report?.tls : undefined
 }
 
-/** Under which uses members show certificates. */
+/** Returns the uses for which members present certificates. */
 export function shownBy({ cluster }: Model): readonly MemberUse[] {
   const { peer, client } = cluster.spec.tls ?? {}
   return [
@@ -85,26 +88,35 @@ export function shownBy({ cluster }: Model): readonly MemberUse[] {
   ]
 }
 
-/** Under which they trust somebody: without `Mutual`, and until that is rolled out, clients are not asked who they are. */
+/**
+ * Returns the uses for which members verify certificates. Clients are not verified until `Mutual`
+ * is rolled out.
+ */
 export function trustedBy(model: Model): readonly MemberUse[] {
   const { mode } = model.cluster.spec.tls?.client ?? {}
   const isMutual = mode === 'Mutual' && model.modeDeferred === undefined
   return shownBy(model).filter((use) => use === 'peer' || isMutual)
 }
 
-/** The Secret that a member has mounted for it. */
+/** Returns the Secret that a member mounts for this use. */
 function secretOf(use: MemberUse): 'peer' | 'server' {
   return use === 'peer' ? 'peer' : 'server'
 }
 
-/** `peer` stands for itself; members and the operator meet under the other uses. */
+/**
+ * Returns the certificates that meet on a connection. Peers meet only peers. For all other uses,
+ * the members meet the operator.
+ */
 function circleOf(use: LeafUse): { readonly secrets: readonly LeafUse[]; readonly at: MemberUse } {
   return use === 'peer'
     ? { secrets: ['peer'], at: 'peer' }
     : { secrets: ['server', 'operator'], at: 'client' }
 }
 
-/** Who is not known to trust all of `wanted` yet, of those who meet under this use, in words. */
+/**
+ * Names the Secrets and members, on connections of this use, that are not yet known to trust all of
+ * `wanted`.
+ */
 export function distrustful(
   use: LeafUse,
   wanted: readonly string[],
@@ -123,7 +135,10 @@ export function distrustful(
   ]
 }
 
-/** Of those who meet under this use, which Secrets hold no such certificate, and which members do not show theirs. */
+/**
+ * Names the Secrets, on connections of this use, that lack a wanted certificate, and the members
+ * that do not present theirs.
+ */
 export function unshown(
   use: LeafUse,
   isWanted: (facts: LeafFacts) => boolean,
@@ -143,7 +158,7 @@ export function unshown(
   ]
 }
 
-/** SHA-256 of every authority in the authority's Secret. */
+/** Returns the SHA-256 of every CA in the CA's Secret. */
 export function trustedOf({ current, next, previous }: AuthorityFacts): readonly string[] {
   return [current, next, previous].flatMap((one) => one?.sha256 ?? [])
 }
@@ -161,7 +176,9 @@ export function isDue(certificate: CertificateFacts, now: string): boolean {
   return lifeUsed(certificate, now) >= RENEWAL_SHARE
 }
 
-/** Renewal has been failing for long, or nobody has given another one. */
+/**
+ * True if renewal has been failing for a long time, or the user has not provided a new certificate.
+ */
 export function isExpiring(certificate: CertificateFacts, now: string): boolean {
   return lifeUsed(certificate, now) > 1 - EXPIRING_SHARE
 }
