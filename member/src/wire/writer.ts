@@ -1,5 +1,6 @@
-// Writes protobuf's wire format into one growing buffer, in a single pass: the length of a nested message is filled in
-// behind it. Values come from our own code, so one that does not fit its type trips an invariant.
+// Writes protobuf's wire format into one growing buffer in a single pass. The length of a nested
+// message is filled in after its fields. Values come from our own code, so one that does not fit
+// its type violates an invariant.
 
 import { Buffer } from 'node:buffer'
 import { InvariantViolation } from '../../../lib/assert.ts'
@@ -7,7 +8,7 @@ import { InvariantViolation } from '../../../lib/assert.ts'
 const TWO_32 = 0x1_0000_0000
 const TWO_64 = 1n << 64n
 const TWO_63 = 1n << 63n
-/** Shorter byte strings are copied by a loop, which beats a call into the runtime. */
+/** Shorter byte strings are copied by a loop, which is faster than a call into the runtime. */
 const COPY_LOOP_MAX = 24
 const DEFAULT_CAPACITY = 128
 
@@ -17,8 +18,8 @@ export class Writer {
   #position: number
 
   /**
-   * `capacity` bytes fit before the buffer grows; exact capacity means no copy at all. `memory` from `start` on is used as long
-   * as it is large enough.
+   * `capacity` bytes fit before the buffer grows, so an exact capacity avoids all copying. The
+   * writer uses `memory` from `start` on, as long as that is large enough.
    */
   constructor(capacity = DEFAULT_CAPACITY, memory?: Buffer, start = 0) {
     const isEnough = memory !== undefined && memory.length - start >= capacity
@@ -32,7 +33,9 @@ export class Writer {
     return this.#position - this.#start
   }
 
-  /** The bytes written: a view of the buffer, which the caller now owns. The writer is not used again. */
+  /**
+   * Returns a view of the written bytes, which the caller now owns. The writer must not be reused.
+   */
   finish(): Uint8Array {
     const { buffer, byteOffset } = this.#buffer
     return new Uint8Array(buffer, byteOffset + this.#start, this.length)
@@ -51,7 +54,10 @@ export class Writer {
     this.#varint32(value)
   }
 
-  /** A signed 32-bit varint, or an enum's number: a negative one takes ten bytes, as protobuf says. */
+  /**
+   * Writes a signed 32-bit varint or an enum. As protobuf specifies, a negative one takes ten
+   * bytes.
+   */
   int32(value: number): void {
     if ((value | 0) !== value) unfit(value, 'not a signed 32-bit integer')
     this.#ensure(10)
@@ -144,13 +150,16 @@ export class Writer {
     this.#position = position
   }
 
-  /** Begins a nested message; `end` wants the returned mark back once its fields are written. */
+  /** Begins a nested message. Returns the mark to pass to `end` after its fields are written. */
   begin(): number {
     this.byte(0)
     return this.#position
   }
 
-  /** Fills in the length of the nested message that began at `mark`. One of 128 bytes or more moves up to make room. */
+  /**
+   * Fills in the length of the nested message that began at `mark`. A message of 128 bytes or more
+   * is shifted to make space for its longer length.
+   */
   end(mark: number): void {
     const length = this.#position - mark
     if (length < 0x80) {
@@ -252,7 +261,9 @@ function hexWord(id: string, start: number): number {
   return word
 }
 
-/** An invariant that costs nothing where it holds: no details are built. */
+/**
+ * Throws the invariant violation. Details are built only here, so a passing check costs nothing.
+ */
 function unfit(value: number | bigint, what: string): never {
   throw new InvariantViolation(`value is ${what}`, { value })
 }

@@ -1,4 +1,4 @@
-// Alarms in the replicated state: their level, their bound, and what snapshots and restores do with them.
+// Tests alarms in the replicated state: their feature level, their limit, snapshots and restores.
 
 import { expect, test } from 'vitest'
 import { type AlarmChange, ALARMS_MAX } from '../../../member/src/apply/alarms.ts'
@@ -46,7 +46,7 @@ test('no alarm is raised while members of 0.1 may come back', () => {
   expect([apply(machine, change('raise', 1)), apply(machine, PUT)]).toEqual(['unsupported', 'done'])
 })
 
-test('writes go on only when the last alarm has ended', () => {
+test('writes resume only when the last alarm is cleared', () => {
   const machine = finalized()
   const requests = [
     change('refuseWrite', 1),
@@ -61,7 +61,7 @@ test('writes go on only when the last alarm has ended', () => {
   )
 })
 
-test('the number of alarms is bounded, again and again', () => {
+test('the number of alarms stays limited as they are raised and cleared', () => {
   const machine = finalized()
   for (let n = 0; n < ALARMS_MAX; n++) apply(machine, change('raise', n))
   for (let n = ALARMS_MAX; n < 4 * ALARMS_MAX; n++) {
@@ -71,7 +71,7 @@ test('the number of alarms is bounded, again and again', () => {
   }
 })
 
-test('a snapshot keeps alarms, and a new cluster that is made of it has none', () => {
+test('a snapshot keeps alarms, and a new cluster that is restored from it has none', () => {
   const machine = finalized()
   apply(machine, change('raise', 2, 'CORRUPT'))
   apply(machine, change('raise', 2))

@@ -1,4 +1,5 @@
-// Users in the replicated state: their level, their bound, how entries are judged, and what snapshots and restores keep.
+// Tests users in the replicated state: their feature level, their limit, how entries are
+// authorized, and what snapshots and restores keep.
 
 import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
@@ -25,7 +26,7 @@ const ROOT: Caller = { user: 'root', revision: 0 }
 function apply(machine: StateMachine, request: RequestBody, caller?: Caller): string {
   const data = encodeRequest({ origin: ID, sequence: 1, caller, request })
   const { outcome } = machine.applyNormal(machine.appliedIndex + 1, 1, data)!
-  // Nothing may hold on to the bytes of an entry.
+  // The state machine must keep no reference to the bytes of an entry.
   data.fill(0)
   return outcome.type === 'refused' ? outcome.reason : 'done'
 }
@@ -34,7 +35,7 @@ function change(machine: StateMachine, one: AuthChange): string {
   return apply(machine, { type: 'auth', change: one }, ROOT)
 }
 
-/** With a user `app` who may put the key, and has just logged in. */
+/** Returns a state with a user `app`, who may put the key and has just logged in. */
 function enabled(): { readonly machine: StateMachine; readonly app: Caller } {
   const machine = new StateMachine(CLUSTER)
   apply(machine, { type: 'finalize', level: 1, epoch: undefined })
@@ -54,7 +55,7 @@ test('no user is added while members of 0.1 may come back', () => {
   expect(machine.auth.state).toBeUndefined()
 })
 
-test('an entry is judged by the rights that its user has when it is applied (X10)', () => {
+test("an entry is authorized by its user's permissions at the time when it is applied (X10)", () => {
   const { machine, app } = enabled()
   change(machine, { action: 'addRole', role: 'other' })
   expect(apply(machine, PUT, app)).toBe('done')
@@ -78,7 +79,7 @@ test.each<[string, readonly AuthChange[]]>([
   ])
 })
 
-test('a trim needs feature level 2, and the right to write its whole prefix', () => {
+test('a trim needs feature level 2, and permission to write its whole prefix', () => {
   const { machine, app } = enabled()
   const trim = { type: 'trimHistory', prefix: PUT.key, revision: 1 } as const
   expect(apply(machine, trim, ROOT)).toBe('unsupported')
@@ -91,7 +92,7 @@ test('a trim needs feature level 2, and the right to write its whole prefix', ()
   expect(machine.store.trimmed.prefixes).toEqual([Uint8Array.from(PUT.key)])
 })
 
-test('administration is refused to nobody and to users, and allowed to the member itself', () => {
+test('administration is refused to anonymous callers and users, and allowed to the member itself', () => {
   const { machine, app } = enabled()
   const requests: RequestBody[] = [
     { type: 'compaction', revision: 1 },
@@ -125,7 +126,7 @@ test('a snapshot has the users of its moment, and a cluster that is restored fro
   expect([apply(cluster, PUT), apply(cluster, PUT, app)]).toEqual(['userEmpty', 'done'])
 })
 
-test('users and roles have a bound, and what is deleted makes room', () => {
+test('users and roles have a size limit, and deleting them frees space', () => {
   const { machine } = enabled()
   const [first, second] = ['a', 'b'].map((letter) => letter.repeat(AUTH_BYTES_MAX / 2))
   const changes = [
@@ -137,7 +138,7 @@ test('users and roles have a bound, and what is deleted makes room', () => {
   expect(changes.map((one) => change(machine, one))).toEqual(['done', 'authFull', 'done', 'done'])
 })
 
-test('a lease needs the right to each of its keys, and not to what lies between or has gone', () => {
+test('a lease needs permission for each of its keys, but not for keys between them or detached keys', () => {
   const { machine, app } = enabled()
   const lease = '0000000000000007'
   const put = (key: string, caller: Caller, on = lease): string =>

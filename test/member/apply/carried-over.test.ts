@@ -1,4 +1,5 @@
-// What a snapshot and a new cluster take over of memberships, positions and history, field by field.
+// Tests field by field what a snapshot and a new cluster inherit of membership, log position and
+// history.
 
 import { expect, test } from 'vitest'
 import {
@@ -53,7 +54,7 @@ test('a state that goes through a snapshot after each change of membership knows
   const moved = { ...record(2), peerUrls: ['http://moved:2380'] }
   const steps: [ConfState, Partial<ConfChangeContext>, MemberRecord[], number[]][] = [
     [confStateOf([1, 2, 3], [4]), { members: [record(4)] }, [record(2), record(3), record(4)], []],
-    // What a member has told of itself outlasts the record that its promotion carries.
+    // A member's published attributes win over the record that its promotion carries.
     [joint, { members: [record(4, 0)], moved: [moved] }, [moved, record(3), record(4)], []],
     [confStateOf([1, 4], [2]), {}, [moved, record(4)], [3]],
     [confStateOf([1, 4]), {}, [record(4)], [2, 3]],
@@ -92,7 +93,7 @@ test.each([
     old.applyConfChange(3, TERM, new Uint8Array(0), confStateOf([1, 2]))
     const founders = { members: [record(3)], confState: confStateOf([3]) }
     const first = old.forNewCluster({ ...founders, ...options })
-    // The second finds its newest revision compacted already.
+    // The second cluster finds its newest revision compacted already.
     const again = restoredFrom(first).forNewCluster({ ...founders, ...options, raiseRevisionBy: 0 })
     for (const machine of [first, again]) {
       const { store, appliedIndex, appliedTerm, membershipEpoch, removed, members } = machine
@@ -103,7 +104,7 @@ test.each([
   },
 )
 
-test('a cluster is new until an older member has spoken, and never after a snapshot', () => {
+test('a cluster is new until an older member publishes its attributes, and never after a snapshot', () => {
   const machine = apply(founded(), { type: 'memberAttributes', ...record(1) })
   expect([machine.isNew, restoredFrom(machine).isNew]).toEqual([true, false])
   apply(

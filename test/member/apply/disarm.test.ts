@@ -1,4 +1,5 @@
-// Ending the alarm NOSPACE also ends what the member itself reports: it forgets the writes that it had no room for.
+// Clearing the NOSPACE alarm also clears the member's own report: it forgets the writes that it
+// refused for lack of space.
 
 import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
@@ -10,7 +11,7 @@ const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }
 const NO_OTHERS = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 const QUOTA_BYTES = 10_000
 
-test('a store that refused a large write is full until the alarm is ended, and again at the next one', () => {
+test('a store that refused a large write is full until the alarm is cleared, and again after the next', () => {
   const machine = new StateMachine({
     members: [{ id: ID, name: 'n1', version: '0.2.0', level: 1, ...URLS }],
     confState: { voters: [ID], ...NO_OTHERS },

@@ -1,4 +1,5 @@
-// Every kind of request against every right, alarm and feature level: what is refused, and that a refusal changes nothing.
+// Tests every kind of request against every permission, alarm and feature level: which are refused,
+// and that a refusal changes nothing.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -21,7 +22,10 @@ const NO_OTHERS = { votersOutgoing: [], learners: [], learnersNext: [], autoLeav
 const ROOT: Caller = { user: 'root', revision: 0 }
 const APP: Caller = { user: 'app', revision: 0 }
 const PASSWORD = { passwordHash: Uint8Array.of(1, 2), hasNoPassword: false }
-/** Named by what `app` may do with the keys that begin so. A lease of that name has one such key. */
+/**
+ * Each key prefix is named after the permission that `app` has on it. Each has a lease with one
+ * key.
+ */
 const AREAS = ['read', 'write', 'both', 'none'] as const
 type Area = (typeof AREAS)[number]
 
@@ -34,7 +38,7 @@ const txn = (parts: Partial<TxnRequest>) =>
   ({ type: 'txn', compares: [], success: [], failure: [], ...parts }) as const
 const nested = (parts: Partial<TxnRequest>): TxnOp => ({ type: 'txn', txn: txn(parts) })
 
-/** Wherever an operation may stand in a transaction. */
+/** Returns transactions with `op` in every possible position. */
 function everywhere(op: TxnOp): RequestBody[] {
   const harmless = nested({})
   return [op, nested({ success: [op] }), nested({ failure: [harmless, op] })].flatMap((one) => [
@@ -125,7 +129,7 @@ test.each<[string, string, (area: Area) => RequestBody[]]>([
     ],
   ],
   ['the end of a lease', 'write both', (area) => [{ type: 'leaseRevoke', id: leaseOf(area) }]],
-])('%s is allowed on these keys alone, wherever it stands: %s (X10)', (_, allowed, requestsOf) => {
+])('%s is allowed in any position only on these keys: %s (X10)', (_, allowed, requestsOf) => {
   for (const area of AREAS) {
     const machine = prepared()
     const endings = requestsOf(area).map((request) => apply(machine, request, APP))
@@ -140,7 +144,7 @@ const leases = (...areas: Area[]): Need => ({
   ids: areas.map(leaseOf),
 })
 
-test('a read needs the right to all that it names, and a pinned login is old for keys alone', () => {
+test('a read needs permission for all that it names, and a pinned login is outdated only for keys', () => {
   const machine = prepared()
   const pinned = { ...APP, revision: machine.auth.revision, isPinned: true }
   const keys: Need = { type: 'read', ...span('read') }
@@ -196,7 +200,7 @@ describe('under an alarm', () => {
       'done done done',
     ],
   ])(
-    'what takes space, frees it or administers ends as the alarms say (%#)',
+    'requests that take space, free space or administer are refused as the alarms require (%#)',
     (alarms, expected) => {
       const machine = prepared()
       for (const one of alarms) apply(machine, one)
@@ -207,7 +211,7 @@ describe('under an alarm', () => {
     },
   )
 
-  test('that the write of a user has raised, it is listed once however many were refused', () => {
+  test("that a user's write has raised, the alarm is listed once however many writes were refused", () => {
     const machine = prepared()
     for (let i = 0; i < 3; i++) {
       expect(apply(machine, alarm('refuseWrite', 'NOSPACE'), APP)).toBe('spaceAlarm')
@@ -217,14 +221,14 @@ describe('under an alarm', () => {
   })
 })
 
-test('a write without the right does not make the store count as full', () => {
+test('a write without permission does not make the store count as full', () => {
   const machine = prepared()
   const quotaBytes = machine.quotaUsedBytes + 100
   expect(apply(machine, { type: 'put', ...pair('none') }, APP, quotaBytes)).toBe('permissionDenied')
   expect(machine.isFull(quotaBytes)).toBe(false)
 })
 
-test('a transaction costs all puts of its dearer branch, and needs leases wherever it names one', () => {
+test('a transaction costs all puts of its costlier branch, and needs level 1 wherever it names a lease', () => {
   const one = requestCost({ type: 'put', ...pair('a') })
   const inner = nested({ success: [put('c')], failure: [put('c'), put('d')] })
   expect(requestCost(txn({ success: [put('a'), inner, put('b')], failure: [put('a')] }))).toBe(

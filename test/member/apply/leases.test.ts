@@ -1,5 +1,5 @@
-// Leases as part of the replicated state: granted once, gone with their keys, kept by snapshots and by what is made of them, and
-// counted for what they take.
+// Tests leases in the replicated state: each is granted once, takes its keys with it when revoked,
+// survives snapshots and restores, and counts against the quota.
 
 import { beforeEach, expect, test } from 'vitest'
 import { encodeRequest, type RequestBody, requestCost } from '../../../member/src/apply/request.ts'
@@ -60,7 +60,7 @@ beforeEach(() => {
   apply({ type: 'finalize', level: 1, epoch: undefined })
 })
 
-test('a lease is granted once, and its end takes its keys and no others, in one revision', () => {
+test('a lease is granted once, and revoking it deletes exactly its keys in one revision', () => {
   expect(grant(FIRST)).toMatchObject({ type: 'leaseGrant', id: FIRST, ttlSeconds: 60 })
   expect(grant(FIRST, 5)).toMatchObject({ reason: 'leaseExists' })
   grant(SECOND)
@@ -74,14 +74,14 @@ test('a lease is granted once, and its end takes its keys and no others, in one 
   expect(keys()).toEqual(['b', `d ${SECOND}`])
   expect([...machine.leases]).toEqual([[SECOND, 60]])
   expect(apply(revoke)).toMatchObject({ reason: 'leaseNotFound' })
-  // It may be granted anew, and nothing of before hangs on it.
+  // The ID may be granted again, and has none of its earlier keys.
   grant(FIRST)
   apply(revoke)
   expect(keys()).toEqual(['b', `d ${SECOND}`])
 })
 
 test.each(['success', 'failure', 'nested'])(
-  'a transaction does not hang a key on a lease that is not there (%s)',
+  'a transaction does not attach a key to a missing lease (%s)',
   (place) => {
     const put = { key: Buffer.from('a'), value: Buffer.from('x'), lease: FIRST }
     const ops = [{ type: 'put', put }] as const
@@ -103,7 +103,7 @@ test.each(['success', 'failure', 'nested'])(
   },
 )
 
-test('a new cluster that is made of the state has its leases and its level, and keys go with them as before', () => {
+test('a new cluster inherits the leases and the level, and a revocation still deletes the keys', () => {
   grant(FIRST)
   put('a', FIRST)
   put('b')
@@ -119,7 +119,7 @@ test('a new cluster that is made of the state has its leases and its level, and 
   expect(keys()).toEqual(['b'])
 })
 
-test('what is written takes as much of the quota as it was judged by, and gives all of it back', () => {
+test('a write uses as much quota as its estimated cost, and deleting it frees all of that', () => {
   const before = machine.quotaUsedBytes
   const requests: readonly RequestBody[] = [
     { type: 'leaseGrant', id: FIRST, ttlSeconds: 60 },
@@ -137,7 +137,7 @@ test('what is written takes as much of the quota as it was judged by, and gives 
   expect(machine.quotaUsedBytes).toBe(before)
 })
 
-test('there are a million at most, and each that ends makes room for one', () => {
+test('there are at most a million leases, and each revocation frees capacity for one', () => {
   // All but the last are only counted: granting them would take seconds.
   const leases = machine.leases as Map<unknown, number>
   for (let i = 1; i < 1_000_000; i++) leases.set(i, 60)

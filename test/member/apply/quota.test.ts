@@ -1,4 +1,4 @@
-// What a store that nears its quota says of itself.
+// Tests when a store near its quota reports that it is full.
 
 import { describe, expect, test } from 'vitest'
 import { Quota } from '../../../member/src/apply/quota.ts'
@@ -10,7 +10,7 @@ function quotaOver(store: { liveBytes: number; keyCount: number }) {
 }
 
 describe('a store that is close to its quota', () => {
-  test('is full from the first write that it refuses until there is room for that write', () => {
+  test('is full from the first write that it refuses until that write would fit', () => {
     const store = { liveBytes: 9000, keyCount: 0 }
     const quota = quotaOver(store)
     expect(quota.isFull(QUOTA_BYTES)).toBe(false)
@@ -34,7 +34,7 @@ describe('a store that is close to its quota', () => {
     expect(quota.isFull(QUOTA_BYTES)).toBe(true)
   })
 
-  test('stays full for the dearest write that it refused, whatever it refuses later', () => {
+  test('stays full for the largest write that it refused, whatever it refuses later', () => {
     const store = { liveBytes: 9000, keyCount: 0 }
     const quota = quotaOver(store)
     quota.takes(1000, QUOTA_BYTES)
@@ -44,13 +44,13 @@ describe('a store that is close to its quota', () => {
     expect(quota.isFull(QUOTA_BYTES)).toBe(true)
   })
 
-  test('has room again when the quota is raised', () => {
+  test('has free space again when the quota is raised', () => {
     const quota = quotaOver({ liveBytes: 9000, keyCount: 0 })
     quota.takes(1000, QUOTA_BYTES)
     expect(quota.isFull(QUOTA_BYTES + 1)).toBe(false)
   })
 
-  test('is not called full for a write that is larger than the whole quota', () => {
+  test('does not count as full after a write that is larger than the whole quota', () => {
     const quota = quotaOver({ liveBytes: 10, keyCount: 0 })
     expect(quota.takes(QUOTA_BYTES, QUOTA_BYTES)).toBe(false)
     expect(quota.isFull(QUOTA_BYTES)).toBe(false)

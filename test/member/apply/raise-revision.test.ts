@@ -1,4 +1,5 @@
-// The request that raises the revision: its level, its bound, and that it changes no key.
+// Tests the request that raises the revision: its feature level, its limit, and that it changes no
+// key.
 
 import { expect, test } from 'vitest'
 import {
@@ -21,7 +22,7 @@ const FINALIZE = { type: 'finalize', level: 1, epoch: undefined } as const
 
 const raise = (revision: number): RequestBody => ({ type: 'raiseRevision', revision })
 
-/** After each request: the store's revision, or why the request was refused. */
+/** Returns the store's revision after each request, or the reason why the request was refused. */
 function story(...requests: RequestBody[]): (number | string)[] {
   const machine = new StateMachine(CLUSTER)
   return requests.map((request) => {
@@ -35,13 +36,13 @@ test('no revision is raised while members of 0.1 may come back', () => {
   expect(story(raise(100), PUT)).toEqual(['unsupported', 2])
 })
 
-test('writes go on above a raised revision, and a repeated raise changes nothing', () => {
+test('writes continue above a raised revision, and a repeated raise changes nothing', () => {
   expect(story(FINALIZE, PUT, raise(100), PUT, raise(100), raise(0))).toEqual([
     1, 2, 100, 101, 101, 101,
   ])
 })
 
-test('a raise leaves room for writes', () => {
+test('a raise leaves revisions for later writes', () => {
   const highest = RAISED_REVISION_MAX
   expect(story(FINALIZE, raise(highest + 1), raise(highest), PUT)).toEqual([
     1,

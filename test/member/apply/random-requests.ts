@@ -1,5 +1,6 @@
-// Random replicated requests from a seed, valid and not: empty keys, unknown sorts, revisions of the past, the future and
-// beyond 2^53, transactions that contradict themselves, members nobody knows, bytes that are no request at all.
+// Generates valid and invalid replicated requests from a seed: empty keys, unknown sorts, revisions
+// in the past, in the future and beyond 2^53, contradictory transactions, unknown members, and
+// bytes that are not a request.
 
 import type { Prng } from '../../../lib/prng.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
@@ -16,7 +17,7 @@ import type {
 
 export const MEMBER_IDS = ['1', 'a', 'f'].map((digit) => digit.padStart(16, '0') as MemberId)
 export const ORIGIN = '8f3c6a5be2d10977'
-/** The last is not granted. */
+/** The last lease is never granted. */
 const LEASES = ['00000000000000ab', 'ffffffffffffffff', '0000000000000001']
 
 function pick<T>(prng: Prng, values: readonly T[]): T {
@@ -93,7 +94,7 @@ function randomCompare(prng: Prng, revision: number): Compare {
     case 1:
       return { ...guard, target: 'lease', lease: pick(prng, ['', '00000000000000ab']) }
     case 2:
-      // No operand: zero.
+      // A missing operand counts as zero.
       return { ...guard, target: pick(prng, ['version', 'create', 'mod'] as const) }
     default:
       return { ...guard, target: 'mod', number: randomRevision(prng, revision) }
@@ -124,7 +125,7 @@ function randomOp(prng: Prng, revision: number, depth: number): TxnOp {
   }
 }
 
-/** `revision` is the store's, roughly: what the numbers are chosen around. */
+/** Revisions in the request are chosen around `revision`, which is roughly the store's. */
 export function randomBody(prng: Prng, revision: number): RequestBody {
   switch (prng.next(17)) {
     case 0:

@@ -1,4 +1,5 @@
-// Replicated requests and their bytes: decode after encode is the identity, and numbers at the edges keep their meaning.
+// Tests the encoding of replicated requests: decode after encode is the identity, and extreme
+// numbers keep their meaning.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -20,7 +21,7 @@ import {
 } from '../../../member/src/wire/request.gen.ts'
 import { MEMBER_IDS, ORIGIN, randomBody } from './random-requests.ts'
 
-test('requests of every kind are decoded again, whatever is left out of them', () => {
+test('requests of every kind survive encoding and decoding, whichever fields are omitted', () => {
   const prng = new SeededPrng(5)
   for (let sequence = 1; sequence <= 2000; sequence++) {
     const request = randomBody(prng, 50)
@@ -31,15 +32,15 @@ test('requests of every kind are decoded again, whatever is left out of them', (
       sequence,
       quotaBytes: DEFAULT_QUOTA_BYTES,
     })
-    // What was absent is now present at its default: the bytes are the same.
+    // Omitted fields now have their defaults, so the bytes are the same.
     expect(encodeRequest({ origin: ORIGIN, sequence, request: decoded.request! })).toEqual(bytes)
     expect(requestCost(decoded.request!)).toBe(requestCost(request))
-    // And they are what the generated codec makes of them.
+    // The generated codec produces the same bytes.
     expect(encodeWire(decodeWire(bytes))).toEqual(bytes)
   }
 })
 
-test('a read inside a transaction keeps everything that it says', () => {
+test('a read inside a transaction keeps all of its fields', () => {
   const range = {
     key: Uint8Array.of(97),
     rangeEnd: Uint8Array.of(98),
@@ -60,7 +61,7 @@ test('a read inside a transaction keeps everything that it says', () => {
   expect(decodeRequest(data).request).toEqual(request)
 })
 
-test('requests that share memory are what each of them is alone', () => {
+test('requests in a shared buffer have the same bytes as when they are encoded alone', () => {
   const prng = new SeededPrng(6)
   const encoder = new RequestEncoder()
   const encoded: { shared: Uint8Array; alone: Uint8Array }[] = []
@@ -74,7 +75,7 @@ test('requests that share memory are what each of them is alone', () => {
   expect(encoded.every(({ shared, alone }) => Buffer.compare(shared, alone) === 0)).toBe(true)
 })
 
-test('puts of ordinary size have little memory beside their own bytes', () => {
+test('puts of ordinary size allocate little more than their own bytes', () => {
   const encoder = new RequestEncoder()
   const memories = new Set<ArrayBufferLike>()
   let bytes = 0
@@ -102,7 +103,7 @@ describe('the quota travels with the request', () => {
   })
 })
 
-test('the context of a membership change is decoded again', () => {
+test('the context of a membership change survives encoding and decoding', () => {
   const members = MEMBER_IDS.map((id, i) => {
     const urls = [`http://n${i}:2380`]
     return {
@@ -172,13 +173,13 @@ describe('guards', () => {
   test.each([
     ['result', newCompare({ result: 4 })],
     ['target', newCompare({ target: 5 })],
-  ])('a %s nobody knows is malformed', (_, compare) => {
+  ])('an unknown %s is malformed', (_, compare) => {
     expect(() => toTxn(newTxnRequest({ compare: [compare] }))).toThrow(
       expect.objectContaining({ code: 'WIRE_MALFORMED' }),
     )
   })
 
-  test('a sort nobody knows is passed on, to be refused', () => {
+  test('an unknown sort is passed on, for the store to refuse', () => {
     expect(toRange(newRangeRequest({ sortOrder: 3, sortTarget: -1 }))).toMatchObject({
       sortOrder: 'unknown',
       sortTarget: 'unknown',
@@ -192,7 +193,7 @@ test.each([
   { target: 'mod', number: 3 },
   { target: 'value', value: Uint8Array.of(4) },
   { target: 'lease', lease: '8000000000000005' },
-] as const)('a guard of $target over a range keeps everything that it says', (operand) => {
+] as const)('a guard of $target over a range keeps all of its fields', (operand) => {
   const interval = { key: Uint8Array.of(97), rangeEnd: Uint8Array.of(98) }
   const compares = [{ ...interval, result: 'less', ...operand }] as const
   const request = { type: 'txn', compares, success: [], failure: [] } as const

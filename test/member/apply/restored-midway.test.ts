@@ -1,5 +1,5 @@
-// A member that takes its state from a snapshot, at any point of a history with every kind of request, goes on as one that
-// applied the whole log (promise 9).
+// A member that restores a snapshot at any point of a history with every kind of request continues
+// like one that applied the whole log (guarantee 9).
 
 import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
@@ -20,7 +20,7 @@ const PERMISSION = { type: 'write', key: PUT.key, rangeEnd: new Uint8Array(0) } 
 const PASSWORD = { passwordHash: Buffer.from('hash'), hasNoPassword: false }
 const ROOT: Caller = { user: 'root', revision: 0 }
 
-/** A request, how it ends, and who sends it if not root. */
+/** A request, its expected outcome, and its caller if that is not root. */
 type Step = readonly [RequestBody, string, Caller?]
 
 function auth(change: AuthChange): Step {
@@ -31,7 +31,7 @@ function alarm(action: 'raise' | 'end', name: 'NOSPACE' | 'CORRUPT'): Step {
   return [{ type: 'alarm', action, memberId: ID, alarm: name }, 'alarm']
 }
 
-/** The user `app`, logged in at this revision of users and roles. */
+/** Returns the user `app`, logged in at this auth revision. */
 function app(revision: number): Caller {
   return { user: 'app', revision }
 }
@@ -94,7 +94,7 @@ function restoredFrom(machine: StateMachine): StateMachine {
   return restorer.finish()
 }
 
-test('a state that goes through a snapshot before each entry answers and hashes as one that never does', () => {
+test('a state that is restored before each entry has the same results and hashes as one that never is', () => {
   const whole = new StateMachine(CLUSTER)
   let restored = new StateMachine(CLUSTER)
   for (const [position, step] of HISTORY.entries()) {

@@ -1,5 +1,6 @@
-// Deterministic apply (promise 9, F58): whatever the log contains, members that apply it hold the same state and see the
-// same results, and so does one that comes in by snapshot in the middle, or compacts at its own pace.
+// Tests deterministic apply (guarantee 9, F58). Whatever the log contains, members that apply it
+// hold the same state and get the same results. So does a member that restores a snapshot midway,
+// or compacts at its own pace.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -27,7 +28,10 @@ const confState = {
   autoLeave: false,
 }
 
-/** Results as plain data: lists of records are views into the store, so they are read at once. */
+/**
+ * Converts a result to plain data. Lists of records are views into the store, so they are read at
+ * once.
+ */
 function plain(value: unknown): unknown {
   if (value instanceof Records) {
     return Array.from({ length: value.length }, (_, row) => plain(value.at(row)))
@@ -42,7 +46,7 @@ function copyOf(machine: StateMachine, prng: SeededPrng): StateMachine {
   const capture = machine.capture()
   const restorer = new StateMachineRestorer()
   for (const chunk of capture.chunks()) {
-    // Cut anywhere.
+    // The chunk is split at a random position.
     const middle = prng.next(chunk.length + 1)
     restorer.addChunk(chunk.subarray(0, middle))
     restorer.addChunk(chunk.subarray(middle))
@@ -66,7 +70,7 @@ test.each([1, 2, 3, 4, 5, 6])(
       seen.add(kindOf(result))
       expect(apply(second)).toEqual(result)
       expect(apply(third)).toEqual(result)
-      // Only the second compacts physically, a little at a time.
+      // Only the second member compacts physically, a little at a time.
       if (prng.next(3) === 0) second.maintain(1 + prng.next(50))
       if (index % CHECK_EVERY !== 0) continue
       expect(second.hash()).toBe(first.hash())
@@ -82,7 +86,7 @@ test.each([1, 2, 3, 4, 5, 6])(
         expect(third.store.leasedKeys(id)).toEqual(first.store.leasedKeys(id))
       }
     }
-    // The run has met every kind of result it is about.
+    // The run must have produced every kind of result.
     for (const kind of KINDS) expect(seen).toContain(kind)
   },
 )

@@ -1,4 +1,4 @@
-// What one entry does to the replicated state, and what it is answered: members, membership, quota, entries that this
+// Tests the effect and the result of single entries: members, membership, quota, entries that this
 // version does not understand, and damaged snapshots.
 
 import { describe, expect, test } from 'vitest'
@@ -84,7 +84,7 @@ class Harness {
   }
 }
 
-test('a result names who waits for it, and the position moves with the state', () => {
+test('a result names its origin, and the applied index advances with the state', () => {
   const { machine } = new Harness()
   const request = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as const
   const data = encodeRequest({ origin: ORIGIN, sequence: 42, request })
@@ -127,7 +127,7 @@ describe('members', () => {
     expect(harness.machine.members.has(C)).toBe(false)
   })
 
-  test('a change adds the records its context describes and answers who asked', () => {
+  test('a change adds the records in its context, and its result names the origin', () => {
     const harness = new Harness()
     const joining = record(C, { name: 'n3', peerUrls: ['http://n3:2380'] })
     const context = encodeConfChangeContext({
@@ -146,7 +146,7 @@ describe('members', () => {
     expect(harness.machine.confState).toBe(confState)
   })
 
-  test('a change may say that members are reached elsewhere, and of them nothing else', () => {
+  test("a change can update members' peer URLs and leaves their other attributes alone", () => {
     const harness = new Harness()
     const told = record(A, { name: 'n1', clientUrls: ['http://n1:2379'], version: '0.1.0' })
     harness.apply({ type: 'memberAttributes', ...told })
@@ -155,9 +155,9 @@ describe('members', () => {
     harness.changeMembers(conf({ voters: [A, B] }), context)
     const { members } = harness.machine
     expect(members.get(A)).toEqual({ ...told, peerUrls: ['http://elsewhere:2380'] })
-    // Of whom nobody has heard nothing is kept.
+    // The URLs of an unknown member are ignored.
     expect(members.has(C)).toBe(false)
-    // What a member tells later without peer URLs leaves them as they are.
+    // Later attributes without peer URLs leave the URLs unchanged.
     harness.apply({ type: 'memberAttributes', ...told, peerUrls: [], version: '0.2.0' })
     expect(members.get(A)).toMatchObject({
       peerUrls: ['http://elsewhere:2380'],
@@ -165,7 +165,7 @@ describe('members', () => {
     })
   })
 
-  test('a joint configuration keeps both halves; leaving it drops who is gone', () => {
+  test('a joint configuration keeps both halves, and leaving it drops the removed members', () => {
     const harness = new Harness()
     const nothing = new Uint8Array(0)
     harness.changeMembers(conf({ voters: [A, C], votersOutgoing: [A, B] }), nothing)
@@ -175,7 +175,7 @@ describe('members', () => {
     expect([...harness.machine.members.keys()].toSorted()).toEqual([A, C])
   })
 
-  test('a context nobody can read leaves the change in force', () => {
+  test('a change with a malformed context still takes effect', () => {
     const harness = new Harness()
     expect(harness.changeMembers(conf({ voters: [A, B, C] }), Buffer.from([0xff]))).toBeUndefined()
     expect(harness.machine.members.size).toBe(3)
@@ -194,7 +194,7 @@ describe('quota', () => {
     expect(harness.put('b', value, 2515)).toMatchObject({ type: 'put' })
   })
 
-  test('deletes, compaction and read-only transactions pass, and make room', () => {
+  test('deletes, compaction and read-only transactions pass, and deletes free space', () => {
     const harness = new Harness()
     harness.put('a', value)
     const range = { type: 'range', range: { key: Buffer.from('a') } } as const
@@ -211,7 +211,7 @@ describe('quota', () => {
     expect(harness.put('b', value, 2000)).toMatchObject({ type: 'put' })
   })
 
-  test('of a transaction the dearer branch counts, also when the other one would run', () => {
+  test('the costlier branch of a transaction counts, even if the other one would run', () => {
     const harness = new Harness()
     const put = { type: 'put', put: { key: Buffer.from('a'), value } } as const
     const nested = { type: 'txn', txn: { compares: [], success: [put], failure: [] } } as const
@@ -250,7 +250,7 @@ describe('entries that not every member understands', () => {
     expect([harness.machine.store.revision, able.machine.store.revision]).toEqual([1, 1])
   })
 
-  test('a kind of request this version does not know is refused, and its sender told', () => {
+  test('a kind of request that this version does not know is refused, and its origin gets the result', () => {
     const harness = new Harness()
     const unknownField = Buffer.from([0xa2, 0x06, 1, 0])
     const data = Buffer.concat([atLevel(0, undefined), unknownField])
@@ -262,13 +262,13 @@ describe('entries that not every member understands', () => {
     })
   })
 
-  test('bytes that are no request are passed over', () => {
+  test('bytes that are not a request are skipped', () => {
     const harness = new Harness()
     expect(harness.applyData(Buffer.from([0x0a, 0xff]))).toBeUndefined()
     expect(harness.machine.appliedIndex).toBe(1)
   })
 
-  test('a guard nobody knows makes the whole transaction unreadable, not true', () => {
+  test('an unknown guard makes the whole transaction malformed, and does not count as true', () => {
     const harness = new Harness()
     const compare = { result: 9, target: 0, key: Buffer.from('k'), rangeEnd: new Uint8Array(0) }
     const txn = {
@@ -307,7 +307,7 @@ describe('the feature level of the cluster', () => {
     expect(harness.applyData(atLevel(2, put))).toMatchObject({ reason: 'unsupported' })
   })
 
-  test('is not raised while a member does not understand it, or has not told', () => {
+  test('is not raised while a member does not support it, or has not published its level', () => {
     const harness = new Harness(1)
     expect(harness.apply(finalize(1))).toMatchObject({ reason: 'levelTooHigh' })
     harness.apply({ type: 'memberAttributes', ...record(A, { level: 1 }) })
@@ -319,7 +319,7 @@ describe('the feature level of the cluster', () => {
     expect(harness.apply(finalize(1))).toEqual({ type: 'finalize', level: 1 })
   })
 
-  test('is raised in the membership that is meant and in no other', () => {
+  test('is raised only in the membership epoch that the request names', () => {
     const harness = new Harness(1)
     harness.tellLevels(1)
     harness.changeMembers(conf({ voters: [A] }), new Uint8Array(0))
@@ -329,7 +329,7 @@ describe('the feature level of the cluster', () => {
     expect(harness.apply(finalize(1, membershipEpoch))).toEqual({ type: 'finalize', level: 1 })
   })
 
-  test('stays as it was raised: a repeated request is done, in any membership; a lower one changes nothing', () => {
+  test('never falls: a repeated request succeeds in any membership, and a lower one changes nothing', () => {
     const harness = new Harness(2)
     harness.tellLevels(2)
     harness.apply(finalize(2, 0))
@@ -340,7 +340,7 @@ describe('the feature level of the cluster', () => {
     expect(harness.machine.level).toBe(2)
   })
 
-  test('is part of the state: of its hash, of snapshots and of what is made of them', () => {
+  test("is part of the state's hash, of snapshots, and of clusters that are restored from them", () => {
     const [raised, plain] = [new Harness(1), new Harness(1)]
     for (const harness of [raised, plain]) harness.tellLevels(1)
     raised.apply(finalize(1))
@@ -353,7 +353,7 @@ describe('the feature level of the cluster', () => {
     expect(refounded.level).toBe(1)
   })
 
-  test('a member that does not understand what the others were raised to stops', () => {
+  test('stops a member that does not support it', () => {
     const harness = new Harness(0)
     harness.tellLevels(1)
     expect(() => harness.apply(finalize(1))).toThrow(

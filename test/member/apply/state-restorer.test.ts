@@ -1,4 +1,5 @@
-// The stream of a snapshot as networks and disks deliver it: cut anywhere, and judged before anything is kept for it.
+// Tests the stream of a snapshot as networks and disks deliver it: split anywhere, and validated
+// before memory is allocated for it.
 
 import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../member/src/apply/request.ts'
@@ -25,7 +26,7 @@ test('wherever the stream is cut, the state is the same', () => {
   const wrong: number[] = []
   for (let at = 0; at <= Math.min(bytes.length, headerEnd + 20); at++) {
     const restorer = new StateMachineRestorer()
-    // The memory of a chunk is used again.
+    // The memory of a chunk is reused.
     for (const part of [bytes.subarray(0, at), bytes.subarray(at)]) {
       const chunk = Buffer.from(part)
       restorer.addChunk(chunk)
@@ -39,7 +40,7 @@ test('wherever the stream is cut, the state is the same', () => {
   expect(byByte.finish().hash()).toBe(hash)
 })
 
-test('a header that is longer than any is refused at its length, and not collected', () => {
+test('an oversized header is refused by its length, before it is buffered', () => {
   const restorer = new StateMachineRestorer()
   const length = Buffer.alloc(LENGTH_BYTES)
   length.writeUInt32LE(64 * 1024 * 1024 + 1)

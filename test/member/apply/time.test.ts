@@ -87,7 +87,7 @@ test('times outlive compaction and a restore, and skipped revisions have none', 
   expect(times).toEqual([200, undefined, 300, undefined, 400, undefined])
 })
 
-test('a write names its user, and the expiry of a lease names nobody', () => {
+test('a write records its user, and the expiry of a lease records none', () => {
   const machine = writtenAt([])
   const root = { user: 'root', revision: 0 }
   for (const change of [
@@ -104,7 +104,7 @@ test('a write names its user, and the expiry of a lease names nobody', () => {
   expect(machine.revisions.describe(3)).toEqual({ timeMs: 100, user: undefined })
 })
 
-test('a member that starts from a snapshot goes on with the same table', () => {
+test('a member that starts from a snapshot continues with the same table', () => {
   const times = Array.from({ length: 6000 }, (_, i) => 200 + 10 * i)
   const machine = writtenAt(times.slice(0, 3000))
   const capture = machine.capture()

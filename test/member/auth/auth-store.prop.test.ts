@@ -1,4 +1,5 @@
-// Users and roles against plain lists, with the store made anew from its state now and then, as a snapshot does.
+// Compares users and roles with a model of plain lists. The store is sometimes rebuilt from its
+// state, as after a snapshot.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -12,7 +13,7 @@ import {
 
 const USERS = ['root', 'ann', 'bob']
 const ROLES = ['root', 'x', 'y']
-/** Two begin alike and two end alike. Each is written as its key and its end. */
+/** Each range is written as its key and its end. Two have the same key, and two the same end. */
 const RANGES = ['a', 'ac', 'bc', 'c']
 const KEYS_OF: Readonly<Record<string, string>> = { a: 'a', ac: 'ab', bc: 'b', c: 'c' }
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
@@ -29,7 +30,7 @@ class Model {
   readonly users = new Map<string, ModelUser>()
   /** The type of permission on each range. */
   readonly roles = new Map<string, Map<string, string>>()
-  /** Those that still hold. */
+  /** The logins that are still valid. */
   logins: Caller[] = []
 
   apply(change: AuthChange): string | undefined {
@@ -181,7 +182,7 @@ function recordsOf({ users, roles }: Model): string {
 }
 
 test.each([1, 2, 3])(
-  'rights, records and logins follow every change, and outlive a snapshot (seed %i)',
+  'permissions, records and logins follow every change, and survive a snapshot (seed %i)',
   (seed) => {
     const prng = new SeededPrng(seed)
     const model = new Model()
@@ -255,7 +256,7 @@ const roomIn = (one: AuthStore): number => {
   return room
 }
 
-test('the room that is left depends on what is there, and not on how it came there', () => {
+test('the free space depends on the current users and roles, and not on their history', () => {
   const prng = new SeededPrng(1)
   const store = new AuthStore()
   store.apply({ action: 'addRole', role: 'large' })

@@ -1,4 +1,4 @@
-// The union of permissions against a model that asks key by key.
+// Compares the union of permissions with a model that checks key by key.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -11,7 +11,7 @@ function wordsUpTo(length: number): string[] {
   return [...LETTERS, ...wordsUpTo(length - 1).flatMap((word) => LETTERS.map((one) => word + one))]
 }
 
-/** Ranges are made of the short ones; the long ones lie in every gap between them. */
+/** Ranges are bounded by the short words. The long words fill every gap between them. */
 const [BOUNDS, KEYS] = [wordsUpTo(2), wordsUpTo(3)]
 
 function has({ key, rangeEnd = new Uint8Array(0) }: KeyRange, one: string): boolean {

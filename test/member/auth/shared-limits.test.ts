@@ -40,7 +40,7 @@ function memberWithUsers(options: ConstructorParameters<typeof ApplyingMember>[0
   return member
 }
 
-/** Its only place is taken, so every request waits. */
+/** The only running slot is taken, so every request waits. */
 function busyAdmission(waitingMax: number) {
   const timers = new ManualTimers()
   const limits = { ...ONE_PLACE, waitingMax }
@@ -57,7 +57,7 @@ function putBy(member: ApplyingMember, user: string, valueBytes = 0) {
 }
 
 describe("etcd's API", () => {
-  test('watchers, however many streams they are on, and again once those have closed', async () => {
+  test('a user gets half of the watchers on any number of streams, and again after closing them', async () => {
     const member = memberWithUsers({ budget: new ByteBudget(MIB) })
     const opened: { closed(): void }[] = []
     const take: Take = (user) => {
@@ -82,7 +82,7 @@ describe("etcd's API", () => {
     expect(member.open(WATCH, { user: 'other' }).ending).toBeUndefined()
   })
 
-  test('streams without a login leave the first calls of a new connection, such as a login', () => {
+  test("streams without a login leave capacity for a new connection's first calls, such as a login", () => {
     const budget = new ByteBudget(MIB)
     const open = (account: Account) =>
       budget.maybeAddCall(1024, account) && budget.maybeAssignCall(1024, ANONYMOUS, account)
@@ -91,13 +91,13 @@ describe("etcd's API", () => {
     expect(open(budget.accountOf(new PassThrough()))).toBe(true)
   })
 
-  test('calls that wait for a lock or an election', async () => {
+  test('a user gets half of the calls that wait for a lock or an election', async () => {
     const member = memberWithUsers()
     const take: Take = (user) => member.open('/v3lockpb.Lock/Lock', { user }).ending === undefined
     expect(await contend(take)).toEqual({ hog: 5000, other: 1, root: 4999 })
   })
 
-  test('lease renewals that wait for the leader', async () => {
+  test('a user gets half of the lease renewals that wait for the leader', async () => {
     const member = memberWithUsers()
     member.leases.freeQuestions = 100
     member.leases.enter = () => void member.leases.freeQuestions--
@@ -109,7 +109,7 @@ describe("etcd's API", () => {
     expect(await contend(take)).toEqual({ hog: 50, other: 1, root: 49 })
   })
 
-  test('the queue of requests', async () => {
+  test('a user gets half of the request queue', async () => {
     const member = memberWithUsers(busyAdmission(100))
     const take: Take = (user) => putBy(member, user).ending === undefined
     expect(await contend(take)).toEqual({ hog: 50, other: 1, root: 49 })
@@ -134,32 +134,35 @@ describe("etcd's API", () => {
     expect(member.store.get(Buffer.from('root'))!.modRevision).toBeLessThan(6)
   })
 
-  test('the memory of requests that wait', async () => {
+  test('a user gets half of the memory for waiting requests', async () => {
     const member = memberWithUsers({ ...busyAdmission(1000), budget: new ByteBudget(MIB) })
     const take: Take = (user) => putBy(member, user, 8000).ending === undefined
     expect(await contend(take)).toEqual({ hog: 49, other: 1, root: 48 })
   })
 
-  test.each(['identity', 'gzip'])('the memory of %s messages that never end', async (encoding) => {
-    const budget = new ByteBudget(MIB)
-    const member = memberWithUsers({ budget })
-    const beginning = Buffer.concat([Buffer.of(0, 0, 0, 32, 0), Buffer.alloc(8000)])
-    const take: Take = (user) => {
-      const call = {
-        ...callOf(user),
-        header: () => undefined,
-        message() {},
-        halfClosed() {},
-        fail() {},
+  test.each(['identity', 'gzip'])(
+    'a user gets half of the memory for %s messages that never end',
+    async (encoding) => {
+      const budget = new ByteBudget(MIB)
+      const member = memberWithUsers({ budget })
+      const beginning = Buffer.concat([Buffer.of(0, 0, 0, 32, 0), Buffer.alloc(8000)])
+      const take: Take = (user) => {
+        const call = {
+          ...callOf(user),
+          header: () => undefined,
+          message() {},
+          halfClosed() {},
+          fail() {},
+        }
+        member.server.accept(call)
+        const reader = readerFor({ ...call, header: () => encoding }, { budget, gzip: {} as never })
+        return reader.push(beginning, MIB) === undefined
       }
-      member.server.accept(call)
-      const reader = readerFor({ ...call, header: () => encoding }, { budget, gzip: {} as never })
-      return reader.push(beginning, MIB) === undefined
-    }
-    expect(await contend(take)).toEqual({ hog: 47, other: 1, root: 46 })
-  })
+      expect(await contend(take)).toEqual({ hog: 47, other: 1, root: 46 })
+    },
+  )
 
-  test('compressed messages that wait on one call', () => {
+  test("a user's share limits the compressed messages that wait on one call", () => {
     const budget = new ByteBudget(MIB)
     let isOpen = true
     const end = (): void => void (isOpen = false)
@@ -181,7 +184,7 @@ describe("etcd's API", () => {
     expect(budget.requestBytes / MIB).toBeCloseTo(1 / 8, 2)
   })
 
-  test('the memory of open calls, and again once those have closed', async () => {
+  test('a user gets half of the memory for open calls, and again after closing them', async () => {
     const budget = new ByteBudget(MIB)
     const member = memberWithUsers({ budget })
     const opened: { closed(): void }[] = []
@@ -221,20 +224,23 @@ async function restWithUsers(...limits: Parameters<typeof testApp>) {
 }
 
 describe('the REST API', () => {
-  test.each(['/v1/watch', '/v1/status/stream'])('the streams of %s', async (path) => {
-    const { send } = await restWithUsers({ keyStreamsMax: 8, statusStreamsMax: 8 })
-    const take: Take = async (user) => (await statusOf(send(user, `GET ${path}`))) === 200
-    expect(await contend(take)).toEqual({ hog: 4, other: 1, root: 3 })
-  })
+  test.each(['/v1/watch', '/v1/status/stream'])(
+    'a user gets half of the streams of %s',
+    async (path) => {
+      const { send } = await restWithUsers({ keyStreamsMax: 8, statusStreamsMax: 8 })
+      const take: Take = async (user) => (await statusOf(send(user, `GET ${path}`))) === 200
+      expect(await contend(take)).toEqual({ hog: 4, other: 1, root: 3 })
+    },
+  )
 
-  test('requests whose bodies never arrive', async () => {
+  test('a user gets half of the requests whose bodies never arrive', async () => {
     const { send } = await restWithUsers({ requestsInFlightMax: 8 })
     const headers = 'Expect: 100-continue\r\nContent-Length: 1\r\n\r\n'
     const take: Take = async (user) => (await statusOf(send(user, 'PUT /v1/kv/k', headers))) === 100
     expect(await contend(take)).toEqual({ hog: 4, other: 1, root: 3 })
   })
 
-  test('the queue of requests', async () => {
+  test('a user gets half of the request queue', async () => {
     const limits = { ...ONE_PLACE, waitingMax: 8, waitMsMax: 60_000 }
     const { send, admission } = await restWithUsers({}, limits)
     admission.maybeEnter()
@@ -285,7 +291,7 @@ describe('a member', () => {
       { proposalBytesMax: 203_000 },
       { value: new Uint8Array(0), ignoreValue: true },
     ],
-  ])('%s', async (_, settings, put) => {
+  ])('limits a user to half of %s', async (_, settings, put) => {
     const { cluster, propose, isApplied } = await clusterWithUsers(settings)
     for (const user of ['hog', 'other', 'root']) {
       await isApplied(user, { type: 'put', key: Buffer.from(user), value: new Uint8Array(10_000) })
@@ -300,7 +306,7 @@ describe('a member', () => {
     expect(await takeAll(take, 'hog')).toBe(10)
   })
 
-  test('leases, whichever members grant them, and again once they are revoked', async () => {
+  test('limits a user to half of the leases, whichever members grant them, and again after revocations', async () => {
     const { cluster, isApplied } = await clusterWithUsers()
     for (const { member } of cluster.running) {
       const { leases } = member!.stateMachine
@@ -320,7 +326,7 @@ describe('a member', () => {
     expect(await takeAll(take, 'hog')).toBe(5)
   })
 
-  test('the names of machines, also when all members are asked at once', async () => {
+  test("limits a user's share of machine names, even with concurrent requests to all members", async () => {
     const { cluster, propose, isApplied } = await clusterWithUsers()
     let count = 0
     const trim = (user: string, length: number): RequestBody => {
@@ -342,7 +348,7 @@ describe('a member', () => {
   })
 })
 
-test('expensive reads: the queue, and the places of those that run', async () => {
+test('a user gets half of the queue and of the running slots for expensive reads', async () => {
   const turns: (() => void)[] = []
   const timers = { endOfTurn: (turn: () => void) => void turns.push(turn) } as Timers
   const reads = new CostlyReads({ clock: new ManualTimers(), timers, requestTimeoutMs: 1000 })

@@ -1,4 +1,4 @@
-// What a program is told of a request that was sent more than once.
+// Tests the error that a program gets for a request that was sent more than once.
 
 import { expect, test } from 'vitest'
 import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'

@@ -1,4 +1,5 @@
-// Which member a program asks after the last one has refused, hung or gone, and what it is told of the call that met this.
+// Tests which member a client uses after the last one has refused, hung or failed, and how the
+// affected call ends.
 
 import { once } from 'node:events'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
@@ -25,7 +26,10 @@ async function urlOf(server: Server): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-/** Ends a call with the code that its path names, and with its own name. A call of /wait is kept in `waiting`. */
+/**
+ * Starts a server that ends each call with the code in its path and with its own name. A call of
+ * /wait is kept in `waiting`.
+ */
 async function member(name: string, waiting: ServerHttp2Stream[] = []): Promise<string> {
   const server = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => undefined).resume()
@@ -46,7 +50,7 @@ function channelTo(endpoints: readonly string[]) {
   return { channel, timers, call, whoAnswers }
 }
 
-test('a verdict keeps the member; "unavailable" leads to the next, once for all calls that met it', async () => {
+test('a client stays after a refusal, and fails over once for all calls that get "unavailable"', async () => {
   const { channel, whoAnswers } = channelTo([
     await member('a'),
     await member('b'),
@@ -61,7 +65,7 @@ test('a verdict keeps the member; "unavailable" leads to the next, once for all 
   expect(await whoAnswers()).toBe('c')
 })
 
-test('a call under way stays at a member that others have left, and gets its whole answer', async () => {
+test('a call in flight stays at its member after a failover, and gets its whole response', async () => {
   const waiting: ServerHttp2Stream[] = []
   const { call, whoAnswers } = channelTo([await member('a', waiting), await member('b')])
   const slow = call('/wait')
@@ -79,7 +83,7 @@ test('a call under way stays at a member that others have left, and gets its who
 })
 
 test.each(['is late', 'hangs up', 'answers no ping'])(
-  'a member that has a request and %s is left, and the request may have happened (promise 4)',
+  'a client fails over when a member has a request and %s, and the outcome is unknown (guarantee 4)',
   async (what) => {
     const waiting: ServerHttp2Stream[] = []
     const { call, timers, whoAnswers } = channelTo([await member('a', waiting), await member('b')])
@@ -87,7 +91,7 @@ test.each(['is late', 'hangs up', 'answers no ping'])(
     const reply = call('/wait', what === 'is late' ? { timeoutMs: 1000 } : {})
     await eventually(() => waiting.length === 1)
     if (what === 'hangs up') waiting[0]!.session!.destroy()
-    // Two pings fall due before the answer to the first can come.
+    // Two pings fall due before the response to the first can arrive.
     else timers.advance(what === 'is late' ? 1500 : 4000)
     const { status, isUnsent } = await reply
     expect([status.code, status.isUndone, isUnsent]).toEqual([14, undefined, undefined])
@@ -95,7 +99,7 @@ test.each(['is late', 'hangs up', 'answers no ping'])(
   },
 )
 
-test('a member that answers its pings is kept, and a call that is given up ends there too', async () => {
+test('a client keeps a member that responds to pings, and a cancelled call ends there too', async () => {
   const waiting: ServerHttp2Stream[] = []
   const { channel, call, timers, whoAnswers } = channelTo([await member('a', waiting)])
   const aborter = new AbortController()
@@ -112,7 +116,7 @@ test('a member that answers its pings is kept, and a call that is given up ends 
   await eventually(() => waiting[0]!.closed && timers.count === 0)
 })
 
-test('a member that never says a word has seen no request, and is left', async () => {
+test('a client fails over from a member that never responds, and counts the request as unsent', async () => {
   const { call, timers, whoAnswers } = channelTo([
     await urlOf(createTcpServer()),
     await member('b'),
@@ -132,7 +136,7 @@ const verdictsOf = async (endpoints: readonly string[]): Promise<boolean[]> => {
   return verdicts
 }
 
-test('an address that leads elsewhere is given up only if all do, and none has ever worked', async () => {
+test('a client gives up only if no endpoint is a member and none has ever worked', async () => {
   expect(await verdictsOf([await stranger(), await stranger()])).toEqual([false, true, true])
   expect(await verdictsOf([await stranger(), await member('b')])).toEqual([false, false, false])
 })

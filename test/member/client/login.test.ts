@@ -1,4 +1,4 @@
-// When a client logs in, and what a program is told when that fails, against a member that answers as the test says.
+// Tests when a client logs in and how a failed login is reported, against a scripted member.
 
 import { expect, test } from 'vitest'
 import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
@@ -12,7 +12,9 @@ import { newPutRequest } from '../../../member/src/wire/kv.gen.ts'
 
 const WRITE = newPutRequest({ key: Buffer.from('a') })
 
-/** Gives the tokens t1, t2, …, and answers other calls by their token. */
+/**
+ * This member issues the tokens t1, t2, …, and responds to other calls according to their token.
+ */
 function member(answer: (token: string) => Reply, login?: () => Promise<Reply>) {
   const seen = { logins: 0, tokens: [] as string[] }
   const call: Channel['call'] = (path, _, { token = '' }) => {
@@ -51,7 +53,7 @@ test.each<[string, () => Promise<Reply>]>([
   ['is never answered', () => new Promise(() => undefined)],
   ['is cut off', () => Promise.resolve({ status: status('unavailable', ''), isUnanswered: true })],
   ['gives no token', () => Promise.resolve({ status: OK })],
-])('a write whose login %s has certainly not happened', async (_, login) => {
+])('a write whose login %s is certainly not applied', async (_, login) => {
   const { seen, caller } = member(() => ({ status: OK }), login)
   await expect(caller.call(PUT, WRITE, { timeoutMs: 100 })).rejects.toMatchObject({
     code: 'TIMEOUT',
@@ -59,7 +61,7 @@ test.each<[string, () => Promise<Reply>]>([
   expect(seen.tokens).toEqual([])
 })
 
-test('a call that is given up leaves the login to the others', async () => {
+test('a cancelled call leaves the login running for the others', async () => {
   const login = Promise.withResolvers<Reply>()
   const { seen, caller } = member(
     () => ({ status: OK }),

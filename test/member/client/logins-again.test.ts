@@ -1,4 +1,4 @@
-// Logins that overlap, fail and are needed again. The test answers each call by hand.
+// Tests logins that overlap, fail and must be repeated. The test responds to each call by hand.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -68,7 +68,7 @@ test('a late refusal of an old token does not cost the new one', async () => {
   ])
 })
 
-test('each login that has failed ends who waited for it, and the next call makes another', async () => {
+test('a failed login fails the calls that waited for it, and the next call logs in again', async () => {
   const { call, listen, calls, logins, endings, giveToken, timers } = scene()
   for (const status of [NO_LEADER, refusalStatus('authFailed')]) {
     const reply = call({ timeoutMs: 1000 })
@@ -83,7 +83,7 @@ test('each login that has failed ends who waited for it, and the next call makes
   expect(calls).toMatchObject([{ token: 'good', timeoutMs: 600 }])
 })
 
-test('a watch that waits for a login begins only if it is still wanted, and can be held up and ended', async () => {
+test('a watch that waits for a login starts unless it was cancelled, and can be paused and ended', async () => {
   const { listen, watches, giveToken, endings } = scene()
   listen().cancel()
   const wanted = listen()
@@ -93,7 +93,7 @@ test('a watch that waits for a login begins only if it is still wanted, and can 
   expect([watches, endings]).toMatchObject([[{ token: 'one', told: [false, 'cancelled'] }], []])
 })
 
-test('a watch whose token is refused, at its end or within it, gets a new one each time', async () => {
+test('a watch whose token is refused, in its status or in a message, gets a new one each time', async () => {
   const { listen, watches, giveToken, endings } = scene()
   listen()
   await giveToken('one')

@@ -1,4 +1,4 @@
-// How a leader counts the time of leases: never shorter than granted, each named once when it has run out.
+// Tests how a leader times leases: none expires before its TTL, and each expiry is reported once.
 
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
@@ -11,7 +11,7 @@ function lessorOf(leases: Record<string, number>, graceMs = 0): Lessor {
   return new Lessor(new Map(Object.entries(leases)), { clockMs: 1000, graceMs })
 }
 
-/** Looks every half second until `untilMs`, and tells when each lease was named. */
+/** Polls every half second until `untilMs`, and returns when each lease was reported as expired. */
 function runTo(
   lessor: Lessor,
   untilMs: number,
@@ -28,7 +28,7 @@ function runTo(
   return named
 }
 
-test('a lease is named once it has run out, and not again', () => {
+test('an expired lease is reported once', () => {
   const lessor = lessorOf({ a: 3, b: 5 })
   expect([...runTo(lessor, 20_000)]).toEqual([
     ['a', 4000],
@@ -36,7 +36,7 @@ test('a lease is named once it has run out, and not again', () => {
   ])
 })
 
-test('leases of an earlier leader begin anew, and last longer by the grace', () => {
+test('leases of an earlier leader restart, and last longer by the grace period', () => {
   expect([...runTo(lessorOf({ a: 3 }, 1000), 20_000)]).toEqual([['a', 5000]])
 })
 
@@ -47,7 +47,7 @@ test('a renewal or a grant drops the grace', () => {
   expect(Object.fromEntries(runTo(lessor, 20_000))).toEqual({ a: 4000, b: 4000 })
 })
 
-test('a renewal begins the time anew, until the lease has run out', () => {
+test('a renewal restarts the TTL, unless the lease has expired', () => {
   const lessor = lessorOf({ a: 3 })
   expect(lessor.renew('a', 3900)).toBe(true)
   expect(lessor.remaining('a', 3900)).toEqual({ remainingMs: 3000, grantedSeconds: 3 })
@@ -57,7 +57,7 @@ test('a renewal begins the time anew, until the lease has run out', () => {
   expect(lessor.remaining('a', 6901)!.remainingMs).toBeLessThanOrEqual(0)
 })
 
-test('an end that was not taken into the log is named again, unless the lease is gone', () => {
+test('an expiry whose revocation did not reach the log is reported again, unless the lease is gone', () => {
   const lessor = lessorOf({ a: 2, b: 2 })
   expect(lessor.takeExpired(3000, 10)).toEqual(['a', 'b'])
   lessor.revoked('b')
@@ -67,20 +67,20 @@ test('an end that was not taken into the log is named again, unless the lease is
   expect(lessor.count).toBe(1)
 })
 
-test('time that nobody saw pass counts little: a process that stood still ends no lease', () => {
+test('a pause of the process counts little, and expires no lease', () => {
   const lessor = lessorOf({ a: 10 })
   expect(lessor.takeExpired(1_000_000, 10)).toEqual([])
   expect(lessor.remaining('a', 1_000_000)!.remainingMs).toBe(8000)
 })
 
-test('what runs out together is named in portions, and all of it', () => {
+test('leases that expire together are all reported, in batches', () => {
   const leases = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`l${i}`, 2]))
   const lessor = lessorOf(leases)
   expect(lessor.takeExpired(3000, 300)).toHaveLength(300)
   expect(runTo(lessor, 20_000, 300, 3000).size).toBe(700)
 })
 
-test('100,000 leases cost next to nothing while none runs out', () => {
+test('100,000 leases cost almost nothing while none expires', () => {
   const leases = Object.fromEntries(Array.from({ length: 100_000 }, (_, i) => [`l${i}`, 3600]))
   const lessor = lessorOf(leases)
   let expired = 0
@@ -91,11 +91,11 @@ test('100,000 leases cost next to nothing while none runs out', () => {
   }
   const { user, system } = process.threadCpuUsage(before)
   expect(expired).toBe(0)
-  // Looking at each of them every time would take many times as long.
+  // Checking every lease at each poll would take many times as long.
   expect((user + system) / 1000).toBeLessThan(1000)
 })
 
-test('whatever is granted, renewed and revoked, each lease is named when its time is up (random)', () => {
+test('each lease is reported when it expires, under random grants, renewals and revocations', () => {
   const wrong: string[] = []
   for (let seed = 1; seed <= 50; seed++) {
     const prng = new SeededPrng(seed)

@@ -1,5 +1,6 @@
-// A key space of many slabs whose history is removed bit by bit shows what one shows that never removed anything. Large values
-// get slabs of their own, and so end the one before: a few changes make what otherwise takes thousands.
+// A store of many slabs that is swept step by step must look the same as one that is never swept. A
+// large value gets its own slab and seals the previous one, so a few changes create as many slabs
+// as thousands otherwise would.
 
 import { expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
@@ -12,7 +13,10 @@ const LARGE = new Uint8Array(270_000)
 const KEYS = 12
 const COMPACTIONS = 8
 
-/** The same changes in both stores: mostly of small keys, so that slabs stay that are little worth removing. */
+/**
+ * Makes the same change in both stores. Most changes are small, so that some slabs are barely worth
+ * copying.
+ */
 function change(stores: readonly Store[], prng: Prng): void {
   const key = bytes(`k${prng.next(KEYS)}`)
   const dice = prng.next(16)
@@ -23,7 +27,7 @@ function change(stores: readonly Store[], prng: Prng): void {
   }
 }
 
-/** Everything that can be seen of it from the compact revision on. */
+/** Returns everything that is visible in the store from the compact revision on. */
 function seen(store: Store): unknown {
   const { revision, compactRevision } = store
   const revisions = Array.from({ length: revision - compactRevision + 1 }, (_, i) => revision - i)
@@ -59,18 +63,18 @@ test.each(Array.from({ length: 6 }, (_, seed) => seed))('seed %i', (seed) => {
     const hashes: unknown[][] = []
     for (let steps = prng.next(30); steps > 0 && store.compactStep(1 + prng.next(6)); steps--) {
       if (prng.next(4) === 0) change([store, untouched], prng)
-      // Whoever asks for a hash meanwhile has it computed at once.
+      // A hash that is requested meanwhile is computed at once.
       if (prng.next(8) === 0) hashes.push([store.hash(at), untouched.hash(at)])
     }
     for (const [found, expected] of hashes) expect(found).toEqual(expected)
     expect(seen(store)).toEqual(seen(untouched))
     expect(store.bytes).toBeGreaterThan(store.usedBytes)
-    // What was pinned before all that is as it was.
+    // A snapshot that was pinned earlier is unchanged.
     expect(captured && seen(restored(captured.snapshot))).toEqual(captured?.was)
   }
   while (store.compactStep(100));
   expect(seen(store)).toEqual(seen(untouched))
-  // Without any of it, nothing is left of its memory.
+  // Once everything is deleted and compacted, all of its memory is freed.
   accepted(store.delete(ALL))
   const fresh = new Store()
   for (const one of [store, fresh]) accepted(one.put({ key: bytes('last'), value: bytes('1') }))

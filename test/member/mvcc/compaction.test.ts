@@ -1,4 +1,4 @@
-// Compaction and the state hash, statement by statement as etcd has them.
+// Tests compaction and the state hash against etcd's documented behaviour, rule by rule.
 
 import { describe, expect, test } from 'vitest'
 import { Store } from '../../../member/src/mvcc/store.ts'
@@ -28,7 +28,7 @@ function hashAfter(change: (store: Store) => void): number {
   return accepted(store.hash(0)).hash
 }
 
-/** The hashes at revisions 3, 5, ... 25, or why there is none. */
+/** Returns the hashes at revisions 3, 5, ... 25, or the reason why there is none. */
 function readHashes(store: Store): unknown[] {
   return Array.from({ length: 12 }, (_, i) => {
     const result = store.hash(3 + 2 * i)
@@ -124,7 +124,7 @@ describe('compaction', () => {
     expect(copyOf(store).revision).toBe(5)
   })
 
-  test('a step looks at no more records than asked for', () => {
+  test('a step examines no more records than its budget', () => {
     const store = new Store()
     for (let i = 0; i < 5000; i++) put(store, `key-${i % 500}`, 'value')
     accepted(store.compact(store.revision))

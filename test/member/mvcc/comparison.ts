@@ -1,5 +1,6 @@
-// A run of random operations on two stores and the naive model: one store compacts physically in small steps and is
-// replaced by its restored copy now and then, the other never does any physical work. Every answer is compared.
+// Runs random operations on two stores and the naive model, and compares every result. One store
+// compacts physically in small steps and is sometimes replaced by its restored copy. The other
+// never does any physical work.
 
 import { strict as assert } from 'node:assert'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -95,7 +96,7 @@ export class Comparison {
     if (expected === 'accepted') this.model.compactRevision = revision
   }
 
-  /** Goes on with the copy; writes made while the snapshot is read are not in it. */
+  /** Continues with a restored copy. Writes made while the snapshot is read are not in it. */
   restore(): void {
     const before = this.eager.hash(0)
     this.eager = copyOf(this.eager, 4 + this.prng.next(3000))
@@ -107,7 +108,7 @@ export class Comparison {
     assert.deepEqual(this.eager.hash(revision), this.lazy.hash(revision))
   }
 
-  /** Everything that can be read, at every revision that can be read. */
+  /** Compares everything that can be read, at every readable revision. */
   checkAll(): void {
     const first = Math.max(1, this.model.compactRevision)
     for (const store of this.stores) {

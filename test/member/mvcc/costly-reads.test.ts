@@ -1,4 +1,5 @@
-// Which reads are worked out in slices (X12), that those do pause, and what they keep from compaction meanwhile.
+// Tests which reads run in slices (X12), that they do pause, and which versions they keep from
+// compaction meanwhile.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -44,7 +45,7 @@ describe('among ten thousand keys', () => {
     ['the last page', true, { ...ALL, limit: 1, sortOrder: 'descend' }],
     ['a sort of some', true, { ...first(2000), sortTarget: 'mod' }],
     ['a sort of a few values', true, { ...first(200), sortTarget: 'value' }],
-  ])('it is said of %s that it is costly: %s', (_, isCostly, query) => {
+  ])('a read of %s is costly: %s', (_, isCostly, query) => {
     const inner: TxnOp = { type: 'txn', txn: txnOf({ failure: [range(query)] }) }
     const txns = [{ success: [range(query)] }, { failure: [range(query)] }, { success: [inner] }]
     const verdicts = [store.isCostlyRange(query), ...txns.map((t) => store.isCostlyTxn(txnOf(t)))]
@@ -52,7 +53,7 @@ describe('among ten thousand keys', () => {
     expect(finish(store.rangeInSlices(query)).pauses).toBeGreaterThanOrEqual(isCostly ? 1 : 0)
   })
 
-  test('each is found and counted, in an index that has outgrown its first memory', () => {
+  test('each key is found and counted, in an index that has outgrown its initial arrays', () => {
     const lost = Array.from({ length: KEYS }, (_, i) => keyOf(i)).filter(
       (key) => store.get(bytes(key)) === undefined,
     )
@@ -76,7 +77,7 @@ describe('among ten thousand keys', () => {
     expect(finish(store.readTxnInSlices(txns[1]!)).pauses).toBeGreaterThan(10)
   })
 
-  test('counting in the past stops where the caller allows it, and still tells of more', () => {
+  test('counting in the past stops at countMax, and still reports that there is more', () => {
     const query = { ...ALL, revision: KEYS, limit: 3, countMax: 4 }
     const { result, pauses } = finish(store.rangeInSlices(query))
     for (const found of [store.range(query), result]) {

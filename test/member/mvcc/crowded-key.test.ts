@@ -1,4 +1,5 @@
-// More watchers of one key or prefix than a call takes arguments: several streams may each have 100,000.
+// Tests more watchers of one key or prefix than a function call can take arguments. Several streams
+// may each have 100,000.
 
 import { expect, test } from 'vitest'
 import { IntervalIndex } from '../../../member/src/mvcc/interval-index.ts'
@@ -7,7 +8,7 @@ import { bytes } from './support.ts'
 const WATCHERS = 200_000
 
 test.each([undefined, bytes('b')])(
-  'all of them are listed when a snapshot is installed (%#)',
+  'all watchers of one interval are listed when a snapshot is installed (%#)',
   (rangeEnd) => {
     const index = new IntervalIndex<number>()
     const interval = { key: bytes('a'), rangeEnd }

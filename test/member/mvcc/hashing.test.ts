@@ -1,4 +1,5 @@
-// The state hash made a part at a time: the same as in one go, whatever is written and removed between the parts.
+// The state hash is the same in steps as at once, whatever is written and removed between the
+// steps.
 
 import { expect, test } from 'vitest'
 import { type HashResult, type Refusal, Store } from '../../../member/src/mvcc/store.ts'
@@ -7,7 +8,10 @@ import { accepted, bytes, put } from './support.ts'
 const CHANGES = 400
 const REVISION = 300
 
-/** Keys that stay as they are, and twenty that are written many times, several at once or deleted now and then. */
+/**
+ * Returns a store with some unchanged keys, and twenty that are often written, sometimes together,
+ * and sometimes deleted.
+ */
 function history(): Store {
   const store = new Store()
   for (let i = 0; i < 5; i++) put(store, `kept ${i}`)
@@ -23,7 +27,7 @@ function history(): Store {
   return store
 }
 
-/** `between` is called after each part but the last with how many there have been. */
+/** `between` is called after each step but the last, with the number of steps so far. */
 function hashInParts(
   store: Store,
   between: (parts: number) => void,

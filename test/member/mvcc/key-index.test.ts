@@ -1,4 +1,5 @@
-// Counts of ranges, which come from the leaves of the key index and not from the keys, while leaves split and merge.
+// Tests the counts of ranges, which come from the leaves of the key index and not from the keys,
+// while leaves split and merge.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -11,7 +12,7 @@ const KEYS = 3000
 
 const keyOf = (number: number): string => `k${String(number).padStart(5, '0')}`
 
-/** In an order that fills leaves in their middle. */
+/** Returns the keys in an order that inserts into the middle of leaves. */
 function shuffled(): string[] {
   const prng = new SeededPrng(7)
   const keys = Array.from({ length: KEYS }, (_, i) => keyOf(i))
@@ -62,7 +63,7 @@ test('a range that ends at its limit counts the rest, whatever leaves its keys a
   check()
 })
 
-test('two neighbours that became small are one leaf, whichever of them was small first', () => {
+test('two small neighbouring leaves are joined, whichever became small first', () => {
   for (const order of [
     [1, 2],
     [2, 1],
@@ -93,7 +94,7 @@ function keysOf({ index, log }: State): string[] {
   return keys
 }
 
-test('a leaf that has become empty is gone, however full its neighbours are', () => {
+test('an empty leaf is removed, however full its neighbours are', () => {
   for (const emptied of [0, 1, 2]) {
     const state = new State()
     const { index } = state

@@ -18,7 +18,7 @@ function check(keys: readonly string[], prefixes: readonly string[]) {
   return { isCovered, questions }
 }
 
-test('keys under a few prefixes take a few questions, and one stray key is found', () => {
+test('keys under a few prefixes take a few checks, and one stray key is found', () => {
   const prng = new SeededPrng(1)
   const prefixes = ['app/sessions/', 'app/users/', 'zone/']
   const keys = Array.from({ length: 5000 }, () => `${prefixes[prng.next(3)]}${prng.next(1e9)}`)

@@ -1,5 +1,6 @@
-// The key space after a long life: revisions beyond 32 bits, leases that keys come to and leave, many intervals that are
-// watched and given up, and watchers that pause more than once.
+// Tests the key space after long use: revisions beyond 32 bits, keys that are attached to and
+// detached from leases, many watched intervals that come and go, and watchers that pause more than
+// once.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -21,7 +22,7 @@ import {
 const ALL = { key: FROM, rangeEnd: FROM }
 const SLICE = { recordsMax: 2, bytesMax: 1000 }
 
-/** Notes the revisions that it is told of, and a compaction as a negative one. */
+/** Records the revisions that it receives, and a compaction as a negative revision. */
 function listener() {
   const heard: number[] = []
   const owner: Parameters<Watchers['add']>[1] & { isReady: boolean } = {
@@ -65,7 +66,7 @@ test.each([1, 2, 3])(
   (seed) => {
     const prng = new SeededPrng(seed)
     const source = new RequestSource(prng, edgeKeys(prng, 12))
-    // Alike in one half, or empty in one.
+    // These IDs are equal in one half, or zero in one half.
     const leases = ['0000000100000000', '0000000000000001', '0000000100000001']
     let store = new Store()
     for (let i = 0; i < 200; i++) {
@@ -95,7 +96,7 @@ test.each([1, 2, 3])(
 )
 
 test.each([1, 2, 3])(
-  'of many intervals that come and go, those are found that hold a key (seed %i)',
+  'the index finds the intervals that hold a key, while many are added and removed (seed %i)',
   (seed) => {
     const prng = new SeededPrng(seed)
     const keys = edgeKeys(prng, 40).toSorted((a, b) => Buffer.compare(a, b))
@@ -103,7 +104,7 @@ test.each([1, 2, 3])(
     const model = new Map<number, Interval>()
     for (let item = 0; item < 600; item++) {
       const at = prng.next(keys.length)
-      // Mostly short ones, so that the end of one is seldom hidden by that of another.
+      // Most intervals are short, so that the end of one is seldom hidden by that of another.
       const rangeEnd =
         prng.next(5) === 0 ? undefined : (keys[at + 1 + prng.next(1 + prng.next(12))] ?? FROM)
       model.set(item, { key: keys[at]!, rangeEnd })
@@ -124,7 +125,7 @@ test.each([1, 2, 3])(
 )
 
 describe('a watcher', () => {
-  test('of a quiet key goes on after a pause, although all before the pause is compacted', () => {
+  test('of a quiet key resumes after a pause, although all history before the pause is compacted', () => {
     const store = new Store()
     const watchers = new Watchers(store)
     const { heard, owner } = listener()
@@ -144,7 +145,7 @@ describe('a watcher', () => {
   })
 
   test.each(['inStep', 'behind', 'paused'])(
-    'that ends while %s stays ended, whoever resumes it',
+    'that ends while %s stays ended even if it is resumed',
     (standing) => {
       const store = new Store()
       const watchers = new Watchers(store)
@@ -164,7 +165,7 @@ describe('a watcher', () => {
     },
   )
 
-  test('passes revisions that were left out, in step or behind', () => {
+  test('passes over skipped revisions, whether it is synced or not', () => {
     const store = new Store()
     const watchers = new Watchers(store)
     const [early, late] = [listener(), listener()]
@@ -181,7 +182,7 @@ describe('a watcher', () => {
     expect(all.map((one) => watchers.isSynced(one))).toEqual([true, true])
   })
 
-  test('that is behind is told no more at once than a slice has bytes', () => {
+  test('that is unsynced gets no more bytes at once than a slice allows', () => {
     const store = new Store()
     for (let i = 0; i < 9; i++) put(store, 'a', 'x'.repeat(600))
     const watchers = new Watchers(store)
@@ -190,7 +191,7 @@ describe('a watcher', () => {
     expect([watchers.catchUp({ recordsMax: 100, bytesMax: 1000 }), heard]).toEqual([true, [2, 3]])
   })
 
-  test('is shown what a change replaced, also in a store that took the place of its own', () => {
+  test('gets the version that a change replaced, even after another store was installed', () => {
     const store = new Store()
     const watchers = new Watchers(store)
     const next = copyOf(store)
@@ -203,7 +204,7 @@ describe('a watcher', () => {
   })
 })
 
-test('snapshots that overlap each show their own moment, whichever is given up', () => {
+test('overlapping snapshots each keep their own state, whichever is released', () => {
   const store = new Store()
   const taken = [0, 1, 2].map((round) => {
     for (let i = 0; i < 20; i++) put(store, `k${i % 5}`, `${round}`)

@@ -1,4 +1,5 @@
-// Watchers cost a change something if they are told of it, and next to nothing otherwise, however many there are.
+// A change costs time for the watchers that match it, and almost none for the others, however many
+// there are.
 
 import { expect, test } from 'vitest'
 import { Store, type Told, Watchers, type WatchOwner } from '../../../member/src/mvcc/store.ts'
@@ -7,7 +8,7 @@ import { bytes, put } from './support.ts'
 
 const WATCHERS = 20_000
 const CHANGES = 5000
-/** Asking each watcher about each change would take several times as long. */
+/** Checking each watcher for each change would take several times as long. */
 const CPU_MS_MAX = 2000
 
 test('thousands of watchers of other keys do not slow changes down', () => {

@@ -47,7 +47,7 @@ export class Model {
   versions: ModelVersion[] = []
   /** Changes made in the open main revision. */
   #changes = 0
-  /** Keys as text. Every look at the model reads all of them. */
+  /** Caches keys as text, because every query of the model reads all of them. */
   readonly #names = new WeakMap<Uint8Array, string>()
 
   get main(): number {
@@ -166,7 +166,7 @@ export class Model {
     return { revision: this.main, deleted: gone.length, prevKvs }
   }
 
-  /** A refusal's reason, or what the branches taken answer. */
+  /** Returns the reason for a refusal, or the responses of the branches taken. */
   txn(
     request: TxnRequest,
     leaseExists: (lease: string) => boolean,

@@ -1,4 +1,5 @@
-// Several reads in slices at once: each keeps its versions from compaction, in whatever order they begin and end.
+// Tests several concurrent reads in slices. Each keeps its versions from compaction, in whatever
+// order they begin and end.
 
 import { expect, test } from 'vitest'
 import { Store } from '../../../member/src/mvcc/store.ts'

@@ -110,7 +110,7 @@ test.each([1, 2, 3])(
   },
 )
 
-test('versions span lives, are paged by count and bytes, and end at a compaction or trim', () => {
+test('versions span deletions, are paged by count and bytes, and end at a compaction or trim', () => {
   const store = storeOf(['a', 'a', 'b'])
   const key = bytes('a')
   store.delete({ key })

@@ -1,4 +1,5 @@
-// Reads in slices against the same reads in one go, while the store is written to, compacted and swept between the slices.
+// Compares reads in slices with the same reads at once, while the store is written, compacted and
+// swept between the slices.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -14,7 +15,7 @@ import { accepted, edgeKeys, FROM, put, RequestSource, rows, text } from './supp
 const SEEDS = Array.from({ length: Number(process.env['MVCC_SEEDS'] ?? 6) }, (_, i) => i + 1)
 const ALL = { key: FROM, rangeEnd: FROM }
 
-/** A revision and its place in it name a record. */
+/** A record is identified by its main and sub revision. */
 function plain(result: RangeResult | TxnResult | Refusal): unknown {
   if (!result.ok) return result
   if ('responses' in result) {
@@ -83,7 +84,7 @@ test.each(SEEDS)('a transaction that writes gives the same in slices (X12, seed 
   expect(store.hash(0)).toEqual(whole.hash(0))
 })
 
-test('old versions are removed up to the revision of a read, and the rest once it is given up', () => {
+test('old versions are removed up to the revision of a read, and the rest once the read is cancelled', () => {
   const store = new Store()
   for (const key of 'abcabc') put(store, key)
   const { revision } = store

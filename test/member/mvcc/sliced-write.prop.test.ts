@@ -1,5 +1,5 @@
-// A write in slices (X12): until its last slice every reader sees the store as it was before, and
-// afterwards the store is the one that the same write makes in one go.
+// Tests writes in slices (X12). Until the last slice, every reader sees the store as it was before.
+// Afterwards, the store equals one that made the same write at once.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'

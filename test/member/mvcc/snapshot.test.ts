@@ -93,7 +93,7 @@ describe('snapshot', () => {
     expect(store.revision).toBe(before.revision + chunks * 60)
   })
 
-  test('chunks keep to the size asked for, also with a value larger than many of them', () => {
+  test('chunks keep to the requested size, even with a value larger than many of them', () => {
     const store = new Store()
     put(store, 'a', 'small')
     accepted(store.put({ key: bytes('large'), value: new Uint8Array(1_572_864).fill(7) }))

@@ -1,4 +1,5 @@
-// Random operations; what is compared is in comparison.ts. More seeds: MVCC_SEEDS=500 MVCC_FIRST_SEED=1000.
+// Runs random operations, which comparison.ts checks. For more seeds, set MVCC_SEEDS=500
+// MVCC_FIRST_SEED=1000.
 
 import { describe, expect, test } from 'vitest'
 import { Comparison } from './comparison.ts'
@@ -9,7 +10,7 @@ const OPERATIONS = 700
 
 describe('store', () => {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    test(`answers random operations as the naive model does, compacted and restored or not (seed ${seed})`, () => {
+    test(`responds to random operations as the naive model does, compacted and restored or not (seed ${seed})`, () => {
       const comparison = new Comparison(seed)
       for (let i = 0; i < OPERATIONS; i++) {
         comparison.step()

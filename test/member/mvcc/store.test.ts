@@ -1,4 +1,4 @@
-// Revisions, ranges, puts and deletes, statement by statement as etcd has them.
+// Tests revisions, ranges, puts and deletes against etcd's documented behaviour, rule by rule.
 
 import { describe, expect, test } from 'vitest'
 import { prefixEnd } from '../../../lib/bytes.ts'
@@ -64,7 +64,7 @@ describe('revisions', () => {
     expect(mustGet(store, 'a')).toMatchObject({ version: 2, createRevision: 2, modRevision: 3 })
   })
 
-  test('a put after a delete starts a new life of the key', () => {
+  test('a put after a delete creates the key again, with version 1', () => {
     const store = new Store()
     put(store, 'a')
     put(store, 'a')
@@ -73,7 +73,7 @@ describe('revisions', () => {
     expect(mustGet(store, 'a')).toMatchObject({ version: 1, createRevision: 5, modRevision: 5 })
   })
 
-  test('a key deleted and put again in one revision starts a new life in it', () => {
+  test('a key that is deleted and put in one revision is created again in that revision', () => {
     const store = new Store()
     put(store, 'a', 'old')
     const txn = store.begin()
@@ -191,7 +191,7 @@ describe('range', () => {
     expect(keysIn(store, { ...byVersion, sortOrder: 'descend' })).toEqual(['a', 'c', 'd'])
   })
 
-  test('values are sorted by their bytes, also where they are not shown', () => {
+  test('values are sorted by their bytes, even if only keys are returned', () => {
     const query = { ...ALL, sortTarget: 'value', sortOrder: 'descend', keysOnly: true } as const
     expect(keysIn(store, query)).toEqual(['a', 'd', 'c'])
   })
@@ -249,7 +249,7 @@ describe('range', () => {
 })
 
 describe('put', () => {
-  test('the entry before is returned when asked for, and absent if there was none', () => {
+  test('the previous version is returned on request, and is absent if there was none', () => {
     const store = new Store()
     const key = bytes('a')
     expect(accepted(store.put({ key, value: bytes('1'), prevKv: true })).prevKv).toBeUndefined()
@@ -355,7 +355,7 @@ describe('delete', () => {
     expect(accepted(store.delete({ key: bytes('a') }))).toMatchObject({ deleted: 0, revision: 3 })
   })
 
-  test('the entries removed are returned in key order when asked for', () => {
+  test('the deleted versions are returned in key order on request', () => {
     const store = new Store()
     put(store, 'b', '1')
     put(store, 'a', '2')
@@ -377,7 +377,7 @@ describe('storage', () => {
     expect(text(mustGet(store, 'key-7').value)).toBe('yyyyyyy')
   })
 
-  test('a view handed out before a compaction still shows what it showed', () => {
+  test('a view that was returned before a compaction keeps its contents', () => {
     const store = new Store()
     put(store, 'a', 'before')
     const { value } = mustGet(store, 'a')
@@ -438,7 +438,7 @@ describe('changes', () => {
   accepted(store.delete({ key: bytes('a'), rangeEnd: bytes('c') }))
   put(store, 'd')
 
-  test('a batch never splits a revision and says where to go on', () => {
+  test('a batch never splits a revision, and returns where to continue', () => {
     const first = accepted(store.changes(4, 2))
     expect(rows(first.records).map((kv) => kv.modRevision)).toEqual([4, 5, 5])
     expect(first.nextRevision).toBe(6)
@@ -474,7 +474,7 @@ describe('changes', () => {
     expect(store.get(bytes('a'), 5)).toBeUndefined()
   })
 
-  test('there is nothing in the future, and nothing to be had from before the compaction', () => {
+  test('a future revision has no changes, and a compacted one is refused', () => {
     const store = new Store()
     put(store, 'a')
     put(store, 'a')

@@ -47,7 +47,7 @@ export function put(store: Store, key: string, value = ''): number {
   return accepted(store.put({ key: bytes(key), value: bytes(value) })).revision
 }
 
-/** A store through the stream of its snapshot, cut into pieces of at most `chunkBytes`. */
+/** Copies a store through the stream of its snapshot, in chunks of at most `chunkBytes`. */
 export function copyOf(store: Store, chunkBytes?: number): Store {
   const snapshot = store.capture()
   const restorer = new StoreRestorer()

@@ -84,7 +84,7 @@ test('a trim waits for a fingerprint, frees memory, and ends only the watches th
   expect(heard).toEqual({ 'm/': 'told', z: 102, '\0': 102 })
 })
 
-test('prefixes are bounded, and a compaction makes room by forgetting those without keys', () => {
+test('prefixes are limited, and a compaction frees space by forgetting those without keys', () => {
   const store = new Store()
   const trim = (letter: string): boolean => store.maybeTrim(Buffer.alloc(600_000, letter), 1)
   expect([trim('a'), trim('b'), store.compact(1).ok, trim('b')]).toEqual([true, false, true, true])

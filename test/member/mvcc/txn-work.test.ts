@@ -1,5 +1,5 @@
-// Which transactions exceed the limit on examined keys, and that the work outside this limit is
-// cheap. Work is counted in steps, never in time.
+// Tests which transactions exceed the limit on examined keys, and that the work outside this limit
+// is cheap. Work is counted in steps, never in time.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -109,7 +109,7 @@ function hasDuplicate({ success, failure }: TxnRequest): boolean {
   })
 }
 
-test('it gives the verdicts of the released versions', () => {
+test('the search for duplicate keys gives the same results as the released versions', () => {
   const prng = new SeededPrng(1)
   const key = (): string => String(prng.next(20))
   const drawOp = (depth: number): TxnOp => {

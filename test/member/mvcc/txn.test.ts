@@ -1,4 +1,4 @@
-// Transactions and guards, statement by statement as etcd has them.
+// Tests transactions and guards against etcd's documented behaviour, rule by rule.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -140,7 +140,7 @@ describe('shape of a transaction', () => {
 })
 
 describe('execution of a transaction', () => {
-  test('all guards must hold, none hold, and each operation has its response', () => {
+  test('all guards must hold, an empty list holds, and each operation has its response', () => {
     const store = new Store()
     put(store, 'a', '1')
     const holds: Compare = { key: bytes('a'), target: 'version', result: 'equal', number: 1 }
@@ -168,7 +168,7 @@ describe('execution of a transaction', () => {
     expect(store.revision).toBe(2)
   })
 
-  test('a key deleted to the end and put again is a new life in one revision', () => {
+  test('a key that is deleted to the end and put again is recreated in one revision', () => {
     const store = new Store()
     put(store, 'a', 'old')
     accepted(store.txn(txnOf({ success: [delete1('a', FROM), put1('a', 'new')] })))
@@ -188,7 +188,7 @@ describe('execution of a transaction', () => {
     }
   })
 
-  test('a guard takes a deleted key for one that never was', () => {
+  test('a guard treats a deleted key like one that never existed', () => {
     const [unused, deleted] = [new Store(), new Store()]
     put(deleted, 'a')
     accepted(deleted.delete({ key: bytes('a') }))

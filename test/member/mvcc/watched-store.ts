@@ -1,5 +1,5 @@
-// Random changes, watchers that come, go and fall behind, compactions and snapshots. What each watcher hears is compared with
-// what it asked for.
+// Runs random changes, compactions and snapshots while watchers are added, removed and paused. The
+// changes that each watcher receives are compared with its request.
 
 import { strict as assert } from 'node:assert'
 import { compareBytes } from '../../../lib/bytes.ts'
@@ -25,7 +25,7 @@ function describeChange({ main, key, isTombstone }: Change): string {
   return `${main} ${isTombstone ? 'delete' : 'put'} ${Buffer.from(key).toString('hex')}`
 }
 
-/** Takes part in what it watches until it is told that it was compacted away. */
+/** Records the changes that it watches, until it is notified of a compaction. */
 class Listener implements WatchOwner {
   readonly request: WatchRequest
   readonly start: number
@@ -99,7 +99,7 @@ export class WatchedStore {
     else if (kind < 99) this.#install()
   }
 
-  /** Everybody reads on to the end. Returns how many changes were heard by all watchers together. */
+  /** Lets all watchers catch up. Returns the total number of changes that they have received. */
   finish(): number {
     this.#watchers.changed()
     this.#forgetCompacted()
@@ -165,7 +165,7 @@ export class WatchedStore {
     this.#all.splice(this.#all.indexOf(listener), 1)
   }
 
-  /** Somebody takes more again, or no more for now. */
+  /** Randomly pauses and resumes the listeners. */
   #turn(): void {
     for (const [listener, watcher] of this.#watched) {
       if (!this.#source.chance(listener.isReady ? 5 : 60)) continue
@@ -181,7 +181,7 @@ export class WatchedStore {
     while (this.#source.chance(80) && this.#store.compactStep(50));
   }
 
-  /** As a member does that was away while the others wrote and compacted. */
+  /** Installs a snapshot, as a member does that was away while the others wrote and compacted. */
   #install(): void {
     for (let count = this.#prng.next(40); count > 0; count--) this.#write()
     if (this.#source.chance(30)) this.#store.compact(this.#store.revision - this.#prng.next(30))

@@ -1,10 +1,10 @@
-// Watchers side by side: one that ends, or whose history is gone, and what the others hear.
+// Tests that a watcher that ends, or whose history is compacted, does not affect the others.
 
 import { expect, test, vi } from 'vitest'
 import { Store, type Watcher, Watchers, type WatchOwner } from '../../../member/src/mvcc/store.ts'
 import { accepted, bytes, put } from './support.ts'
 
-test('one whose history is gone ends by itself: another goes on from the compact revision', () => {
+test('a watcher whose history is compacted ends, while another continues from the compact revision', () => {
   const store = new Store()
   for (const value of ['2', '3', '4', '5', '6']) put(store, 'a', value)
   accepted(store.compact(4))
@@ -30,7 +30,7 @@ test('one whose history is gone ends by itself: another goes on from the compact
 
 const SLICE = { recordsMax: 10, bytesMax: 1000 }
 
-/** Hears of everything; `onTell` may end a watcher. */
+/** Returns an owner that accepts every batch. `onDeliver` may end a watcher. */
 function owner(heard: number[], onTell: () => void = () => undefined): WatchOwner {
   return {
     isReady: true,
@@ -46,7 +46,7 @@ test.each([
   ['news', 0],
   ['history', 2],
 ])(
-  'one that ends while it hears of %s hears no more, nor does one that it ends',
+  'a watcher that ends during a delivery of %s gets no more, nor does a watcher that it ends',
   (_, startRevision) => {
     const store = new Store()
     put(store, 'a')
@@ -67,7 +67,7 @@ test.each([
   },
 )
 
-test('each is led through history from where it asked to begin, in however many pieces', () => {
+test('each watcher reads history from its own start revision, in any number of slices', () => {
   const store = new Store()
   for (let i = 0; i < 20; i++) put(store, 'a')
   const watchers = new Watchers(store)
@@ -92,7 +92,7 @@ function write(stores: readonly Store[], count: number): void {
   for (let i = 0; i < count; i++) for (const one of stores) put(one, 'a')
 }
 
-test('one is told when another store comes that has compacted what it should hear next', () => {
+test('a watcher is notified when an installed store has compacted its next revision', () => {
   const [store, next] = [new Store(), new Store()]
   const watchers = new Watchers(store)
   const told: number[] = []
@@ -108,7 +108,7 @@ test('one is told when another store comes that has compacted what it should hea
   expect(told).toEqual([2, 3, 4, -9])
 })
 
-test('nothing is left out where much has changed at once, nobody takes it, or another store comes', () => {
+test('a watcher misses nothing after many changes at once, a pause, or the installation of a store', () => {
   const [store, next] = [new Store(), new Store()]
   const watchers = new Watchers(store)
   const heard: number[] = []
@@ -142,7 +142,7 @@ test('nothing is left out where much has changed at once, nobody takes it, or an
   expect(heard).toEqual(Array.from({ length: 2530 }, (_, i) => 2 + i))
 })
 
-test('one is in step when it has heard of everything that the store has and that it asked for', () => {
+test("a watcher is synced when it has all of the store's revisions and does not start in the future", () => {
   const store = new Store()
   put(store, 'a')
   const watchers = new Watchers(store)
@@ -162,7 +162,7 @@ test('one is in step when it has heard of everything that the store has and that
   expect(inStep()).toEqual([true, true, true])
 })
 
-/** The maps that `act` puts something into. */
+/** Returns the maps that `act` inserts into. */
 function mapsFilledBy(act: () => void): Map<unknown, unknown>[] {
   const spy = vi.spyOn(Map.prototype, 'set')
   act()

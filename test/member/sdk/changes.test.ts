@@ -1,4 +1,4 @@
-// Where a watch of a program goes on when its connection is lost.
+// Tests where a program's watch resumes after its connection is lost.
 
 import { expect, test } from 'vitest'
 import type { Caller } from '../../../member/src/client/caller.ts'
@@ -13,7 +13,7 @@ import {
   newWatchResponse,
 } from '../../../member/src/wire/watch.gen.ts'
 
-test('behind the last change that it was given, however far the store was', async () => {
+test("a watch resumes after the last change that it received, not at the store's revision", async () => {
   const calls: { readonly from: bigint; readonly listener: Listener }[] = []
   const caller = {
     isClosed: false,
@@ -41,7 +41,7 @@ test('behind the last change that it was given, however far the store was', asyn
   await expect(second).rejects.toBe(stop.signal.reason)
 })
 
-test('a reader that is still behind holds up each new connection as it did the last', async () => {
+test('a slow reader applies backpressure to each new connection as it did to the last', async () => {
   const calls: { readonly listener: Listener; readonly flows: boolean[] }[] = []
   const caller = {
     isClosed: false,

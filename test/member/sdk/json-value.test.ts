@@ -1,4 +1,4 @@
-// Values are stored whole or refused with a path, and lossless conversions stay allowed.
+// Values are stored without loss or refused with a path, and lossless conversions stay allowed.
 
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'

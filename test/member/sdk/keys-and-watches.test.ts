@@ -1,4 +1,5 @@
-// Reads, writes and watches of a program when answers are lost, connections end and others write in between.
+// Tests a program's reads, writes and watches when responses are lost, connections end and other
+// clients write in between.
 
 import { getEventListeners } from 'node:events'
 import { describe, expect, test } from 'vitest'
@@ -18,7 +19,7 @@ const WRITES: readonly (readonly [string, (kv: Keys) => Promise<unknown>])[] = [
 ]
 
 describe.each(WRITES)('%s', (_, write) => {
-  test('whose answer is lost is not sent again, and is called unknown (promise 4)', async () => {
+  test('whose response is lost is not retried, and has an unknown outcome (guarantee 4)', async () => {
     const program = new Program()
     program.member.put('a')
     let count = 0
@@ -28,7 +29,7 @@ describe.each(WRITES)('%s', (_, write) => {
     expect([outcome, count]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, 1])
   })
 
-  test('that has certainly not happened is sent until it has, once', async () => {
+  test('that was certainly not applied is retried until it is applied once', async () => {
     const program = new Program()
     program.member.put('a')
     const replies: Reply[] = [
@@ -43,7 +44,7 @@ describe.each(WRITES)('%s', (_, write) => {
   })
 })
 
-test('a read is tried twice a second until its time is up, and leaves no listener', async () => {
+test('a read is retried twice a second until its timeout, and leaves no listener', async () => {
   const program = new Program()
   const { timers } = program.member
   const timesMs: number[] = []
@@ -56,7 +57,7 @@ test('a read is tried twice a second until its time is up, and leaves no listene
   expect([outcome, getEventListeners(signal, 'abort')]).toEqual([{ error: 'NO_LEADER' }, []])
 })
 
-test('only a local read may be old', async () => {
+test('only a local read may be stale', async () => {
   const { member, cluster } = new Program()
   const { kv } = cluster
   const reads = [
@@ -70,9 +71,9 @@ test('only a local read may be old', async () => {
   }
 })
 
-test('every page of a list of the past is of the past', async () => {
+test('every page of a list at a past revision is read at that revision', async () => {
   const { member, cluster } = new Program()
-  // The second page begins with the key that follows the last one at once.
+  // The second page begins with the immediate successor of the first page's last key.
   const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`).concat('k1999\0', 'k2')
   for (const key of keys) member.put(key)
   const { revision } = member.store
@@ -81,7 +82,7 @@ test('every page of a list of the past is of the past', async () => {
   expect(listed).toEqual(keys)
 })
 
-test('a put keeps its time to live beside a condition', async () => {
+test('a conditional put keeps its TTL', async () => {
   const { member, cluster } = new Program()
   await cluster.kv.put('a', '', { ttlSeconds: 5, ifRevision: 0 })
   const { lease } = member.store.get(Buffer.from('a'))!
@@ -89,7 +90,7 @@ test('a put keeps its time to live beside a condition', async () => {
 })
 
 describe('a transaction', () => {
-  test('reads everything as of its first read, also what it asks for at the same time', async () => {
+  test('reads everything at the revision of its first read, even concurrent reads', async () => {
     const program = new Program()
     const { member, cluster } = program
     program.meddle = async (_method, send) => {
@@ -105,7 +106,7 @@ describe('a transaction', () => {
   })
 
   test.each(['there', 'missing'])(
-    'runs anew, without its earlier writes, when a key that was %s and only read changes',
+    'runs again, without its earlier writes, when a key that was %s and only read changes',
     async (key) => {
       const { member, cluster } = new Program()
       member.put('there')
@@ -120,7 +121,7 @@ describe('a transaction', () => {
     },
   )
 
-  test('tells keys apart that are no text, and writes the last of what it says about one', async () => {
+  test('distinguishes binary keys, and commits the last write to each key', async () => {
     const { cluster } = new Program()
     await cluster.kv.transaction((transaction) => {
       for (const byte of [253, 254, 255]) transaction.put(Uint8Array.of(byte), 'first')
@@ -143,7 +144,7 @@ function watching(program: Program, options: WatchOptions = {}) {
 }
 
 describe('a watch', () => {
-  test('that has heard nothing yet misses nothing, however often its connection ends', async () => {
+  test('that has received no change yet misses none, however often its connection ends', async () => {
     const program = new Program()
     program.member.put('before')
     const { keys } = watching(program)
@@ -151,7 +152,7 @@ describe('a watch', () => {
     for (const key of ['a', 'b', 'c']) {
       program.disconnect()
       program.member.put(key)
-      // The next connection ends right behind the word that the watch is made.
+      // The next connection ends right after the response that confirms the watch.
       program.messagesLeft = 1
       await program.pass(200)
       program.disconnect()
@@ -161,7 +162,7 @@ describe('a watch', () => {
   })
 
   test.each([{ key: 'a' }, { prefix: 'a' }])(
-    'of %j that begins with what is there misses nothing behind that read',
+    'of %j that begins with the current values misses no change after that read',
     async (options) => {
       for (const before of [[], ['a']]) {
         const program = new Program()
@@ -174,7 +175,7 @@ describe('a watch', () => {
     },
   )
 
-  test('of one key hears nothing of those that begin like it', async () => {
+  test('of one key ignores keys that have it as a prefix', async () => {
     const program = new Program()
     program.member.put('ab')
     const { keys } = watching(program, { key: 'a', isComplete: true })
@@ -184,7 +185,7 @@ describe('a watch', () => {
     expect(keys).toEqual(['a'])
   })
 
-  test('whose reader falls far behind again and again is told everything, and ends with its loop', async () => {
+  test('whose reader repeatedly falls far behind delivers everything, and ends with its loop', async () => {
     const program = new Program()
     const { member } = program
     const changes = program.cluster.watch({ since: 1 })
@@ -205,7 +206,7 @@ describe('a watch', () => {
     expect(member.watching.count).toBe(0)
   })
 
-  test('tells what it has received before it says that the rest is compacted', async () => {
+  test('yields the buffered changes before it reports that the rest is compacted', async () => {
     const program = new Program()
     const { member } = program
     const changes = program.cluster.watch({ since: 1 })
@@ -224,7 +225,7 @@ describe('a watch', () => {
   test.each([
     ['its signal', 'given up'],
     ['its client', 'SHUTTING_DOWN'],
-  ])('that %s ends between two connections is not begun again', async (what, error) => {
+  ])('that %s ends between two connections is not restarted', async (what, error) => {
     const program = new Program()
     const aborter = new AbortController()
     const { outcome } = watching(program, { signal: aborter.signal })

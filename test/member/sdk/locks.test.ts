@@ -1,4 +1,4 @@
-// Locks and leadership of a program over time: renewals that fail, places that are lost, and what is left afterwards.
+// Tests a program's locks and leadership over time: failed renewals, lost locks, and cleanup.
 
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
@@ -6,7 +6,7 @@ import type { Held, LockOptions } from '../../../member/src/sdk/locks.ts'
 import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
-/** Work that lasts until its signal aborts or `finish` is called; `terms` has each time that it began. */
+/** Runs work until its signal aborts or `finish` is called. `terms` has an entry for each start. */
 async function holding(program: Program, call: 'lock' | 'lead', options: LockOptions = {}) {
   const terms: Held[] = []
   const finished = Promise.withResolvers<void>()
@@ -28,7 +28,7 @@ function leftBy({ member }: Program): number[] {
   return [member.leases.list().length, member.watching.count, member.timers.count]
 }
 
-test('a lock lasts many times its time to live through lost renewals and connections, and leaves nothing', async () => {
+test('a lock outlasts its TTL many times despite lost renewals and connections, and leaves nothing behind', async () => {
   const program = new Program()
   const { terms, outcome, finish } = await holding(program, 'lock')
   for (let round = 0; round < 5; round++) {
@@ -45,7 +45,7 @@ test('a lock lasts many times its time to live through lost renewals and connect
 test.each([
   ['LeaseGrant', 3000],
   ['LeaseKeepAlive', 4000],
-])('the time of a lock counts from when %s was sent, not from its answer', async (slow, endMs) => {
+])('the TTL of a lock counts from when %s was sent, not from its response', async (slow, endMs) => {
   const program = new Program()
   program.meddle = (method, send) => (method === 'LeaseKeepAlive' ? new Promise(() => {}) : send())
   program.once(slow, (send) => send().then((reply) => program.caller.pause(1500).then(() => reply)))
@@ -56,7 +56,7 @@ test.each([
   expect(outcome).toEqual({ error: 'LOCK_LOST' })
 })
 
-test('a lock whose lease is gone is lost at the next renewal, though its watch says nothing', async () => {
+test('a lock whose lease is gone is lost at the next renewal, even if its watch is silent', async () => {
   const program = new Program()
   const { terms, outcome } = await holding(program, 'lock')
   program.messagesLeft = 0
@@ -65,7 +65,7 @@ test('a lock whose lease is gone is lost at the next renewal, though its watch s
   expect([outcome, terms.length]).toEqual([{ error: 'LOCK_LOST' }, 1])
 })
 
-test('a lock is lost when its key goes before its watch begins, or among changes that are compacted', async () => {
+test('a lock is lost if its key is deleted before its watch begins, or among compacted changes', async () => {
   for (const compacts of [false, true]) {
     const program = new Program()
     const { member } = program
@@ -129,7 +129,7 @@ test('a program that waits gets its turn after a long time, a lost lease and a t
 })
 
 test.each(['lock', 'lead'] as const)(
-  '%s gives everything back when it is given up, and when its work throws',
+  '%s releases everything when it is cancelled, and when its work throws',
   async (call) => {
     const program = new Program()
     const [working, waiting] = [new AbortController(), new AbortController()]
@@ -186,7 +186,7 @@ test('the timeout of a lock limits the wait and not the work', async () => {
 test.each([
   ['lock', 'LOCK_LOST'],
   ['lead', 'SHUTTING_DOWN'],
-] as const)('close passes a %s on without any time passing', async (call, error) => {
+] as const)('close releases a %s to the next program immediately', async (call, error) => {
   const program = new Program()
   const [held, queued] = [await holding(program, call), await holding(program, call)]
   const other = await holding(new Program(program.member), call)

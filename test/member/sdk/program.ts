@@ -1,5 +1,5 @@
-// The client of a program over the services of a member in memory. Time stands still until the test moves it, and the test may
-// lose or refuse any call.
+// A program's client, connected to the services of an in-memory member. Time advances only when the
+// test moves it, and the test may drop or refuse any call.
 
 import { setImmediate } from 'node:timers/promises'
 import { Caller } from '../../../member/src/client/caller.ts'
@@ -15,7 +15,7 @@ import { ApplyingMember } from '../etcd-api/applying-member.ts'
 
 export const LOST: Reply = { status: status('unavailable', 'the connection was lost') }
 
-/** Stands between a call and the member; `send` passes it on. */
+/** Intercepts a call on its way to the member. `send` forwards it. */
 type Meddler = (method: string, send: () => Promise<Reply>) => Promise<Reply>
 
 export class Program {
@@ -25,7 +25,7 @@ export class Program {
   /** The program's wall clock is this far ahead of the test's time. */
   skewMs = 0
   meddle: Meddler = (_method, send) => send()
-  /** Watches hear so many more messages, and then nothing until `disconnect`. */
+  /** Watches receive this many more messages, and then none until `disconnect`. */
   messagesLeft = Infinity
   readonly #watches = new Map<Listener, () => void>()
 
@@ -49,7 +49,7 @@ export class Program {
       close: () => port.close(),
     }
     const { timers } = member
-    // Later ids sort first: no order may be taken from them.
+    // Later IDs sort first, so that code which relies on their order fails.
     const newId = (): string => `${1e6 - member.store.revision}-${crypto.randomUUID()}`
     const clock = {
       monotonicMs: () => timers.monotonicMs(),
@@ -59,7 +59,7 @@ export class Program {
     this.cluster = new ConnectedCluster(this.caller, {})
   }
 
-  /** Its watches end as with their connection. */
+  /** Ends the program's watches as a lost connection would. */
   disconnect(): void {
     this.messagesLeft = Infinity
     for (const [listener, cancel] of this.#watches) {
@@ -84,7 +84,7 @@ export class Program {
   }
 }
 
-/** In steps, so that what a timer begins is done before the next one is due. */
+/** Advances time in steps, so that the work of one timer finishes before the next is due. */
 export async function pass(timers: ManualTimers, ms: number, stepMs = 100): Promise<void> {
   await setImmediate()
   for (let left = ms; left > 0; left -= stepMs) {
@@ -93,7 +93,7 @@ export async function pass(timers: ManualTimers, ms: number, stepMs = 100): Prom
   }
 }
 
-/** Shows how a promise has ended so far: its value, or the code of its error. */
+/** Returns an object that gets the promise's value, or the code of its error, once it settles. */
 export function outcomeOf(promise: Promise<unknown>): { value?: unknown; error?: unknown } {
   const outcome: { value?: unknown; error?: unknown } = {}
   promise.then(

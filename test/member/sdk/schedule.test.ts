@@ -1,4 +1,4 @@
-// Schedules on a clock that the test moves: failovers, lost answers, wrong clocks and time zones.
+// Tests schedules on a manual clock: failovers, lost responses, wrong clocks and time zones.
 
 import { expect, test } from 'vitest'
 import type { ScheduleOptions, Tick } from '../../../member/src/sdk/schedule.ts'
@@ -39,7 +39,7 @@ test.each([
   expect(await Array.fromAsync(second.cluster.kv.list())).toHaveLength(2)
 })
 
-test('a tick starts once if the request or the answer that records it is lost', async () => {
+test('a tick starts once if the request that records it, or its response, is lost', async () => {
   const program = new Program()
   const { seconds } = await scheduled(program)
   program.once('Txn', (send) => send().then(() => LOST))

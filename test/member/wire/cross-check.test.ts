@@ -1,5 +1,5 @@
-// Every message, both directions, against an independent implementation of protobuf: what we write it reads, and what it
-// writes we read, field for field.
+// Checks every message against an independent implementation of protobuf, in both directions and
+// field by field.
 
 import { describe, expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
@@ -42,13 +42,16 @@ import {
 
 const ROUNDS = 60
 
-/** A message as we have it, and as the library has it. */
+/** One message, in our representation and in the library's. */
 interface Pair {
   readonly ours: Record<string, unknown>
   readonly theirs: Record<string, unknown>
 }
 
-/** A random message of any type of any of our files; deeper than three levels, nested messages are left out. */
+/**
+ * Returns a random message of the given type. Messages nested deeper than three levels are left
+ * out.
+ */
 function randomMessage(prng: Prng, file: ProtoFile, message: MessageType, depth = 0): Pair {
   const ours: Record<string, unknown> = {}
   const theirs: Record<string, unknown> = {}
@@ -88,7 +91,7 @@ function randomValue(
   if (isScalar(field.type)) return randomScalar(prng, field)
   const target = resolve(PROTOS, file, { scope: message.name, reference: field.type })
   if (target.type.kind === 'enum') {
-    // Values that nobody has named yet too: they are kept.
+    // Unknown enum values are included, because they must be preserved.
     const value = prng.next(8) === 0 ? prng.next(2 ** 31) : prng.next(target.type.values.length)
     return { ours: value, theirs: value }
   }
@@ -126,7 +129,7 @@ function randomScalar(prng: Prng, field: Field): { ours: unknown; theirs: unknow
   }
   if (field.jsType === 'JS_NUMBER') {
     const value = randomUint(prng) * (field.type === 'int64' ? sign : 1)
-    // No negative zero.
+    // Adding 0 avoids a negative zero.
     return { ours: value + 0, theirs: BigInt(value) }
   }
   const bits = [0n, 1n, 127n, 128n, 2n ** 53n, 2n ** 63n, 2n ** 64n - 1n, BigInt(randomUint(prng))]
@@ -172,7 +175,7 @@ describe('generated codecs agree with @bufbuild/protobuf in both directions', ()
   }
 })
 
-test('what we write is byte for byte what @bufbuild/protobuf writes where fields are in order', () => {
+test('our encoder writes the same bytes as @bufbuild/protobuf where fields are in order', () => {
   const prng = new SeededPrng(11)
   const file = PROTOS.get('kv.proto')!
   for (const name of ['PutRequest', 'RangeRequest', 'TxnRequest', 'DeleteRangeResponse']) {
@@ -233,7 +236,10 @@ function theirHardState({ term, vote, commit }: HardState): Record<string, unkno
   return { term: BigInt(term), commit: BigInt(commit), ...theirVote }
 }
 
-/** Numbers become bigints; entries and snapshots are converted; the body's case is the type without its `Msg`. */
+/**
+ * Converts numbers to bigints, and entries and snapshots to the library's form. The body's case is
+ * the type without its `Msg`.
+ */
 function theirPeerMessage(message: PeerMessage): Record<string, unknown> {
   const { type, from: _from, to: _to, term, ...fields } = message
   const value: Record<string, unknown> = {}

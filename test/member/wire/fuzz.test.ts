@@ -1,5 +1,5 @@
-// Hostile bytes (X5, X6, X20): whatever is decoded, the answer is a value or WIRE_MALFORMED, soon, without reading beyond
-// the input, allocating what a length merely claims, or recursing without end.
+// Tests hostile bytes (X5, X6, X20). Decoding quickly returns a value or throws WIRE_MALFORMED. It
+// never reads beyond the input, allocates what a length merely claims, or recurses without end.
 
 import { describe, expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
@@ -119,7 +119,7 @@ const targets: Readonly<Record<string, Target>> = {
   },
 }
 
-/** Whether it was malformed; anything thrown but WIRE_MALFORMED is rethrown. */
+/** Returns true if the bytes are malformed. Any error other than WIRE_MALFORMED is rethrown. */
 function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
   try {
     decode(bytes)
@@ -153,19 +153,22 @@ describe('random, cut and damaged bytes give a value or WIRE_MALFORMED (X6)', ()
 
 describe('lengths are checked before anything is allocated (X5)', () => {
   const lengths = [1n, 2n ** 31n - 1n, 2n ** 32n - 1n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 64n - 1n]
-  test.each(lengths)('a byte string, a text and a message that claim %d bytes', (length) => {
-    for (const decode of [
-      decodePutRequest,
-      decodeRangeResponse,
-      decodeStateHeader,
-      decodeRequest,
-    ]) {
-      for (const tag of [0x0a, 0x12, 0x1a, 0x2a]) {
-        const bytes = new Uint8Array([tag, ...varint(length)])
-        expect(isRefused(decode, bytes)).toBe(true)
+  test.each(lengths)(
+    'a byte string, a text and a message that claim %d bytes are refused',
+    (length) => {
+      for (const decode of [
+        decodePutRequest,
+        decodeRangeResponse,
+        decodeStateHeader,
+        decodeRequest,
+      ]) {
+        for (const tag of [0x0a, 0x12, 0x1a, 0x2a]) {
+          const bytes = new Uint8Array([tag, ...varint(length)])
+          expect(isRefused(decode, bytes)).toBe(true)
+        }
       }
-    }
-  })
+    },
+  )
 
   test('a nested message may not reach beyond the one around it', () => {
     // RangeResponse { kvs { key: 3 bytes announced, 1 inside } more: true }
@@ -184,7 +187,7 @@ function nested(levels: number): Uint8Array {
 }
 
 describe('nesting is bounded (X6)', () => {
-  test('as deep as the limit is read, one deeper is malformed', () => {
+  test('nesting up to the limit is read, and one level more is malformed', () => {
     // A transaction inside another is two messages deeper: the operation and the transaction.
     expect(isRefused(decodeTxnRequest, nested(NESTING_MAX / 2))).toBe(false)
     expect(isRefused(decodeTxnRequest, nested(NESTING_MAX / 2 + 1))).toBe(true)
@@ -195,7 +198,7 @@ describe('nesting is bounded (X6)', () => {
   })
 })
 
-describe('fields this version does not know are passed over', () => {
+describe('fields that this version does not know are skipped', () => {
   test.each([
     ['an integer', [0x78, ...varint(2n ** 64n - 1n)]],
     ['a fixed64', [0x79, 1, 2, 3, 4, 5, 6, 7, 8]],
@@ -260,7 +263,7 @@ describe('64-bit integers as numbers are safe or refused (X20)', () => {
     },
   )
 
-  test('as bigints all 64 bits pass', () => {
+  test('bigints keep all 64 bits', () => {
     for (const lease of [2n ** 63n - 1n, -(2n ** 63n), -1n]) {
       expect(decodeKeyValue(encodeKeyValue(newKeyValue({ lease }))).lease).toBe(lease)
     }

@@ -1,4 +1,5 @@
-// The generator: what is committed is what it writes, and what it cannot express it refuses.
+// Tests that the committed codecs match the generator's output, and that the generator refuses what
+// it cannot express.
 
 import { readFileSync, readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'

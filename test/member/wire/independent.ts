@@ -1,5 +1,6 @@
-// Our .proto files as @bufbuild/protobuf understands them: an implementation of the wire format that shares no line with
-// ours. Descriptors are built from what our parser read; 64-bit fields are bigints on that side throughout.
+// Loads our .proto files into @bufbuild/protobuf, an implementation of the wire format that shares
+// no code with ours. The descriptors are built from our parser's output. On that side, all 64-bit
+// fields are bigints.
 
 import {
   type DescMessage,
@@ -59,7 +60,7 @@ function fieldDescriptor(file: ProtoFile, message: MessageType, field: Field): F
   return { ...common, typeName, type: target.type.kind === 'enum' ? Type.ENUM : Type.MESSAGE }
 }
 
-/** Declared ones, then one of its own for each `optional` field. */
+/** Returns the declared oneofs, followed by a synthetic one for each `optional` field. */
 function oneofsOf(message: MessageType): string[] {
   const optional = message.fields.filter((field) => field.label === 'optional')
   return [...message.oneofs, ...optional.map((field) => `_${field.name}`)]
@@ -127,12 +128,15 @@ export function independentEncode(fullName: string, value: Record<string, unknow
   return toBinary(descriptor, create(descriptor, value))
 }
 
-/** Plain values: without the marks the library puts on its messages. */
+/** Decodes into plain values, without the library's markers. */
 export function independentDecode(fullName: string, bytes: Uint8Array): unknown {
   return plain(fromBinary(descriptorOf(fullName), bytes))
 }
 
-/** The library's view of a message given as init object: defaults filled in, so that two ways to say it are equal. */
+/**
+ * Returns the library's view of an init object, with defaults filled in, so that equivalent
+ * messages are equal.
+ */
 export function independentView(fullName: string, value: Record<string, unknown>): unknown {
   return plain(create(descriptorOf(fullName), value))
 }

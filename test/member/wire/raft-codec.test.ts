@@ -1,5 +1,6 @@
-// The codecs of the log and of the peers against themselves: decode after encode is the identity, sizes are exact, and
-// what the core takes for granted is checked. Against an independent implementation: cross-check.test.ts.
+// Tests the codecs of the log and of peer messages: decode after encode is the identity, sizes are
+// exact, and the core's assumptions are checked. cross-check.test.ts compares them with an
+// independent implementation.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -59,7 +60,7 @@ function appBytes(changes: Partial<MsgApp>): Uint8Array {
   })
 }
 
-describe('what is encoded is decoded again', () => {
+describe('decoding restores the encoded value', () => {
   test('entries, in exactly entrySize bytes', () => {
     const prng = new SeededPrng(1)
     for (let i = 0; i < ROUNDS; i++) {
@@ -70,7 +71,7 @@ describe('what is encoded is decoded again', () => {
     }
   })
 
-  test('hard states, conf changes and snapshot identities', () => {
+  test('hard states, conf changes and snapshot metadata', () => {
     const prng = new SeededPrng(2)
     for (let i = 0; i < ROUNDS; i++) {
       const hardState = randomHardState(prng)
@@ -113,7 +114,7 @@ test('data of a decoded entry is a view into the input', () => {
   expect(message.entries[1]!.data.buffer).toBe(bytes.buffer)
 })
 
-describe('what the core takes for granted is checked', () => {
+describe("the decoder checks the core's assumptions", () => {
   const entry = { type: 'normal', data: new Uint8Array(0), change: undefined } as const
   const cases: readonly [string, Uint8Array][] = [
     ['a gap between the entries', appBytes({ entries: [{ ...entry, index: 8, term: 3 }] })],

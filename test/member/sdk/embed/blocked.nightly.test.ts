@@ -1,4 +1,4 @@
-// A program that leads its cluster and stands still.
+// Tests an embedded leader whose program blocks its event loop.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,7 +9,7 @@ import { settingsOf } from './support/embedded.ts'
 
 const BLOCKED_MS = 3000
 
-test('a leader inside a program that stands still for three seconds goes on serving everybody', async () => {
+test('an embedded leader keeps serving all clients while its program is blocked for three seconds', async () => {
   const [first, ...rest] = await settingsOf(3)
   const path = join(import.meta.dirname, 'support/blocking-program.ts')
   const program = fork(path, [JSON.stringify(first)])
@@ -23,7 +23,8 @@ test('a leader inside a program that stands still for three seconds goes on serv
   await once(program, 'message')
   const [member] = members
   await member!.kv.put('a', '0')
-  // A hand-over is refused while the program's member has not caught up, and may fail on a busy machine.
+  // A leadership transfer is refused until the program's member has caught up, and may fail on a
+  // busy machine.
   const mustLead = async (): Promise<void> => {
     const leader = member!.state!.members.find(({ status }) => status === 'leader')
     if (leader?.name === first!.name) return

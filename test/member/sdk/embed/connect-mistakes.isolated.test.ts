@@ -1,4 +1,5 @@
-// What a program gives to `connect` that is not as it should be: read as it was meant, or refused with what to give instead.
+// Tests mistakes in the options of `connect`. Each is either read as it was meant, or refused with
+// a remedy.
 
 import { Buffer } from 'node:buffer'
 import { createServer as createHttpServer } from 'node:http'
@@ -22,11 +23,11 @@ test.each<[string, ClientTls]>([
   ['in UTF-16', { ca: utf16(ca.certificate) }],
   ['in base64 once more', { ca: Buffer.from(ca.certificate).toString('base64') }],
   ['with a byte-order mark', { ca: `\ufeff${ca.certificate}` }],
-])('an authority %s is the same', (_, tls) => {
+])('a CA certificate %s is read as the same certificate', (_, tls) => {
   expect(readTls(tls)).toEqual(readTls({ ca: ca.certificate }))
 })
 
-test('two authorities joined without a line end are two', () => {
+test('two CA certificates joined without a line break are read as two', () => {
   const joined = readTls({ ca: ca.certificate.trimEnd() + other.certificate }).ca!
   expect(joined.match(/BEGIN/g)).toHaveLength(2)
 })
@@ -51,13 +52,13 @@ test.each<[string, unknown, RegExp]>([
     { ca: Promise.resolve('') },
     /^tls\.ca is neither text nor bytes/,
   ],
-])('%s is refused by its field', (_, tls, said) => {
+])('the error for %s names the field', (_, tls, said) => {
   const options = { endpoints: 'https://127.0.0.1:2379', tls } as ConnectOptions
   expect(() => connect(options)).toThrow(said)
 })
 
 test.each([undefined, '', ' , ', 'ftp://x', [undefined]])(
-  'endpoints that are none are refused: %j',
+  'invalid endpoints are refused: %j',
   (endpoints) => {
     expect(() => connect({ endpoints } as ConnectOptions)).toThrow(
       /^endpoints: http:\/\/HOST:PORT or https:\/\/HOST:PORT is needed, not /,
@@ -71,7 +72,7 @@ async function listening(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-/** The timeout leaves room for one attempt, and cuts that short only when `timers` are moved. */
+/** The timeout allows one attempt, and interrupts it only when `timers` are advanced. */
 async function troubleWith(options: ConnectOptions, timers = new ManualTimers()): Promise<string> {
   const after = vi.spyOn(systemTimers, 'after').mockImplementation(timers.after.bind(timers))
   onTestFinished(() => after.mockRestore())
@@ -89,19 +90,19 @@ async function troubleWith(options: ConnectOptions, timers = new ManualTimers())
 
 const secure = (pair = own): Server => createSecureServer({ cert: pair.certificate, key: pair.key })
 
-test('several endpoints may stand in one text, in the quotes of an env file too', async () => {
+test('one string may list several endpoints, even in the quotes of an env file', async () => {
   const at = await listening(createHttpServer())
   expect(await troubleWith({ endpoints: `"${at}, http://${at}/"` })).toContain(`http://${at} `)
 })
 
-test('a port that is not the client URL is told from it', async () => {
+test('a port that is not the client URL is recognized', async () => {
   const at = await listening(createHttpServer((_, response) => response.end()))
   expect(await troubleWith({ endpoints: at })).toBe(
     `http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
   )
 })
 
-test('nobody there, and https where there is none, are said without the words of a library', async () => {
+test('a closed port, and https to a plain port, are explained without library jargon', async () => {
   const gone = createServer()
   const left = await listening(gone)
   await new Promise((resolve) => void gone.close(resolve))
@@ -114,7 +115,7 @@ test('nobody there, and https where there is none, are said without the words of
   )
 })
 
-test('a member that says nothing is no stranger', async () => {
+test('a silent member is not mistaken for another kind of server', async () => {
   const timers = new ManualTimers()
   const at = await listening(
     createServer((socket) => socket.once('data', () => timers.advance(1000))),
@@ -124,7 +125,7 @@ test('a member that says nothing is no stranger', async () => {
   )
 })
 
-test('what would wait for ever for an address that leads elsewhere is told of it', async () => {
+test('a watch or an election fails instead of waiting forever for an endpoint that is no member', async () => {
   const at = await listening(createHttpServer((_, response) => response.end()))
   const cluster = connect({ endpoints: [at, `https://${at}`] })
   onTestFinished(() => cluster.close())
@@ -134,7 +135,7 @@ test('what would wait for ever for an address that leads elsewhere is told of it
   await expect(cluster.lead('a', () => undefined)).rejects.toMatchObject(refusal)
 })
 
-test('a certificate that members refuse from some moment on ends what waits', async () => {
+test('a waiting watch fails when members begin to refuse its certificate', async () => {
   let sessions = 0
   const server = createPlainServer()
   server.on('session', (session) => {
@@ -154,7 +155,7 @@ test('a certificate that members refuse from some moment on ends what waits', as
   await expect(watching).rejects.toThrow(/cannot be used: the certificate was revoked$/)
 })
 
-test('the REST API with certificates is told from the client URL', async () => {
+test('the REST API over TLS is distinguished from the client URL', async () => {
   const server = createHttpsServer({ cert: own.certificate, key: own.key })
   const at = await listening(server)
   const tls = { ca: ca.certificate }
@@ -172,7 +173,7 @@ test.each<[string, Server, ClientTls, RegExp]>([
     { ca: ca.certificate },
     /is for DNS:db\.example, not for 127\.0\.0\.1: use an address/,
   ],
-])('a certificate of the member %s is explained', async (_, server, tls, said) => {
+])("a member's certificate %s is explained", async (_, server, tls, said) => {
   const at = await listening(server)
   expect(await troubleWith({ endpoints: `https://${at}`, tls })).toMatch(said)
 })

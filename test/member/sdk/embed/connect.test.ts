@@ -1,4 +1,4 @@
-// The same calls from outside of a cluster, while its members come and go.
+// Tests the API from outside a cluster, while its members restart.
 
 import { expect, onTestFinished, test } from 'vitest'
 import {
@@ -15,7 +15,7 @@ function connected(endpoints: string | readonly string[]): ConnectedCluster {
   return cluster
 }
 
-/** By one, certainly or possibly: never twice. */
+/** Increments the count at most once. The outcome may be unknown. */
 async function increment({ kv }: ConnectedCluster, doubts: unknown[]): Promise<void> {
   const { value, revision } = await kv.get('count')
   try {
@@ -25,7 +25,7 @@ async function increment({ kv }: ConnectedCluster, doubts: unknown[]): Promise<v
   }
 }
 
-test('a program outside reads, writes, watches and holds locks while each member goes once', async () => {
+test('a connected program reads, writes, watches and holds a lock while each member restarts', async () => {
   const settings = await settingsOf(3)
   const members = await Promise.all(settings.map((one) => startMember(one)))
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
@@ -61,14 +61,14 @@ test('a program outside reads, writes, watches and holds locks while each member
   expect(seen.length).toBeGreaterThanOrEqual(written)
 })
 
-test('nobody there is said after the time that the caller gives', async () => {
+test("an unreachable endpoint is reported after the caller's timeout", async () => {
   const cluster = connected('127.0.0.1:9')
   const asked = cluster.kv.put('a', '1', { timeoutMs: 300 })
   await expect(asked).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   expect(() => connect({ endpoints: 'ftp://x' })).toThrow(/endpoints: http/)
 })
 
-test('what it holds is respected by a member inside a program, and the other way round', async () => {
+test('a connected client and an embedded member share the same locks', async () => {
   const [settings] = await settingsOf(1)
   await using member = await startMember(settings)
   const cluster = connected(String(settings!.clientUrl))
@@ -79,6 +79,6 @@ test('what it holds is respected by a member inside a program, and the other way
     order.push('outside')
     void other
   })
-  // Well before the lease of the lock would run out by itself.
+  // This happens well before the lock's lease would expire.
   await expect.poll(() => order).toEqual(['outside', 'inside'])
 })

@@ -1,4 +1,4 @@
-// A member inside a program: what its author writes, and what the member leaves alone.
+// Tests an embedded member: its API, and that it does not interfere with its program.
 
 import { expect, test, vi } from 'vitest'
 import { RaftbaseError, startMember } from '../../../../member/src/sdk/index.ts'
@@ -18,7 +18,7 @@ test('text, bytes and JSON come back as they were written', async () => {
   expect(await kv.get('none')).toEqual({ value: undefined, bytes: undefined, revision: 0 })
 })
 
-test('keys are listed in their order and as of one moment, however many pages they fill', async () => {
+test('a list yields keys in order and from one revision, however many pages they fill', async () => {
   const { kv } = (await emptied()).member
   const names = Array.from({ length: 2500 }, (_, i) => `k/${String(i).padStart(4, '0')}`)
   await Promise.all(names.map((name) => kv.put(name, 'x', { timeoutMs: 50_000 })))
@@ -33,7 +33,7 @@ test('keys are listed in their order and as of one moment, however many pages th
   expect(await Array.fromAsync(kv.list())).toEqual([])
 })
 
-test('a write that expects another state is refused and changes nothing', async () => {
+test('a write with a failed condition is refused and changes nothing', async () => {
   const { kv } = (await emptied()).member
   const { revision } = await kv.put('a', '1', { ifRevision: 0 })
   await expect(kv.put('a', '2', { ifRevision: 0 })).rejects.toMatchObject({
@@ -46,7 +46,7 @@ test('a write that expects another state is refused and changes nothing', async 
   expect((await kv.get('a')).value).toBe('3')
 })
 
-test('transactions that meet all happen, one after the other', async () => {
+test('concurrent transactions all commit, one after the other', async () => {
   const { kv } = (await emptied()).member
   await kv.put('sum', 0)
   const add = (): Promise<number> =>
@@ -60,7 +60,7 @@ test('transactions that meet all happen, one after the other', async () => {
   expect((await kv.get('sum')).value).toBe('10')
 })
 
-test('a watch tells of what is there and then of every change, until its signal', async () => {
+test('a watch yields the current values and then every change, until its signal aborts', async () => {
   const { member } = await emptied()
   await member.kv.put('jobs/1', 'a')
   const aborter = new AbortController()
@@ -95,7 +95,7 @@ test('one program leads at a time, the next as soon as the first has ended, with
   expect(await Array.fromAsync(member.kv.list())).toEqual([])
 })
 
-test('a lock that is taken away aborts its signal, and nothing can be written through it any more', async () => {
+test('a lost lock aborts its signal and fences later writes', async () => {
   const { member } = await emptied()
   const held = member.lock('invoice/17', async ({ signal, kv }) => {
     await kv.put('invoice', 'begun')
@@ -108,7 +108,7 @@ test('a lock that is taken away aborts its signal, and nothing can be written th
   expect((await member.kv.get('invoice')).value).toBe('begun')
 })
 
-test('what is wrong with the settings is said by their names, before anything starts', async () => {
+test('invalid settings are reported by name before anything starts', async () => {
   const options = { name: 'a b', clientUrl: 'ftp://x', heartbeat: 1 } as never
   const refused = startMember(options)
   await expect(refused).rejects.toThrow(RaftbaseError)
@@ -116,10 +116,10 @@ test('what is wrong with the settings is said by their names, before anything st
   await expect(refused).rejects.toThrow(/heartbeat is not a known setting.*name .*clientUrl /)
 })
 
-test('a program that stands still for three seconds costs its member no leadership', async () => {
+test('a program that is blocked for three seconds causes no election', async () => {
   const [first, second] = await startEmbedded(3)
   await first.kv.put('a', '1')
-  // A write needs only two of the three: this one may not have heard of a leader yet.
+  // A write needs only two of the three members, so this one may not know a leader yet.
   await second!.kv.get('a')
   await expect.poll(() => second!.state!.status.leader).toBeDefined()
   const { term, leader } = second!.state!.status
@@ -128,7 +128,7 @@ test('a program that stands still for three seconds costs its member no leadersh
   expect(second!.state!.status).toMatchObject({ term, leader })
 })
 
-test('a data directory that is in use is refused, and the member that uses it goes on', async () => {
+test('a data directory that is in use is refused, and its member keeps running', async () => {
   const [settings] = await settingsOf(1)
   await using member = await startMember(settings)
   await member.kv.put('a', '1')
@@ -142,7 +142,7 @@ test('a data directory that is in use is refused, and the member that uses it go
   expect((await again.kv.get('a')).value).toBe('1')
 })
 
-test('a start that is given up leaves the data directory to the next one', async () => {
+test('a cancelled start leaves the data directory usable for the next one', async () => {
   const [settings] = await settingsOf(1)
   const aborter = new AbortController()
   const given = startMember({ ...settings, signal: aborter.signal })
@@ -152,12 +152,12 @@ test('a start that is given up leaves the data directory to the next one', async
   await expect(startMember({ ...settings, signal: aborter.signal })).rejects.toBe(reason)
   await using member = await startMember(settings)
   await member.kv.put('a', '1')
-  // A close ends what waits, and may be asked for again.
+  // Closing ends waiting calls, and is idempotent.
   await Promise.all([member.close(), member.close()])
   await member.closed
 })
 
-test('it logs to the logger that it is given and nowhere else, and leaves signals alone', async () => {
+test('a member logs only to the given logger, and installs no signal handlers', async () => {
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => process.listenerCount(signal))
   const lines: string[] = []
   const take = (fields: object, message: string): void => {
@@ -195,10 +195,11 @@ test('a logger that throws, as on a full disk, costs log lines and nothing else'
   })
 })
 
-test('a member that its cluster gives up says so, and the program goes on', async () => {
+test('a removed member reports its removal, and the program keeps running', async () => {
   const [first, second, third] = await startEmbedded(3)
   await first.kv.put('a', '1')
-  // A write needs only two of the three, and a removal is refused until both that stay answer the leader.
+  // A write needs only two of the three members, and a removal is refused until both remaining
+  // members respond to the leader.
   await Promise.all([second!.kv.get('a'), third!.kv.get('a')])
   const leader = await vi.waitUntil(
     () =>
@@ -215,7 +216,7 @@ test('a member that its cluster gives up says so, and the program goes on', asyn
   expect((await second!.kv.get('a')).value).toBe('1')
 })
 
-test('what could not be kept, or not be logged, is refused at once', async () => {
+test('values and states that cannot be stored, and incomplete loggers, are refused at once', async () => {
   const { member } = await emptied()
   for (const value of [new Map(), Number.NaN, 5n]) {
     const put = member.kv.put('a', value as never)

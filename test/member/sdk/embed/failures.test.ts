@@ -1,4 +1,4 @@
-// What a program is told of a request that was refused: by a code, and in words that do not come from etcd.
+// Tests how a refused request is reported to a program: with a code, and not in etcd's words.
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'

@@ -1,5 +1,5 @@
-// A program with a member inside, and one that is connected, give an address as long as a far one needs; the program itself keeps
-// what Node.js gives it.
+// Embedded members and connected clients allow enough time to connect to a distant address. The
+// program itself keeps the default of Node.js.
 
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -18,7 +18,7 @@ const TELL = `
     process._rawDebug(isMainThread ? 'program' : 'member', getDefaultAutoSelectFamilyAttemptTimeout())
   })`
 
-test('the thread of a member', async () => {
+test("a member's thread has a longer connection attempt timeout than its program", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'raftbase-far-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const [client, peer, apiAddr] = await freePorts(3)
@@ -50,7 +50,7 @@ test('the thread of a member', async () => {
   ])
 })
 
-test('a connection', async () => {
+test('a client connects with the longer connection attempt timeout', async () => {
   const server = net.createServer((socket) => void socket.destroy())
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
   onTestFinished(() => void server.close())

@@ -60,7 +60,8 @@ test('joins survive kill -9, and no tick starts twice through kill -9 and SIGSTO
   }
   const times = ticks.toSorted((a, b) => a.token - b.token).map(({ atMs }) => atMs)
   expect(times).toEqual([...new Set(times)].toSorted((a, b) => a - b))
-  // Each fault, also of the two joins, may hit one tick between its record and its start.
+  // Each fault, including those of the two joins, may hit one tick between its record and its
+  // start.
   const dueCount = (times.at(-1)! - times[0]!) / 1000 + 1
   expect(dueCount - times.length).toBeLessThanOrEqual(faults.length + 2)
 

@@ -1,4 +1,5 @@
-// What does not fit is refused with the limit, whether a program has its member inside or asks over the network.
+// A request that exceeds a limit is refused with that limit, for both embedded and connected
+// programs.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { type Cluster, connect, startMember } from '../../../../member/src/sdk/index.ts'
@@ -7,7 +8,7 @@ import { settingsOf } from './support/embedded.ts'
 const REQUEST_BYTES = 10_000
 const KEYS_MAX = 128
 
-test('errors have the details that tell what would do, from inside and from outside', async () => {
+test('errors carry the limit in their details, for both embedded and connected programs', async () => {
   const [settings] = await settingsOf(1)
   await using member = await startMember({ ...settings, maxRequestBytes: REQUEST_BYTES })
   const outside = connect({ endpoints: String(settings!.clientUrl) })

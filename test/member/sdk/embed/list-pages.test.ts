@@ -1,4 +1,4 @@
-// Lists of more keys than one answer holds.
+// Tests lists of more keys than one response holds.
 
 import { expect, test } from 'vitest'
 import type { Keys } from '../../../../member/src/sdk/keys.ts'
@@ -26,7 +26,7 @@ test('a limit gives that many keys, on whichever page it ends', async () => {
   }
 })
 
-test('revision 0 is now, and the same moment for every page', async () => {
+test('revision 0 means the latest, and is the same revision for every page', async () => {
   const kv = await filled()
   const listed: string[] = []
   for await (const { key } of kv.list({ revision: 0 })) {

@@ -1,4 +1,5 @@
-// Bounds of the client that a program meets only after a long time or under much load, each passed several times.
+// Tests limits of the client that a program reaches only after a long time or under heavy load.
+// Each limit is exceeded several times.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../../lib/clock.ts'
@@ -17,7 +18,7 @@ const SUM = {
 
 const emptied = sharedMember()
 
-/** A client of a member without keys. */
+/** Returns a client of a member that has no keys. */
 async function connected() {
   const endpoints = [(await emptied()).clientUrl]
   const channel = new Http2Channel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
@@ -26,11 +27,11 @@ async function connected() {
   return { caller, keys: new Keys(caller) }
 }
 
-test('only so many commands wait, and those that fail make room', async () => {
+test('the number of waiting commands is limited, and failed commands free their capacity', async () => {
   const { caller, keys } = await connected()
   using machine = await Machine.open(caller, keys, SUM, { snapshotEvery: 1000 })
   for (let round = 1; round <= 3; round++) {
-    // They are given up before they are sent, and cost the member nothing.
+    // The commands are cancelled before they are sent, so they cost the member nothing.
     const aborters = Array.from({ length: 10_001 }, () => new AbortController())
     const proposed = aborters.map(({ signal }) => machine.propose(1, { signal }))
     for (const aborter of aborters) aborter.abort('given up')
@@ -42,7 +43,7 @@ test('only so many commands wait, and those that fail make room', async () => {
   }
 })
 
-test('a transaction that is always overtaken is given up after a hundred attempts', async () => {
+test('a transaction that always conflicts fails after a hundred attempts', async () => {
   const { keys } = await connected()
   let attempts = 0
   const overtaken = keys.transaction(async (transaction) => {

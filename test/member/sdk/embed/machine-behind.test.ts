@@ -1,4 +1,5 @@
-// A program whose machine hears nothing for so long that the history it missed is gone: it goes on from the snapshot of another.
+// Tests a machine whose watch stalls until the history that it missed is compacted. It resumes from
+// another program's snapshot.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../../lib/clock.ts'
@@ -22,7 +23,7 @@ const SNAPSHOT_EVERY = 1
 
 const WITHIN = { timeout: 20_000 }
 
-/** Passes on what is asked, and while it is deaf nothing of what changes. */
+/** Forwards all requests, but drops watch responses while `isDeaf` is set. */
 class DeafChannel extends Http2Channel implements Channel {
   isDeaf = false
   #listeners: Listener[] = []
@@ -43,7 +44,7 @@ class DeafChannel extends Http2Channel implements Channel {
   }
 }
 
-test('it says that the result of its command is lost, and has the state that everybody has', async () => {
+test("a lagging machine reports its command's outcome as unknown, and reaches the common state", async () => {
   const [settings] = await settingsOf(1)
   await using member = await startMember(settings)
   const endpoints = [String(settings!.clientUrl)]

@@ -22,7 +22,7 @@ test.each([
   ['INTERNAL', new RaftbaseError('INTERNAL', `${PATH} is a URL`, { details: { path: PATH } })],
   ['INVALID_ARGUMENT', new RaftbaseError('INVALID_ARGUMENT', `${PATH} is a URL`)],
   ['INTERNAL', new TypeError(`the program cannot restore ${PATH}`)],
-])('only the code %s of a failure is shown, and the log has the rest', async (code, err) => {
+])('only the code %s of a failure is published, and the log has the rest', async (code, err) => {
   const { shown, logged } = await stoppedBy(err)
   for (const text of shown) {
     expect(text).toContain(`"code":"${code}"`)
@@ -31,7 +31,7 @@ test.each([
   expect(logged).toEqual([{ err, machine: 'logins' }])
 })
 
-test('a divergence is shown with its message', async () => {
+test('a divergence is published with its message', async () => {
   const { shown } = await stoppedBy(new RaftbaseError('MACHINE_DIVERGED', 'after command 7'))
   for (const text of shown) expect(text).toContain('after command 7')
 })

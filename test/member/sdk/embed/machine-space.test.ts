@@ -16,7 +16,7 @@ test('twice the quota passes through a machine, and other keys keep their histor
 
   const filling = load(1000, 1, (n) => member.kv.put(`filler/${n % 2}`, PADDING.repeat(90)))
   await expect(filling).rejects.toMatchObject({ code: 'NO_SPACE' })
-  // The machine makes room by giving up the history that it has kept for programs that lag.
+  // The machine frees space by dropping the history that it has kept for lagging programs.
   using later = await member.machine(definition)
   expect(await later.propose(PADDING)).toBe(13_001)
 })

@@ -1,4 +1,5 @@
-// State machines of an application: every program comes to the same state, and each command has one result.
+// Tests application state machines: every program reaches the same state, and each command has one
+// result.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { connect, type MachineDefinition, startMember } from '../../../../member/src/sdk/index.ts'
@@ -8,7 +9,7 @@ const emptied = sharedMember()
 
 interface Stock {
   left: number
-  /** In the order of the orders. */
+  /** The buyers, in the order in which they ordered. */
   readonly buyers: string[]
 }
 
@@ -52,7 +53,7 @@ test('three programs apply the same commands in the same order, and each propose
   for (const machine of machines) machine.close()
 })
 
-test('a program that comes later begins from a snapshot and what came after it', async () => {
+test('a program that opens a machine later starts from a snapshot and the entries after it', async () => {
   const { member } = await emptied()
   const machine = await member.machine(stock(5000))
   for (let i = 0; i < 12; i++) {
@@ -72,7 +73,7 @@ test('a program that comes later begins from a snapshot and what came after it',
   await expect(later.closed).resolves.toBeUndefined()
 })
 
-test('a program that does not know the rules in force ends before it differs, and says why', async () => {
+test('a program that lacks the active rules stops before it diverges, and reports why', async () => {
   const { member } = await emptied()
   const old = await member.machine(stock(10))
   const recent = await member.machine(stock(10, 2))
@@ -108,7 +109,7 @@ test('commands are applied once while members restart under their proposers', as
   machine.close()
 })
 
-test('a member whose program lacks a machine says so, and can open it later', async () => {
+test('a member reports a machine that its program lacks, and can open it later', async () => {
   const warned: unknown[] = []
   const warn = (fields: { machine?: string }): void => void warned.push(fields.machine)
   const logger = { debug() {}, info() {}, warn, error() {} }

@@ -1,4 +1,4 @@
-// What a program hears of the thread of its member. The test plays the thread.
+// Tests the events that a program gets from its member's thread. The test plays the thread.
 
 import { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -22,7 +22,7 @@ function scene(logger?: MemberLogger) {
   return { member, thread, tell: (message: FromMember) => thread.emit('message', [message]) }
 }
 
-test('each change of role, term, leader, members or readiness is told, and its way back, and nothing else', () => {
+test('`change` is emitted exactly when role, term, leader, members or readiness change', () => {
   const { member, tell } = scene()
   const node = new MemoryMemberNode()
   const usual: MemberState = { status: node.status(), members: node.nodes(), isReady: true }
@@ -45,7 +45,7 @@ test('each change of role, term, leader, members or readiness is told, and its w
   expect([told, member.state]).toEqual([states, later])
 })
 
-test('a thread that breaks is told once, by its first failure, and nothing waits on for it', async () => {
+test('a failed thread is reported once, with its first failure, and all waiting calls end', async () => {
   const { member, thread, tell } = scene()
   const failures: Error[] = []
   member.events.on('failed', (error) => failures.push(error))
@@ -61,7 +61,7 @@ test('a thread that breaks is told once, by its first failure, and nothing waits
   await member.close()
 })
 
-test('lines that a logger drops are counted anew for each time that it fails', () => {
+test('dropped log lines are counted separately each time that the logger fails', () => {
   const lines: unknown[] = []
   const write = (fields: object, message: string): void => {
     if (message === 'dropped') throw new Error('full')

@@ -1,4 +1,4 @@
-// A cluster that is run from inside its programs: joins, restarts, transfers, snapshots and leaving.
+// Tests a cluster that its programs manage: joins, restarts, transfers, snapshots and leaving.
 
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// What a program gets that calls something otherwise than it is meant: one error that names the argument, what it takes, and the
-// name that was probably meant.
+// Tests misuse of the API. Each mistake gives one error that names the argument, the accepted
+// values, and the name that was probably meant.
 
 import { expect, onTestFinished, test } from 'vitest'
 import {
@@ -12,7 +12,7 @@ import { settingsOf, sharedMember } from './support/embedded.ts'
 
 const emptied = sharedMember()
 
-/** Nobody listens there, and nobody is asked: what is wrong is found before. */
+/** Nothing listens at this endpoint. The mistakes are found before any request is sent. */
 function unconnected(): Cluster {
   const cluster = connect({ endpoints: 'http://127.0.0.1:9' })
   onTestFinished(() => cluster.close())
@@ -141,14 +141,14 @@ test.each([
   [{ preVote: true }, /^preVote is a setting of etcd that raftbase does not support yet$/],
   [{ clientUrl: 'http://0.0.0.0:1' }, /advertiseClientUrl is required when clientUrl is set/],
   [{ initialCluster: { n2: 'http://127.0.0.1:1' } }, /name has to be one of them .*\{ n1: /],
-])('settings %j are refused in the words of a program', async (settings, message) => {
+])('the settings %j are refused in terms of options, not flags', async (settings, message) => {
   const error = await errorOf(() => startMember(settings as never))
   expect(error.code).toBe('CONFIG_INVALID')
   expect(error.message).toMatch(message)
   expect(JSON.stringify([error.message, error.details])).not.toMatch(/(?<![\w])--?[a-z]+-[a-z]/)
 })
 
-test('an address that is taken is called as the program called it', async () => {
+test("the error for an address in use names the program's option", async () => {
   const { clientUrl } = await emptied()
   const [other] = await settingsOf(1)
   await expect(startMember({ ...other, clientUrl })).rejects.toMatchObject({
@@ -158,7 +158,7 @@ test('an address that is taken is called as the program called it', async () => 
   })
 })
 
-test('a transaction that has ended takes nothing more', async () => {
+test('a transaction that has ended accepts no more operations', async () => {
   const { kv } = (await emptied()).member
   let late: Promise<void> | undefined
   await kv.transaction((transaction) => {
@@ -172,7 +172,7 @@ test('a transaction that has ended takes nothing more', async () => {
   expect((await kv.get('b')).value).toBeUndefined()
 })
 
-test('an apply that returns a promise all the same ends its machine, and nobody is told a result', async () => {
+test('an apply that returns a promise ends its machine, and the proposer gets no result', async () => {
   const { member } = await emptied()
   const machine = await member.machine({ ...definition, apply: () => Promise.resolve(1) })
   await expect(machine.propose(1)).rejects.toThrow(/apply returned a promise/)
@@ -180,7 +180,7 @@ test('an apply that returns a promise all the same ends its machine, and nobody 
     code: 'INTERNAL',
     details: { field: 'apply' },
   })
-  // Once it is corrected, the command counts.
+  // Once `apply` is corrected, the command is applied.
   const corrected = await member.machine({ ...definition, apply: (state) => ++state.sum })
   expect(await corrected.read(({ sum }) => sum)).toBe(1)
   corrected.close()

@@ -1,4 +1,4 @@
-// The rarer paths of a program whose member takes its settings from the environment.
+// Tests the rarer paths of a program whose member takes its settings from the environment.
 
 import { expect, test } from 'vitest'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'

@@ -1,4 +1,4 @@
-// Calls of a program to the member inside it.
+// Tests the calls of a program to its embedded member.
 
 import { expect, test } from 'vitest'
 import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
@@ -7,14 +7,14 @@ import type { Call, CallHandler } from '../../../../member/src/grpc/connection.t
 import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
 
 test.each(['message', 'halfClosed', 'ready', 'closed'] as const)(
-  'an error in a handler (%s) ends its call alone, with a line in the log',
+  'an error in a handler (%s) ends only its call, and is logged',
   (name) => {
     const bug = new Error('a bug')
     const sent: FromMember[] = []
     const errors: unknown[] = []
     const accept = (one: Call): CallHandler => ({
       needsMessage: false,
-      // More than the program may have unread.
+      // This sends until the program's limit of unread messages is reached.
       message() {
         while (one.send(new Uint8Array(PREFIX_BYTES)));
       },

@@ -1,5 +1,5 @@
-// Calls between a program and the thread of its member, both ends in this thread: each call ends once, neither end keeps what is
-// over, and a program that reads slowly bounds what waits for it.
+// Tests calls between a program and its member's thread, with both ends in this thread. Each call
+// ends once, neither end retains a finished call, and a slow reader applies backpressure.
 
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -18,13 +18,13 @@ import { countHeld } from '../../../support/garbage.ts'
 
 const REFUSED = statusOf('invalidArgument', 'no')
 
-/** A call as the services of the member see it, and what they hear of it. */
+/** A call as the member's services see it, and the events that its handler has received. */
 interface Served {
   readonly call: Call
   readonly heard: string[]
 }
 
-/** `serve` is told of each call, and of everything that its handler hears. */
+/** `serve` is called for each new call, and for each event that its handler receives. */
 function setUp(serve: (call: Call, event: string) => void = () => undefined) {
   const served: Served[] = []
   const posted: ToMember[] = []
@@ -63,14 +63,14 @@ function setUp(serve: (call: Call, event: string) => void = () => undefined) {
   return { channel, served, posted }
 }
 
-/** As the services make it: room for the prefix in front, in memory that holds more. */
+/** Builds a response as the services do: with space for the prefix, inside a larger buffer. */
 function reply(text: string): Uint8Array {
   const memory = Buffer.alloc(1000)
   memory.write(text, 100 + PREFIX_BYTES)
   return memory.subarray(100, 100 + PREFIX_BYTES + text.length)
 }
 
-test('a call is served and answered once, and takes nothing along of the memory that its bytes lay in', async () => {
+test('a call gets one response, and copies only its own bytes out of a larger buffer', async () => {
   const { channel, served, posted } = setUp((call, event) => {
     if (event === 'halfClosed') call.end(OK, reply('answer'))
   })
@@ -79,7 +79,7 @@ test('a call is served and answered once, and takes nothing along of the memory 
   expect([status, Buffer.from(message!).toString()]).toEqual([OK, 'answer'])
   const [{ call, heard }] = served as [Served]
   expect(heard).toEqual(['question', 'halfClosed', 'closed'])
-  // Rounded up: no request ends before its time.
+  // The timeout is rounded up, so that no request ends early.
   expect([call.path, call.header('grpc-timeout'), call.header('other')]).toEqual([
     '/a/B',
     '21m',
@@ -87,14 +87,14 @@ test('a call is served and answered once, and takes nothing along of the memory 
   ])
   expect(posted[0]).toMatchObject({ type: 'call', request: { buffer: { byteLength: 8 } } })
   expect(message!.buffer.byteLength).toBe('answer'.length)
-  // What the services still say is for nobody.
+  // Anything that the services send after the end is discarded.
   call.send(reply('late'))
   call.end(OK)
   await setImmediate()
   expect(heard).toHaveLength(3)
 })
 
-test('a call that is given up ends at both ends, and later words of the member about it reach nobody', async () => {
+test('a cancelled call ends on both sides, and later responses to it are discarded', async () => {
   const { channel, served } = setUp()
   const aborter = new AbortController()
   const given = channel.call('/a/B', Buffer.from('x'), { signal: aborter.signal })
@@ -119,15 +119,18 @@ test('a call that is given up ends at both ends, and later words of the member a
 test.each([
   ['begun', ['closed']],
   ['x', ['x', 'closed']],
-])('a call that is refused at "%s" hears nothing more', async (moment, expected) => {
-  const { channel, served } = setUp((call, event) => {
-    if (event === moment) call.end(REFUSED)
-  })
-  const { status } = await channel.call('/a/B', Buffer.from('x'), {})
-  expect([status, served[0]!.heard]).toEqual([REFUSED, expected])
-})
+])(
+  'the handler of a call that is refused at "%s" gets no further events',
+  async (moment, expected) => {
+    const { channel, served } = setUp((call, event) => {
+      if (event === moment) call.end(REFUSED)
+    })
+    const { status } = await channel.call('/a/B', Buffer.from('x'), {})
+    expect([status, served[0]!.heard]).toEqual([REFUSED, expected])
+  },
+)
 
-test('neither end, nor a signal that lives on, holds on to a call that is over', async () => {
+test('neither side, nor a long-lived signal, retains a finished call', async () => {
   const { channel, served } = setUp((call, event) => {
     if (event === 'halfClosed' && call.path !== '/never') call.end(OK)
   })
@@ -137,7 +140,7 @@ test('neither end, nor a signal that lives on, holds on to a call that is over',
     held.push(new WeakRef(object))
     return object
   }
-  // In a function of its own: what has variables there is not garbage.
+  // This is a separate function, so that its variables do not keep the objects alive.
   const call = async (path: string): Promise<void> => {
     const listener = hold({ message: () => undefined, ended: () => undefined })
     const lasting = channel.listen(path, Buffer.from('x'), listener)
@@ -153,7 +156,7 @@ test('neither end, nor a signal that lives on, holds on to a call that is over',
   expect(channel.isClosed).toBe(false)
 })
 
-test('a program that reads slowly has the member wait, and is told the rest when it goes on', async () => {
+test('a slow reader pauses the member, and gets the remaining messages when it resumes', async () => {
   const { channel, served } = setUp()
   const read: string[] = []
   const lasting = channel.listen('/a/B', Buffer.from('x'), {
@@ -171,7 +174,7 @@ test('a program that reads slowly has the member wait, and is told the rest when
   expect([sent, heard.includes('ready')]).toEqual([16, false])
   lasting.flow(true)
   await setImmediate()
-  // All of its room is there again, and no more than that.
+  // The whole window is available again, and no more than that.
   for (let i = 0; i < 50; i++) {
     expect(call.send(reply(`${++sent}`))).toBe(true)
     await setImmediate()
@@ -185,7 +188,7 @@ test('a program that reads slowly has the member wait, and is told the rest when
   expect(read).toEqual([...Array.from({ length: sent }, (_, i) => `${i + 1}`), 'ended'])
 })
 
-test('when the member has gone, every call ends and no other begins', async () => {
+test('when the member has stopped, every call ends and no new one starts', async () => {
   const { channel, posted } = setUp((call, event) => {
     if (call.path === '/over' && event === 'halfClosed') call.end(OK)
   })
@@ -210,7 +213,7 @@ test('when the member has gone, every call ends and no other begins', async () =
   expect(posted).toHaveLength(3)
 })
 
-test('a write that the member had when it failed may have happened, a later one has not', async () => {
+test('a write in flight when the member fails has an unknown outcome, and a later one is not applied', async () => {
   const { channel } = setUp(() => undefined)
   const caller = new Caller(channel, SYSTEM_WORLD)
   const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isRepeatable: false }
@@ -222,7 +225,7 @@ test('a write that the member had when it failed may have happened, a later one 
   )
 })
 
-test('an error of the member is the same error to the program, less what cannot be copied', () => {
+test("a member's error reaches the program unchanged, except for details that cannot be cloned", () => {
   const details = { field: 'name', file: undefined, retry: () => 1 }
   const error = new RaftbaseError('DATA_DIR_LOCKED', 'in use', { details })
   const told = toldError(structuredClone(tellError(error)))
@@ -231,7 +234,7 @@ test('an error of the member is the same error to the program, less what cannot 
   expect((told as RaftbaseError).details).toEqual({ field: 'name' })
   const bug = new TypeError('x is not a function')
   const { message, stack } = bug
-  // Where it happened is in the other thread.
+  // The stack trace is that of the other thread.
   const failure = toldError(structuredClone(tellError(bug)))
   expect(failure).toMatchObject({ code: 'INTERNAL', cause: { message, stack } })
   expect(toldError(tellError('thrown text'))).toMatchObject({ cause: { message: 'thrown text' } })

@@ -1,4 +1,4 @@
-// The reference of the package says what its types do.
+// Checks that the package's API reference matches its types.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

@@ -1,10 +1,10 @@
-// A program outside of a cluster that asks everybody for a certificate.
+// Tests a connected program against a cluster that requires client certificates.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { connect, type ConnectedCluster, type ClientTls } from '../../../../member/src/sdk/index.ts'
 import { ca, certificateFlags, client, startMember } from '../../../support/secure-member.ts'
 
-test('with its certificate it reads and writes, without one it is told that by the member', async () => {
+test("a client reads and writes with its certificate, and without one gets the member's reason", async () => {
   const { member } = await startMember(certificateFlags)
   const connected = (tls: ClientTls): ConnectedCluster => {
     const cluster = connect({ endpoints: `https://127.0.0.1:${member.clientPort}`, tls })

@@ -1,4 +1,4 @@
-// The types of the settings that a program gives, beside what a member makes of them.
+// Tests the types of the settings that a program passes to its member.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -17,7 +17,7 @@ test.each([
   ['auto-tls', [true, false], ['true', 1]],
   ['log-level', ['warn'], ['trace', 30]],
   ['initial-cluster', [{ n1: 'http://a:1' }, { n1: ['http://a:1'] }, 'n1=http://a:1'], [{ n1: 5 }]],
-] as const)('%s takes %j and nothing like %j', (name, good, bad) => {
+] as const)('%s accepts %j and refuses %j', (name, good, bad) => {
   expect(good.filter((value) => !isOfType(name, value))).toEqual([])
   expect(bad.filter((value) => isOfType(name, value))).toEqual([])
 })

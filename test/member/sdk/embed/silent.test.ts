@@ -1,4 +1,4 @@
-// Somebody who holds a lock, and whose member is cut off from then on.
+// Tests a lock holder whose member is cut off after granting the lock.
 
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -18,7 +18,7 @@ import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const TTL_SECONDS = 2
 
-/** Gives the lock, and says nothing more. */
+/** This channel grants the lock, and then never responds again. */
 const SILENT: Channel = {
   isClosed: false,
   call(path) {
@@ -44,7 +44,7 @@ const SILENT: Channel = {
   close() {},
 }
 
-test('it learns by its own clock that others may have the lock, however long its member says nothing', async () => {
+test('a holder detects by its own clock that the lock may be lost, however long its member is silent', async () => {
   const timers = new ManualTimers()
   const world = { ...SYSTEM_WORLD, clock: timers, timers }
   const cluster = new Cluster(new Caller(SILENT, world), 'test')

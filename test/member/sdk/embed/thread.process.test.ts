@@ -1,4 +1,5 @@
-// How a member's thread starts beside preloads and a predecessor, and how its end is reported.
+// Tests how a member's thread starts beside preloads and a predecessor, and how its exit is
+// reported.
 
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -16,7 +17,7 @@ test.each([
   ['-r a --require=b --import c --loader=d --experimental_loader e', ''],
   ['--tls-min-v1.3  --require "a \\" b" --title "x -r y"', '--tls-min-v1.3 --title "x -r y"'],
   ['"--import=a b" "-r" c --require-module', '--require-module'],
-])('of the NODE_OPTIONS %s, a thread gets "%s"', (given, kept) => {
+])('the NODE_OPTIONS %s reach a thread as "%s"', (given, kept) => {
   expect(withoutPreloads(given)).toBe(kept)
 })
 

@@ -1,4 +1,5 @@
-// A member inside a program knows the users of its cluster, and gives its program no rights of its own.
+// An embedded member enforces the users of its cluster, and gives its program no permissions of its
+// own.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { startMember } from '../../../../member/src/sdk/index.ts'
@@ -7,7 +8,7 @@ import { settingsOf } from './support/embedded.ts'
 
 const SHOP = { user: 'shop', password: 'shop: pä$$ word' }
 
-test('its calls are those of its user; without one it takes part and is refused (X10)', async () => {
+test("a program's calls are made as its user, and without a user are refused while its member still votes (X10)", async () => {
   const [first, second] = await settingsOf(2)
   const [known, unknown] = await Promise.all([
     startMember({ ...first, ...SHOP, bcryptCost: 4 }),
@@ -23,7 +24,7 @@ test('its calls are those of its user; without one it takes part and is refused 
   ])
   await admin.turn('on')
 
-  // Of two members, each write needs both.
+  // With two members, each write needs both.
   const { revision: since } = await known.kv.put('shop/a', '1')
   await expect(known.kv.get('other')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
   for (const call of [() => unknown.kv.get('shop/a'), () => unknown.kv.put('shop/a', '2')]) {

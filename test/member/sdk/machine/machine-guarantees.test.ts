@@ -1,5 +1,5 @@
-// What keeps the replicas of a machine equal, and what `apply` and a program can use: isolation,
-// digests, damage through kv, time, random numbers, timers and subscriptions.
+// Tests what keeps the replicas of a machine equal, and the features that `apply` and a program can
+// use: isolation, digests, damage through kv, time, random numbers, timers and subscriptions.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
@@ -70,7 +70,7 @@ test('a state that no snapshot can keep stops the machine, which names the path'
   await expect(machine.closed).rejects.toMatchObject({ details: { path: 'state[0].run' } })
 })
 
-test('nothing that a program holds leads into the state', async () => {
+test('no object that a program holds is shared with the state', async () => {
   const shared: number[][] = [[0]]
   const { open } = scene({
     initial: () => shared,
@@ -280,7 +280,7 @@ test('the first timer is always the earliest', () => {
   }
 })
 
-test('a subscription that is not read ends with an error after what it holds', async () => {
+test('an unread subscription yields its buffered commands and then an error', async () => {
   let isOver = false
   const subscription = new Subscription<number>(() => (isOver = true))
   for (const n of [1, 2, 3]) subscription.push(n, 32 * 2 ** 20)

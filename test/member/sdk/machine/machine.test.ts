@@ -1,4 +1,5 @@
-// State machines of programs when answers are lost, history is compacted, and snapshots are made, fail or overtake each other.
+// Tests programs' state machines when responses are lost, history is compacted, and snapshots are
+// made, fail or overtake each other.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
@@ -9,7 +10,7 @@ import { FAILURE } from '../../../../member/src/grpc/status.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from '../program.ts'
 
-/** Keeps each command with the version of the rules that it met. */
+/** This machine records each command with the version of the rules that applied it. */
 function list(version = 1): MachineDefinition<Set<string>, string, number> {
   return {
     name: 'list',
@@ -32,7 +33,7 @@ function shown(state: ReadonlySet<string>): string {
 describe.each([1, 2])('in format %i', (level) => {
   const newProgram = (): Program => new Program(new ApplyingMember({ level }))
 
-  test('a command whose answer is lost is applied once, and its result waited for', async () => {
+  test('a command whose response is lost is applied once, and its proposer waits for the result', async () => {
     const program = newProgram()
     const machine = await open(program)
     await machine.propose('a')
@@ -50,7 +51,7 @@ describe.each([1, 2])('in format %i', (level) => {
   })
 
   test.each([true, false])(
-    'a retry that comes after the log was cut applies once (written before: %s)',
+    'a retry after the log was truncated is applied once (written before: %s)',
     async (isWritten) => {
       const program = newProgram()
       const [machine, other] = [await open(program), await open(new Program(program.member), 1)]
@@ -72,7 +73,7 @@ describe.each([1, 2])('in format %i', (level) => {
     },
   )
 
-  test('a read waits for the commands of others, is refused when they are late, and works afterwards', async () => {
+  test("a read waits for other programs' commands, fails when they are late, and succeeds afterwards", async () => {
     const program = newProgram()
     const [machine, other] = [await open(program), await open(new Program(program.member))]
     await other.propose('a')
@@ -88,7 +89,7 @@ describe.each([1, 2])('in format %i', (level) => {
   })
 
   test.each([1000, 3])(
-    'a program that misses compacted history again and again applies each command once (a snapshot every %d)',
+    'a program that repeatedly misses compacted history applies each command once (a snapshot every %d)',
     async (snapshotEvery) => {
       const program = newProgram()
       const machine = await open(program)
@@ -107,7 +108,7 @@ describe.each([1, 2])('in format %i', (level) => {
     },
   )
 
-  test('the rules in force are in the snapshot, and never go back', async () => {
+  test('the active version of the rules is in the snapshot, and never decreases', async () => {
     const program = newProgram()
     const [machine, lagging] = [await open(program, 3, 3), await open(program, 3, 2)]
     await machine.propose('a')
@@ -144,7 +145,7 @@ describe.each([1, 2])('in format %i', (level) => {
       program.meddle = (_method, send) => send()
       await program.pass(5000)
       expect(outcomes.filter((outcome) => !('value' in outcome))).toEqual([])
-      // Only a snapshot can give this one the first element.
+      // Only a snapshot can give this machine the first element.
       machines.push(await open(program))
       const states = await Promise.all(machines.map((machine) => machine.read(shown)))
       expect([new Set(states).size, states[0]!.split(' ').length]).toEqual([1, 17])
@@ -166,7 +167,7 @@ describe.each([1, 2])('in format %i', (level) => {
     expect(stored.find(({ key }) => /(snapshot|head)$/.test(key))!.value.length).toBeLessThan(500)
   })
 
-  test('a close ends the commands and reads that wait, and the watch', async () => {
+  test('close ends the waiting commands and reads, and the watch', async () => {
     const program = newProgram()
     const machine = await open(program)
     await machine.propose('a')
@@ -183,7 +184,7 @@ describe.each([1, 2])('in format %i', (level) => {
   })
 })
 
-test('missing machines are told once each, also after a look that failed or that nobody wanted', async () => {
+test('each missing machine is reported once, even after a scan that failed or was skipped', async () => {
   const program = new Program()
   const told: string[] = []
   let isInterested = false

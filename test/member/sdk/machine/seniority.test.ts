@@ -1,4 +1,5 @@
-// Which program writes a machine's snapshots during a rolling upgrade, and how failed ones show.
+// Tests which program writes a machine's snapshots during a rolling upgrade, and how failed
+// snapshots are reported.
 
 import { expect, test } from 'vitest'
 import { Machine, type MachineHost } from '../../../../member/src/sdk/machine/machine.ts'
@@ -55,7 +56,7 @@ test('the next oldest program steps in for one that is gone', async () => {
   expect([endings, changed.isVerified]).toEqual([[{}, { error: 'MACHINE_DIVERGED' }], false])
 })
 
-test('a program that alone has a machine is verified, waits only once, and then rests', async () => {
+test('the only program with a machine is verified, waits only once, and then stays idle', async () => {
   const { member, open, wait } = scene()
   const alone = await open('c')
   expect(alone.isVerified).toBe(false)

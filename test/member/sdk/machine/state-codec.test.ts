@@ -178,7 +178,7 @@ test.each<[string, unknown, string?]>([
   )
 })
 
-test('bytes that end early, go on or have another format are refused', () => {
+test('bytes that are truncated, have trailing data or have another format are refused', () => {
   const bytes = encode({ a: [1] })
   const [firstBlock] = encodeState(Buffer.alloc(100_000), 'state')
   const prefixes = Array.from(bytes, (_, length) => bytes.subarray(0, length))

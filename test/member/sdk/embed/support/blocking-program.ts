@@ -1,4 +1,4 @@
-// A program with a member inside, which stands still for as long as it is told.
+// A program with an embedded member, which blocks its event loop for as long as the test requests.
 
 import { startMember, type MemberOptions } from '../../../../../member/src/sdk/index.ts'
 

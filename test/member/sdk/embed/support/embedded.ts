@@ -15,7 +15,7 @@ export type Started = readonly [EmbeddedMember, ...EmbeddedMember[]]
 
 const DIRECTORY_PREFIX = join(tmpdir(), 'raftbase-embedded-')
 
-/** What the members of one cluster are started with. */
+/** Returns the settings for the members of one cluster. */
 export async function settingsOf(count: number): Promise<readonly MemberOptions[]> {
   const directory = await mkdtemp(DIRECTORY_PREFIX)
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
@@ -52,8 +52,8 @@ export interface SharedMember {
 }
 
 /**
- * One member for the tests of a file that neither configure nor end it: a start costs more than most of them do. The
- * function that is returned deletes all its keys, and hands it out.
+ * Starts one member for all tests of a file that neither configure nor stop it, because a start
+ * costs more than most tests. The returned function deletes all keys and returns the member.
  */
 export function sharedMember(): () => Promise<SharedMember> {
   let directory: string | undefined

@@ -1,4 +1,4 @@
-// A counter whose commands have 1 KB, and a way to keep many commands under way.
+// A counter whose commands have 1 KB, and a way to keep many commands in flight.
 
 export const COUNTER = {
   name: 'counter',
