@@ -128,7 +128,7 @@ test.each<[string, string, (area: Area) => RequestBody[]]>([
       txn({ success: [put('both 1', leaseOf('both')), put('both 2', leaseOf(area))] }),
     ],
   ],
-  ['the end of a lease', 'write both', (area) => [{ type: 'leaseRevoke', id: leaseOf(area) }]],
+  ['a lease revocation', 'write both', (area) => [{ type: 'leaseRevoke', id: leaseOf(area) }]],
 ])('%s is allowed in any position only on these keys: %s (X10)', (_, allowed, requestsOf) => {
   for (const area of AREAS) {
     const machine = prepared()

@@ -29,7 +29,7 @@ describe('a store that is close to its quota', () => {
     store.liveBytes = 1000
     expect(quota.takes(100, QUOTA_BYTES)).toBe(true)
     store.liveBytes = 9000
-    expect(quota.isFull(QUOTA_BYTES), 'there was room for the large one meanwhile').toBe(false)
+    expect(quota.isFull(QUOTA_BYTES), 'the large one would have fitted meanwhile').toBe(false)
     expect(quota.takes(1000, QUOTA_BYTES)).toBe(false)
     expect(quota.isFull(QUOTA_BYTES)).toBe(true)
   })

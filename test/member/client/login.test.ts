@@ -50,7 +50,7 @@ test.each([
 })
 
 test.each<[string, () => Promise<Reply>]>([
-  ['is never answered', () => new Promise(() => undefined)],
+  ['gets no response', () => new Promise(() => undefined)],
   ['is cut off', () => Promise.resolve({ status: status('unavailable', ''), isUnanswered: true })],
   ['gives no token', () => Promise.resolve({ status: OK })],
 ])('a write whose login %s is certainly not applied', async (_, login) => {

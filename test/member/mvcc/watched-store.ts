@@ -41,12 +41,12 @@ class Listener implements WatchOwner {
   }
 
   deliver({ revision, records, rows }: Told): void {
-    assert(this.isReady, 'told while it takes nothing')
+    assert(this.isReady, 'a batch was delivered to a paused owner')
     assert(rows.length > 0)
     const before = this.heard.at(-1)?.main ?? 0
     for (const row of rows) {
       const main = records.modRevision(row)
-      assert(main > before, 'a revision was split, or told again')
+      assert(main > before, 'a revision was split, or delivered again')
       const key = Uint8Array.from(records.key(row))
       this.heard.push({ main, key, isTombstone: records.isTombstone(row) })
     }
@@ -108,7 +108,7 @@ export class WatchedStore {
       this.#watchers.resume(watcher)
     }
     for (let round = 0; this.#watchers.hasUnsynced; round++) {
-      assert(round < 10_000, 'nobody ever gets into step')
+      assert(round < 10_000, 'the watchers never become synced')
       this.#watchers.catchUp({ recordsMax: 10, bytesMax: 10_000 })
     }
     this.#forgetCompacted()

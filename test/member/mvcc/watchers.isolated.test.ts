@@ -43,7 +43,7 @@ function owner(heard: number[], onTell: () => void = () => undefined): WatchOwne
 }
 
 test.each([
-  ['news', 0],
+  ['new changes', 0],
   ['history', 2],
 ])(
   'a watcher that ends during a delivery of %s gets no more, nor does a watcher that it ends',

@@ -46,7 +46,7 @@ test.each<[string, unknown, RegExp]>([
     { cert: own.certificate, key: leaf(ca).key },
     /^tls\.key is not the key of tls\.cert/,
   ],
-  ['what there is not', { caFile: 'ca.pem' }, /^tls\.caFile is unknown: there are ca, cert, key/],
+  ['an unknown option', { caFile: 'ca.pem' }, /^tls\.caFile is unknown: there are ca, cert, key/],
   [
     'a file that was not awaited',
     { ca: Promise.resolve('') },
@@ -165,8 +165,8 @@ test('the REST API over TLS is distinguished from the client URL', async () => {
 })
 
 test.each<[string, Server, ClientTls, RegExp]>([
-  ['that nobody named', secure(), {}, /by a CA that Node\.js trusts: pass .* as tls\.ca$/],
-  ['that is another', secure(), { ca: other.certificate }, /by a CA in tls\.ca: add the/],
+  ['without a given CA', secure(), {}, /by a CA that Node\.js trusts: pass .* as tls\.ca$/],
+  ['from another CA', secure(), { ca: other.certificate }, /by a CA in tls\.ca: add the/],
   [
     'of another host',
     secure(leaf(ca, { hosts: ['db.example'] })),

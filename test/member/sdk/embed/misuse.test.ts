@@ -55,7 +55,7 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     /kv\.put has no option ttl: did you mean ttlSeconds, which takes a whole number of seconds/,
   ],
   [
-    'a name nobody knows',
+    'an unknown option',
     ({ kv }) => kv.get('a', { colour: 'red' }),
     { field: 'colour' },
     /kv\.get has no option colour: it takes revision, isLocal, timeoutMs, signal/,
